@@ -54,7 +54,7 @@ try-deb: dist/xenon.deb ## Test the package on clean Debian 12 and 13; needs roo
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	lintian --allow-root --fail-on error,warning "$$(readlink -f dist/xenon.deb)"
 	for release in bookworm trixie; do
-		XENON_ROOT=$$(packaging/clean_root.sh $$release) $(DENO) test -A tests/live/package_test.ts
+		XENON_ROOT=$$(packaging/clean_root.sh $$release) $(DENO) test -A tests/live/install/package_test.ts
 	done
 
 demo: dist/xenon ## Run a local three-node cluster through two failovers.
@@ -119,11 +119,11 @@ bench-rest: dist/xenon ## Measure idle agents' CPU and memory; BENCH='--commit 4
 
 bench-rest-address: $(DENO) ## Measure idle agents that manage a virtual IP; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A tests/live/idle_bench.ts
+	$(DENO) run -A tests/live/support/idle_bench.ts
 
 bench-clients: $(DENO) ## Count what connection pools see in switchovers and crashes; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A tests/live/clients_bench.ts $(BENCH)
+	$(DENO) run -A tests/live/clients/clients_bench.ts $(BENCH)
 
 bench-rebuild: $(DENO) ## Compare a rebuild with a manual CLONE; BENCH='--gigabytes 4 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
@@ -131,7 +131,7 @@ bench-rebuild: $(DENO) ## Compare a rebuild with a manual CLONE; BENCH='--gigaby
 
 bench-rebuild-ssh: $(DENO) ## Measure a rebuild over ssh with the XtraBackup stand-in; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A tests/live/ssh_bench.ts $(BENCH)
+	$(DENO) run -A tests/live/backup/ssh_bench.ts $(BENCH)
 
 bench-start: dist/xenon ## Measure the start time of short commands.
 	$(DENO) run -A tests/start_bench.ts

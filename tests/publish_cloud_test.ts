@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../lib/process.ts";
-import { recipes } from "./live/dns_server.ts";
-import { TemporaryDirectory } from "./live/lab.ts";
+import { recipes } from "./live/support/dns_server.ts";
+import { TemporaryDirectory } from "./live/support/lab.ts";
 
 const standIn = `#!/bin/bash
 words=" $* "

@@ -10,7 +10,7 @@ import { createAuthority, issueCertificate, type KeyPair } from "../agent/tls/au
 import { checkTls } from "../agent/tls/files.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { after } from "../lib/real_clock.ts";
-import { TemporaryDirectory } from "./live/lab.ts";
+import { TemporaryDirectory } from "./live/support/lab.ts";
 
 const secret = new Secret("the same on every node");
 const [ca, foreignCa] = [await createAuthority(10), await createAuthority(10)];

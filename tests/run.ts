@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { allPorts, portsVariable } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/message_of.ts";
-import { thorough } from "./live/thorough.ts";
+import { thorough } from "./live/support/thorough.ts";
 import { execute, type Lane } from "./run/execute.ts";
 import { exclusive, type Job, onlyComputes, select } from "./run/suite.ts";
 import { isUnexpected, type Report, summarize } from "./run/summary.ts";

@@ -5,17 +5,17 @@ import { type LogLine, readLogs } from "../../lab/timeline.ts";
 import { Workload } from "../../lab/workload.ts";
 import { HeavyLoad } from "../../bench/heavy_load.ts";
 import { Watchers } from "../../bench/watchers.ts";
-import { AddressSampler } from "../live/address_sampler.ts";
+import { AddressSampler } from "../live/support/address_sampler.ts";
 import { FixedLocator } from "../../lab/locator.ts";
-import type { Cluster } from "../live/hosts_cluster.ts";
-import type { HostNode } from "../live/hosts_lab_node.ts";
-import { type Member, mysqlPort } from "../live/hosts_member.ts";
+import type { Cluster } from "../live/support/hosts_cluster.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import { type Member, mysqlPort } from "../live/support/hosts_member.ts";
 import { type Fault, type Scene } from "./fault.ts";
 import type { Outcome } from "./outcome.ts";
 import { converge } from "./converge.ts";
 import { countLost } from "./count.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { assertSameData } from "../live/safety.ts";
+import { assertSameData } from "../live/support/safety.ts";
 
 export interface Stage<Node extends Member = HostNode> {
   readonly lab: Cluster<Node>;

@@ -2,8 +2,8 @@
  * Waits until a cluster is healthy again after a fault, with as little intervention as possible.
  */
 import { poll } from "../../lab/lab.ts";
-import type { Cluster } from "../live/hosts_cluster.ts";
-import type { Member } from "../live/hosts_member.ts";
+import type { Cluster } from "../live/support/hosts_cluster.ts";
+import type { Member } from "../live/support/hosts_member.ts";
 import { contains, parse, union } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 

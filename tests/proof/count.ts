@@ -1,8 +1,8 @@
 /** Checks that every acknowledged write is on every member. */
 import type { Acknowledgement, Ledger } from "../../lab/ledger.ts";
 import { format, parse, subtract } from "../../mysql/gtid.ts";
-import type { Cluster } from "../live/hosts_cluster.ts";
-import type { Member } from "../live/hosts_member.ts";
+import type { Cluster } from "../live/support/hosts_cluster.ts";
+import type { Member } from "../live/support/hosts_member.ts";
 
 const patienceMs = 60_000;
 

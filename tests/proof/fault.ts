@@ -1,7 +1,7 @@
 /** The definition of a fault: what happens, how it is injected, and the expected result. */
-import type { Cluster } from "../live/hosts_cluster.ts";
-import type { HostNode } from "../live/hosts_lab_node.ts";
-import type { Member } from "../live/hosts_member.ts";
+import type { Cluster } from "../live/support/hosts_cluster.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import type { Member } from "../live/support/hosts_member.ts";
 
 /** A healthy cluster under load, just before the fault. */
 export interface Scene<Node extends Member = HostNode> {

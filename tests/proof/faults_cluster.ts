@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { isolated } from "../live/hosts_faults.ts";
-import type { HostNode } from "../live/hosts_lab_node.ts";
+import { isolated } from "../live/support/hosts_faults.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
 import { withPatientSessions } from "./patient.ts";
 import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
 

@@ -1,5 +1,5 @@
 /** Host and disk faults: power loss, full disks and device errors. */
-import type { HostNode } from "../live/hosts_lab_node.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 import { pause } from "../../lib/real_clock.ts";
 

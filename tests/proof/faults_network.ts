@@ -1,8 +1,8 @@
 /** Network faults: partitions and packet loss. */
-import { isolated, lossy, parted, portCut } from "../live/hosts_faults.ts";
-import type { Fault as Cut } from "../live/hosts_faults.ts";
-import type { HostNode } from "../live/hosts_lab_node.ts";
-import { agentPort, mysqlPort } from "../live/hosts_member.ts";
+import { isolated, lossy, parted, portCut } from "../live/support/hosts_faults.ts";
+import type { Fault as Cut } from "../live/support/hosts_faults.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import { agentPort, mysqlPort } from "../live/support/hosts_member.ts";
 import type { Fault, Scene } from "./fault.ts";
 
 const rule = "nftables rule of the switch";

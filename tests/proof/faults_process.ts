@@ -1,6 +1,6 @@
 /** Process faults: kill, freeze, clean shutdown and reboot. */
 import assert from "node:assert/strict";
-import type { HostNode } from "../live/hosts_lab_node.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 
 const statementMs = 5_000;

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { startDetached } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { must, signalOne } from "../live/hosts_sweep.ts";
-import type { Cluster } from "../live/hosts_cluster.ts";
-import { agentPort, mysqlPort } from "../live/hosts_member.ts";
+import { must, signalOne } from "../live/support/hosts_sweep.ts";
+import type { Cluster } from "../live/support/hosts_cluster.ts";
+import { agentPort, mysqlPort } from "../live/support/hosts_member.ts";
 import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
 import { delayRules, relayWords, type Way } from "./relay.ts";
 

@@ -10,8 +10,8 @@
  * long measurement can be split up. `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
-import { whyNoHosts } from "../live/hosts.ts";
-import { findMysqld } from "../live/lab.ts";
+import { whyNoHosts } from "../live/support/hosts.ts";
+import { findMysqld } from "../live/support/lab.ts";
 import { run } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import type { Fault } from "./fault.ts";

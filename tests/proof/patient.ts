@@ -7,8 +7,8 @@ import { tableName } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { pause } from "../../lib/real_clock.ts";
-import type { Cluster } from "../live/hosts_cluster.ts";
-import { mysqlPort } from "../live/hosts_member.ts";
+import type { Cluster } from "../live/support/hosts_cluster.ts";
+import { mysqlPort } from "../live/support/hosts_member.ts";
 
 const sessionCount = 8;
 const connectMs = 30_000;

@@ -2,16 +2,16 @@
 import { isDeepStrictEqual } from "node:util";
 import { Ledger } from "../../lab/ledger.ts";
 import type { Timing } from "../../lab/node_config.ts";
-import { whyNoBreaking } from "../live/hosts_disk.ts";
-import { HostsLab } from "../live/hosts_lab.ts";
+import { whyNoBreaking } from "../live/support/hosts_disk.ts";
+import { HostsLab } from "../live/support/hosts_lab.ts";
 import { act, type Stage } from "./act.ts";
 import { countLost, countLostBy } from "./count.ts";
 import type { Fault } from "./fault.ts";
 import { fakeClockLibrary } from "./faults_time.ts";
 import type { Outcome } from "./outcome.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { assertSafe, SafetyError } from "../live/safety.ts";
-import { SetupTimeout } from "../live/setup_timeout.ts";
+import { assertSafe, SafetyError } from "../live/support/safety.ts";
+import { SetupTimeout } from "../live/support/setup_timeout.ts";
 
 const wholeMs = 60_000;
 const leaderMs = 10_000;

@@ -6,8 +6,8 @@
  */
 import { parseArgs } from "node:util";
 import { Ledger } from "../../lab/ledger.ts";
-import { HostsLab } from "../live/hosts_lab.ts";
-import type { HostNode } from "../live/hosts_lab_node.ts";
+import { HostsLab } from "../live/support/hosts_lab.ts";
+import type { HostNode } from "../live/support/hosts_lab_node.ts";
 import { act } from "./act.ts";
 import { faultNamed } from "./menu.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";

@@ -18,28 +18,28 @@ export type Part = typeof parts[number];
 
 /** The live files of `make test`, longest first. `make test-all` runs every file, listed or not. */
 export const gate: readonly string[] = [
-  "proof",
-  "rebuild",
-  "backup",
-  "dashboard",
-  "recovery",
-  "security",
-  "haproxy",
-  "adoption",
-  "upgrade",
-  "ordinary",
-  "rewind",
-  "failover",
-  "series",
-  "release",
-  "errant_adopted",
-  "operations",
-  "witness",
-  "address",
-  "database",
-  "single_file",
-  "agent_locked_out",
-  "safety",
+  "failover/proof",
+  "rebuild/rebuild",
+  "backup/backup",
+  "monitoring/dashboard",
+  "recovery/recovery",
+  "security/security",
+  "clients/haproxy",
+  "adoption/adoption",
+  "install/upgrade",
+  "install/ordinary",
+  "rejoin/rewind",
+  "failover/failover",
+  "install/series",
+  "adoption/release",
+  "rejoin/errant_adopted",
+  "commands/operations",
+  "membership/witness",
+  "clients/address",
+  "mysql/database",
+  "install/single_file",
+  "security/agent_locked_out",
+  "support/safety",
 ].map(livePath);
 
 /** Other files that only `make test-all` runs. This one tests the simulator, and takes minutes. */
@@ -47,12 +47,12 @@ const beyondGate: readonly string[] = ["tests/sim/injected_test.ts"];
 
 /** Files whose network namespaces an ordinary user can create inside a user namespace. */
 export const rootless: readonly string[] = [
-  "address",
-  "proof",
+  "clients/address",
+  "failover/proof",
 ].map(livePath);
 
 /** Files that saturate the CPU and write gigabytes: they run last, alone, and on the disk. */
-export const exclusive: readonly string[] = ["load"].map(livePath);
+export const exclusive: readonly string[] = ["failover/load"].map(livePath);
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
@@ -78,7 +78,7 @@ export interface Selection {
 export function partOf(path: string): Part {
   if (path === "tests/tidy_test.ts") return "tidy";
   if (path.startsWith("tests/sim/")) return "simulation";
-  const name = /(?:^|\/)tests\/live\/(.*)/.exec(path)?.[1];
+  const name = /(?:^|\/)tests\/live\/(?:\w+\/)?(.*)/.exec(path)?.[1];
   if (name === undefined) return isPure(path) ? "pure" : "rest";
   return liveParts.find(([, pattern]) => pattern.test(name))?.[0] ?? "live";
 }

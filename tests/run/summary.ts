@@ -1,5 +1,5 @@
 /** The last lines of a run: times, skips, retries, failures and the totals. */
-import { whyOnlyInAll } from "../live/thorough.ts";
+import { whyOnlyInAll } from "../live/support/thorough.ts";
 import type { Result, Skip } from "./result.ts";
 
 /** The result of a job, as it is stored for a resumed run. */

@@ -1,0 +1,179 @@
+/** `xenon cluster release` on adopted servers under writes. */
+import assert from "node:assert/strict";
+import type { ReleasePlan } from "../../../agent/adoption/wire_release.ts";
+import { poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { dialectOf } from "../../../mysql/sql/dialect.ts";
+import { succeeded } from "../../../lib/process.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import { callAgent } from "../support/agent_call.ts";
+import {
+  ExistingTopology,
+  replicationAccount,
+  replicationOf,
+  sql,
+} from "../support/existing_topology.ts";
+import { assertSafe } from "../support/safety.ts";
+import { testWithSeries } from "../support/series.ts";
+import { whyNotNow } from "../support/thorough.ts";
+import { skippable } from "../../programs.ts";
+
+const waitMs = 60_000;
+
+async function xenon(existing: ExistingTopology, node: LabNode, line: string): Promise<string> {
+  const result = await existing.xenon(node, ...line.split(" "));
+  assert.ok(succeeded(result), `${line}: ${result.stdoutTail}${result.stderrTail}`);
+  return result.stdoutTail;
+}
+
+async function adopt(existing: ExistingTopology): Promise<void> {
+  await existing.startAgents();
+  await xenon(existing, existing.db(3), `cluster add ${existing.db(1).id},${existing.db(2).id}`);
+  assert.ok(await existing.lab.waitHealthy(waitMs), "The cluster is not healthy");
+  assert.equal(await existing.lab.leader(), existing.primary);
+}
+
+async function assertRoles(existing: ExistingTopology, user: string): Promise<void> {
+  const primary = await replicationOf(existing.primary);
+  assert.deepEqual([primary.readOnly, primary.channels], [false, []]);
+  for (const node of existing.replicas) {
+    const roleOf = async () => {
+      const { readOnly, channels: [channel] } = await replicationOf(node);
+      return [readOnly, channel?.user, channel?.receiver, channel?.applier];
+    };
+    await poll(waitMs, async () => (await roleOf())[2] === "running" || null);
+    assert.deepEqual(await roleOf(), [true, user, "running", "running"], node.name);
+  }
+}
+
+async function accounts(node: LabNode): Promise<readonly unknown[]> {
+  const query = "SELECT User FROM mysql.user WHERE User REGEXP '^(repl|xenon)' ORDER BY User";
+  return (await sql(node, query)).map(({ User }) => User);
+}
+
+/** Does what the output leaves to the operator. */
+function editOptionFiles(output: string): void {
+  for (const [, line, file = "", text = ""] of output.matchAll(/line (\d+) of (\S+) to "(.*)"/g)) {
+    const lines = Deno.readTextFileSync(file).split("\n");
+    Deno.writeTextFileSync(file, lines.with(Number(line) - 1, text).join("\n"));
+  }
+}
+
+async function releaseAndRestart(mysqld?: string): Promise<void> {
+  await using existing = await ExistingTopology.open(mysqld === undefined ? {} : { mysqld });
+  const { primary, nodes } = existing;
+  await adopt(existing);
+  // The lines that the manual recommends for members.
+  const lines = "\nskip-slave-start\nsuper_read_only = ON\n";
+  for (const { sandbox } of [primary, existing.db(1)]) {
+    Deno.writeTextFileSync(sandbox.myCnfPath, lines, { append: true });
+  }
+  await using writer = await existing.startWriter();
+  const planned = await xenon(existing, existing.db(1), "cluster release --dry-run");
+  assert.match(planned, /DROP USER.*\s+UNINSTALL PLUGIN/);
+  assert.equal((await primary.status())?.role, "LEADER");
+  assert.equal((await primary.status())?.pause, null);
+
+  const output = await xenon(existing, existing.db(1), "cluster release");
+  await assertRoles(existing, "repl_plain");
+  assert.equal(await primary.open(), true, "Load balancers lose the primary");
+  for (const node of nodes) {
+    const { semiSyncSource, semiSyncReplica } = await replicationOf(node);
+    assert.deepEqual([semiSyncSource, semiSyncReplica], [null, null], output);
+    assert.equal((await node.status())?.cluster, null);
+  }
+  const { stopReplica } = dialectOf(primary.sandbox.version);
+  for (const node of existing.replicas) await sql(node, stopReplica);
+  const { commits } = writer.report;
+  assert.ok(await poll(waitMs, () => Promise.resolve(writer.report.commits > commits + 5 || null)));
+  assert.deepEqual((await writer.stop()).errors, []);
+
+  assert.equal(/change line/.test(output), !has(primary.sandbox.version, "SET PERSIST"), output);
+  editOptionFiles(output);
+  await existing.restartServer(primary);
+  await Promise.all(existing.replicas.map((node) => existing.restartServer(node)));
+  await assertRoles(existing, "repl_plain");
+  await sql(primary, "DELETE FROM shop.items WHERE id = 1");
+  await existing.assertSameData();
+  for (const node of nodes) assert.deepEqual(await accounts(node), ["repl", "repl_plain"]);
+  assert.match(await xenon(existing, primary, "cluster release"), /already released/);
+
+  if (has(primary.sandbox.version, "SET PERSIST")) await assertRestartsReadOnly(existing);
+  else await adopt(existing);
+}
+
+/** What the release persisted must not let a member start writable after another adoption. */
+async function assertRestartsReadOnly(existing: ExistingTopology): Promise<void> {
+  const { primary, nodes } = existing;
+  // MySQL applies persisted variables in the order of their timestamps. This one is from a clock
+  // that was set back afterwards.
+  await sql(primary, "SET timestamp = UNIX_TIMESTAMP() + 3600", "SET PERSIST_ONLY read_only = OFF");
+  await adopt(existing);
+  await existing.stopAgents(nodes, "SIGKILL");
+  await existing.restartServer(primary);
+  const persisted = Deno.readTextFileSync(`${primary.sandbox.dataDirectory}/mysqld-auto.cnf`);
+  const { superReadOnly } = await replicationOf(primary);
+  assertSafe(superReadOnly, `The server started writable with ${persisted}`);
+}
+
+Deno.test("a release leaves plain replication that survives restarts and can be adopted again", () =>
+  releaseAndRestart());
+
+for (const series of ["8.4", "8.0", "5.7"] as const) {
+  await testWithSeries(
+    `a release on MySQL ${series}`,
+    { series: [series], later: whyNotNow },
+    (_, [mysqld]) => releaseAndRestart(mysqld),
+  );
+}
+
+const interrupted =
+  "an interrupted release is finished by a second run, and keeps the operator's semi-sync";
+
+Deno.test(skippable(interrupted, whyNotNow), async () => {
+  await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
+  const { primary, nodes, lab } = existing;
+  Deno.writeTextFileSync(`${lab.directory}/replication.password`, replicationAccount.password);
+  await adopt(existing);
+  await using writer = await existing.startWriter();
+
+  await existing.stopAgents([existing.db(1)], "SIGKILL");
+  const blocked = await existing.xenon(primary, "cluster", "release", "--force");
+  assert.ok(!succeeded(blocked) && blocked.stderrTail.includes(existing.db(1).id));
+  assert.equal((await primary.status())?.pause, null);
+  await existing.startAgents();
+  assert.ok(await lab.waitHealthy(waitMs));
+
+  // The command's first two steps, after which every agent is killed.
+  const { cluster, term } = await primary.status() ?? assert.fail("No status");
+  const plan: ReleasePlan = {
+    ...{ cluster: cluster ?? "", term, members: nodes.map(({ id }) => id), primary: primary.id },
+    ...{ user: "repl", createsAccount: false, semiSync: true },
+    source: { host: "127.0.0.1", port: primary.sandbox.port },
+  };
+  await xenon(existing, primary, "cluster pause");
+  for (const node of [primary, existing.db(1)]) {
+    await callAgent(lab, node, { method: "release.detach", params: { plan } });
+  }
+  await existing.stopAgents(nodes, "SIGKILL");
+  await existing.startAgents();
+  const add = await existing.xenon(primary, "cluster", "add", existing.db(1).id);
+  assert.match(add.stderrTail, /release is not finished/);
+
+  const resume = await existing.xenon(existing.db(3), "cluster", "resume");
+  assert.match(resume.stderrTail, /has left the cluster/);
+
+  await xenon(existing, existing.db(3), "cluster release");
+  await assertRoles(existing, "repl");
+  const { enabled, timeoutMs, waitPoint } = (await replicationOf(primary)).semiSyncSource ?? {};
+  assert.deepEqual([enabled, timeoutMs, waitPoint], [true, 1_000, "AFTER_COMMIT"]);
+  assert.deepEqual(await accounts(primary), ["repl"]);
+  assert.deepEqual((await writer.stop()).errors, []);
+  await existing.assertSameData();
+
+  // After a reboot an agent may be the one that starts its server.
+  await existing.stopAgents([primary]);
+  await primary.sandbox.server.shutdown({ termMs: waitMs });
+  await existing.startAgents([primary]);
+  await assertRoles(existing, "repl");
+});

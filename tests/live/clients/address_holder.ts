@@ -1,0 +1,59 @@
+/**
+ * Holds a virtual IP as an agent does, for the tests that freeze or kill the holder:
+ *
+ *     deno run -A address_holder.ts ADDRESS PREFIX INTERFACE LEASE_MS LEADERSHIP_MS [mute]
+ *
+ * With "mute" it has no watchdog. It prints "taken", and "given up" if its leadership expired while
+ * it was frozen.
+ */
+import { raisePriority } from "../../../agent/host/priority.ts";
+import { createClock } from "../../../lib/real_clock.ts";
+import { VipLease } from "../../../agent/vip/lease.ts";
+import { VipWatchdog } from "../../../agent/vip/watchdog.ts";
+
+export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
+/** The heartbeat interval of a simulated quorum that always responds. */
+const askEveryMs = 100;
+
+if (import.meta.main) await hold(Deno.args);
+
+async function hold(words: readonly string[]): Promise<void> {
+  const [address = "", prefix, name = "", leaseMs, leadership, mute] = words;
+  const leadershipMs = Number(leadership);
+  raisePriority();
+  const clock = createClock();
+  let confirmedAt = clock.now();
+  const vip = { address, prefix: Number(prefix), interface: name, leaseMs: Number(leaseMs) };
+  const virtual = new VipLease({
+    vip,
+    will: mute === "mute" ? noWill : new VipWatchdog(vip),
+    clock,
+    log: { write: (_level, sentence) => report(sentence) },
+    leadershipMs,
+    confirmedAt: () => confirmedAt,
+    paused: () => false,
+  });
+  const timer = setInterval(async () => {
+    if (clock.now() - confirmedAt < leadershipMs) {
+      confirmedAt = clock.now();
+      return virtual.renew();
+    }
+    clearInterval(timer);
+    await virtual.drop();
+    report("given up");
+  }, askEveryMs);
+  const { signal } = new AbortController();
+  const opened = Promise.resolve();
+  await virtual.take({
+    oldLeaderSilentMs: null,
+    released: true,
+    sincePauseMs: null,
+    opened,
+    signal,
+  });
+  report("taken");
+}
+
+function report(sentence: string): void {
+  Deno.stdout.writeSync(new TextEncoder().encode(`${sentence}\n`));
+}

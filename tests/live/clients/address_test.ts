@@ -1,0 +1,404 @@
+/** The virtual IP in the kernels of namespace hosts, as their neighbours see it. */
+import assert from "node:assert/strict";
+import { VipLease } from "../../../agent/vip/lease.ts";
+import { createClock, pause } from "../../../lib/real_clock.ts";
+import {
+  connectedCommand,
+  refusalMs,
+  resetCommand,
+} from "../../../agent/vip/client_reset_commands.ts";
+import type { Claim } from "../../../agent/vip/vip.ts";
+import { run, startDetached, succeeded } from "../../../lib/process.ts";
+import { noWill } from "./address_holder.ts";
+import { type Host, hostInterface, HostNetwork, testWithHosts } from "../support/hosts.ts";
+import { must } from "../support/hosts_sweep.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { whyNotRealRoot } from "../../programs.ts";
+
+/** Long enough for a renewal on a busy machine. */
+const leaseMs = 3_000;
+/** The kernel may be a third of a second late, and a busy machine later. */
+const lateMs = leaseMs;
+const leadershipMs = leaseMs / 2;
+const patienceMs = 60_000;
+/** Entering a namespace for each command takes extra time. */
+const commandFactor = 10;
+const clock = createClock();
+
+/** One host's virtual IP. This process holds it by running commands in the host. */
+class Holder implements AsyncDisposable {
+  readonly host: Host;
+  readonly warnings: string[] = [];
+  /** Awaited before each command that adds the address. */
+  delay: Promise<void> | null = null;
+  confirmedAt = clock.now();
+  /** A prefix for each command. */
+  prefix: readonly string[] = [];
+  readonly address: VipLease;
+  readonly #timer: ReturnType<typeof setInterval>;
+  #confirming = true;
+
+  constructor(host: Host, address: string, name = hostInterface) {
+    this.host = host;
+    this.address = new VipLease({
+      vip: { address, prefix: address.includes(":") ? 64 : 24, interface: name, leaseMs },
+      // The watchdog would run outside the host.
+      will: noWill,
+      clock,
+      log: {
+        write: (level, sentence) => {
+          if (level === "warning" || level === "error") this.warnings.push(sentence);
+        },
+      },
+      leadershipMs,
+      confirmedAt: () => this.#confirming ? clock.now() : this.confirmedAt,
+      dismissMs: patienceMs,
+      paused: () => false,
+      runCommand: async (command, options) => {
+        if (`${command.join(" ")}${options.stdin}`.includes("replace")) await this.delay;
+        const deadlineMs = commandFactor * options.deadlineMs;
+        return await run(host.command([...this.prefix, ...command]), { ...options, deadlineMs });
+      },
+      // This process is not in the host.
+      kernel: {
+        send: async (to) =>
+          void await must(host.command(["bash", "-c", `echo > /dev/udp/${to}/9`])),
+        neighbours: () => must(host.command(["cat", "/proc/net/arp"])),
+      },
+    });
+    this.#timer = setInterval(() => this.address.renew(), 50);
+  }
+
+  /** Simulates a quorum that stops responding, without notifying the holder. */
+  forget(): void {
+    this.#confirming = false;
+    this.confirmedAt = clock.now();
+  }
+
+  async take(changes: Partial<Claim> = {}): Promise<void> {
+    const { signal } = new AbortController();
+    const opened = Promise.resolve();
+    const claim = { oldLeaderSilentMs: 60_000, released: true, sincePauseMs: null, opened, signal };
+    await this.address.take({ ...claim, ...changes });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#timer);
+    this.delay = null;
+    this.prefix = [];
+    await this.address.drop();
+  }
+}
+
+/** Returns the milliseconds until the condition holds; fails after `patienceMs`. */
+async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<number> {
+  const startedAt = performance.now();
+  while (!await holds()) {
+    assert.ok(performance.now() - startedAt < patienceMs, `Timed out: ${what}`);
+    await pause(20);
+  }
+  return performance.now() - startedAt;
+}
+
+async function reaches(from: Host, to: string): Promise<boolean> {
+  const ping = ["ping", "-n", "-q", "-c", "1", "-W", "1", to];
+  return succeeded(await from.run(ping, { deadlineMs: patienceMs }));
+}
+
+/** A client connected to a server that never sends a greeting, like a frozen one. */
+async function waitBehind(host: Host, client: Host, address: string) {
+  const listen = `Deno.listen({ hostname: "${address}", port: 3306 }); ` +
+    `setTimeout(Deno.exit, ${patienceMs})`;
+  const server = [Deno.execPath(), "eval", listen];
+  await startDetached(host.command(server), { outputFile: "/dev/null" });
+  const isThere = (state: string) => async () =>
+    (await must(host.command(["ss", "-Htn", ...state.split(" ")]))).includes(":3306");
+  await until("the server listens", isThere("state listening"));
+  const command = ["bash", "-c", `exec 3<>/dev/tcp/${address}/3306; read -u 3`];
+  const told = client.run(command, { deadlineMs: patienceMs }).then(({ stderrTail }) => stderrTail);
+  await until("the client is connected", isThere("state established"));
+  return { told };
+}
+
+/** The hardware address of a host's interface. */
+async function hardwareOf(host: Host): Promise<string> {
+  const text = await must(["ip", "-n", host.namespace, "-o", "link", "show", hostInterface]);
+  return /link\/ether (\S+)/.exec(text)?.[1] ?? "";
+}
+
+/** The MAC address in a host's neighbour table for an IP address. */
+async function believed(host: Host, address: string): Promise<string> {
+  const text = await must(["ip", "-n", host.namespace, "neigh", "show", address]);
+  return /lladdr (\S+)/.exec(text)?.[1] ?? "";
+}
+
+for (const family of ["four", "six"] as const) {
+  const version = family === "four" ? "IPv4" : "IPv6";
+
+  await testWithHosts(
+    `an ${version} address moves, and is announced to a neighbour`,
+    async () => {
+      await using network = await HostNetwork.open(2);
+      const [one, two, address] = [network.host(1), network.host(2), network.virtual[family]];
+      await using first = new Holder(one, address);
+      await using second = new Holder(two, address);
+      await first.address.removeAtBoot();
+      await first.take();
+      await until("the client reaches it", () => reaches(network.client, address));
+      assert.equal(await believed(network.client, address), await hardwareOf(one));
+      await pause(2 * leaseMs);
+      assert.ok(await one.has(address) && first.address.holds(), "it was renewed");
+
+      await first.address.drop();
+      assert.ok(!await one.has(address));
+      assert.ok(
+        await one.has(family === "four" ? one.address : one.address6),
+        "the host keeps its own address",
+      );
+      const startedAt = performance.now();
+      await second.take({ oldLeaderSilentMs: 0 });
+      const tookMs = performance.now() - startedAt;
+      const hardware = await hardwareOf(two);
+      // The client sends nothing here, so it can only learn from an announcement.
+      await until("the neighbour knows", async () => {
+        return await believed(network.client, address) === hardware;
+      });
+      assert.ok(await reaches(network.client, address));
+      // An address that was not released takes a whole lease to acquire.
+      assert.ok(tookMs < leaseMs, `taking a released address took ${tookMs} ms`);
+      assert.deepEqual([...first.warnings, ...second.warnings], []);
+    },
+  );
+
+  await testWithHosts(
+    `clients of an ${version} address that has left are refused, not left waiting`,
+    async () => {
+      await using network = await HostNetwork.open(1);
+      const [host, address] = [network.host(1), network.virtual[family]];
+      await using holder = new Holder(host, address);
+      const connect = ["bash", "-c", `exec 3<>/dev/tcp/${address}/3306`];
+      await holder.take();
+      await until("the client reaches it", () => reaches(network.client, address));
+      const waiting = await waitBehind(host, network.client, address);
+      await holder.address.drop();
+      assert.match(await waiting.told, /reset by peer/, "the client kept waiting");
+      const { ended, stderrTail } = await network.client.run(connect, { deadlineMs: refusalMs });
+      assert.match(stderrTail, /refused/, `the client ended by ${ended.how}`);
+
+      // A leftover rule would reject clients after the address returns.
+      await holder.take();
+      assert.equal(await must(host.command(["nft", "list", "tables"])), "");
+      assert.deepEqual(holder.warnings, []);
+    },
+  );
+
+  await testWithHosts(
+    `the kernel lists connected and reset ${version} clients`,
+    async () => {
+      await using network = await HostNetwork.open(1);
+      const [host, address] = [network.host(1), network.virtual[family]];
+      await using holder = new Holder(host, address);
+      await holder.take();
+      await until("the client reaches it", () => reaches(network.client, address));
+      const place = { address, interface: hostInterface };
+      const lists = async (command: readonly string[]) => await must(host.command(command)) !== "";
+      const waiting = await waitBehind(host, network.client, address);
+      assert.ok(await lists(connectedCommand(place)));
+      assert.ok(
+        await lists(resetCommand(place)),
+        "the kernel lists the connections that it resets",
+      );
+      assert.ok(!await lists(connectedCommand(place)), "listening sockets are not listed");
+      await waiting.told;
+    },
+  );
+
+  await testWithHosts(`an ${version} address that another host keeps is not taken`, async () => {
+    await using network = await HostNetwork.open(2);
+    const [one, two, address] = [network.host(1), network.host(2), network.virtual[family]];
+    const place = [`${address}/${family === "four" ? 24 : 64}`, "dev", hostInterface];
+    await must(["ip", "-n", two.namespace, "addr", "add", ...place]);
+    await until("it is there", () => reaches(one, address));
+    await using holder = new Holder(one, address);
+    const hardware = await hardwareOf(two);
+    await assert.rejects(holder.take({ released: false }), (error: Error) => {
+      return error.message.toLowerCase().includes(
+        `another host has it (mac address ${hardware}):`,
+      );
+    });
+    assert.ok(!await one.has(address));
+    await must(["ip", "-n", two.namespace, "addr", "del", ...place]);
+    await holder.take({ released: false });
+    assert.ok(await one.has(address));
+  });
+}
+
+await testWithHosts("a host keeps its own address when its network is restarted", async () => {
+  await using network = await HostNetwork.open(1);
+  const [host, address] = [network.host(1), network.virtual.four];
+  await using holder = new Holder(host, address);
+  for (const promote of [0, 1]) {
+    const setting = `net.ipv4.conf.all.promote_secondaries=${promote}`;
+    await must(host.command(["sysctl", "-qw", setting]));
+    for (const back of ["the virtual IP", "its own address"]) {
+      await holder.take();
+      await must(["ip", "-n", host.namespace, "addr", "flush", "dev", hostInterface]);
+      if (back === "the virtual IP") await until("it is back", () => host.has(address));
+      await host.configure();
+      await until("clients reach it", () => reaches(network.client, address));
+      const route = ["ip", "-n", host.namespace, "route", "get", network.client.address];
+      assert.match(
+        await must(route),
+        new RegExp(`src ${host.address} `),
+        "the source of the host's own connections",
+      );
+      await holder.address.drop();
+      assert.ok(!await host.has(address));
+      assert.ok(
+        await host.has(host.address),
+        `the host keeps its own address: ${setting}, ${back} first`,
+      );
+    }
+  }
+  await holder.take();
+  holder.forget();
+  await until("the kernel removed it", async () => !await host.has(address));
+  assert.ok(await host.has(host.address));
+});
+
+await testWithHosts(
+  "an address outside of the host's networks is reached by its route",
+  async () => {
+    await using network = await HostNetwork.open(2);
+    const [one, two] = [network.host(1), network.host(2)];
+    const address = "10.214.0.100";
+    await must(["ip", "-n", two.namespace, "addr", "add", "10.214.0.2/24", "dev", hostInterface]);
+    await using holder = new Holder(one, address);
+    await must(["ip", "-n", two.namespace, "addr", "add", `${address}/24`, "dev", hostInterface]);
+    await assert.rejects(holder.take({ released: false }), /another host has it/);
+    await must(["ip", "-n", two.namespace, "addr", "del", `${address}/24`, "dev", hostInterface]);
+    await holder.take({ released: false });
+    assert.ok(await reaches(two, address));
+    await holder.address.drop();
+    const routes = await must(["ip", "-n", one.namespace, "route"]);
+    assert.ok(!routes.includes("10.214"), "the route is removed with the address");
+  },
+);
+
+await testWithHosts("an IPv6 address is not the source of the host's own connections", async () => {
+  await using network = await HostNetwork.open(1);
+  const [host, address] = [network.host(1), network.virtual.six];
+  await using holder = new Holder(host, address);
+  await holder.take();
+  const route = ["ip", "-n", host.namespace, "-6", "route", "get", network.client.address6];
+  assert.match(await must(route), new RegExp(`src ${host.address6} `));
+});
+
+for (const mute of [[], ["mute"]]) {
+  const how = mute.length === 0 ? "and its clients are reset" : "by the kernel alone";
+  await testWithHosts(`a frozen or killed holder loses the address, ${how}`, async () => {
+    using directory = new TemporaryDirectory();
+    await using network = await HostNetwork.open(1);
+    const [host, address] = [network.host(1), network.virtual.four];
+    const outputFile = `${directory.path}/holder`;
+    const program = new URL("./address_holder.ts", import.meta.url).pathname;
+    const settings = [address, "24", hostInterface, String(leaseMs), String(leadershipMs), ...mute];
+    const start = () => {
+      const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings];
+      return startDetached(host.command(command), { outputFile });
+    };
+    const said = (word: string) => Deno.readTextFileSync(outputFile).includes(word);
+
+    for (const signal of ["SIGSTOP", "SIGKILL"] as const) {
+      Deno.writeTextFileSync(outputFile, "");
+      const pid = await start();
+      await until("it is taken", () => said("taken"));
+      await pause(2 * leaseMs);
+      assert.ok(await host.has(address), "it is renewed");
+      const client = mute.length > 0 ? null : await waitBehind(host, network.client, address);
+      Deno.kill(pid, signal);
+      const isGone = async () => !await host.has(address);
+      const goneMs = await until(`it is gone after ${signal}`, isGone);
+      assert.ok(goneMs < leaseMs + lateMs, `${signal}: gone after ${goneMs} ms`);
+      if (client !== null) assert.match(await client.told, /reset by peer/);
+      if (signal === "SIGKILL") continue;
+      Deno.kill(pid, "SIGCONT");
+      await until("it notices", () => said("given up"));
+      assert.ok(!await host.has(address), "it does not come back");
+      await host.signalAll("SIGKILL");
+    }
+  });
+}
+
+await testWithHosts(
+  "an agent that renews late serves clients again immediately",
+  async () => {
+    using directory = new TemporaryDirectory();
+    await using network = await HostNetwork.open(1);
+    const [host, address] = [network.host(1), network.virtual.four];
+    const program = new URL("./address_holder.ts", import.meta.url).pathname;
+    // Its leadership outlives the address, as with a long election timeout.
+    const settings = [address, "24", hostInterface, "1000", "60000"];
+    const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings];
+    const pid = await startDetached(host.command(command), {
+      outputFile: `${directory.path}/holder`,
+    });
+    const isGone = async () => !await host.has(address);
+    await until("it is taken", () => host.has(address));
+    await pause(1_000);
+    Deno.kill(pid, "SIGSTOP");
+    await until("it is gone", isGone);
+    Deno.kill(pid, "SIGCONT");
+    await until("it is back", () => host.has(address));
+    const tables = () => must(host.command(["nft", "list", "tables"]));
+    const admittedMs = await until("clients are admitted", async () => await tables() === "");
+    assert.ok(admittedMs < refusalMs / 2, `clients were refused for ${admittedMs} ms more`);
+  },
+);
+
+await testWithHosts("a delayed renewal does not bring the address back", async () => {
+  await using network = await HostNetwork.open(1);
+  const [host, address] = [network.host(1), network.virtual.four];
+  await using holder = new Holder(host, address);
+  await holder.take();
+  const gate = Promise.withResolvers<void>();
+  holder.delay = gate.promise;
+  await pause(leaseMs / 2);
+  holder.forget();
+  await until("the kernel removed it", async () => !await host.has(address));
+  await until("the leadership is over", () => clock.now() - holder.confirmedAt > leadershipMs);
+  gate.resolve();
+  await until("the late command is undone", () => holder.warnings.length > 0);
+  await until("it is gone", async () => !await host.has(address));
+  assert.match(holder.warnings.join("\n"), /its renewal came too late/);
+  await pause(200);
+  assert.ok(!await host.has(address));
+});
+
+await testWithHosts("an interface can be given by an alternative name", async () => {
+  await using network = await HostNetwork.open(1);
+  const [host, address] = [network.host(1), network.virtual.four];
+  const device = ["dev", hostInterface];
+  await must(host.command(["ip", "link", "property", "add", ...device, "altname", "enp0s5"]));
+  await using holder = new Holder(host, address, "enp0s5");
+  await holder.address.removeAtBoot();
+  await holder.take();
+  assert.ok(await host.has(address) && holder.address.holds());
+});
+
+await testWithHosts(
+  "an agent without the privilege to add addresses reports that at startup",
+  async () => {
+    await using network = await HostNetwork.open(1);
+    await using holder = new Holder(network.host(1), network.virtual.four);
+    const nobody = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--"];
+    holder.prefix = nobody;
+    await assert.rejects(
+      holder.address.removeAtBoot(),
+      /capabilities CAP_NET_ADMIN and CAP_NET_RAW/,
+    );
+    holder.prefix = [];
+    await holder.address.removeAtBoot();
+  },
+  whyNotRealRoot(),
+);

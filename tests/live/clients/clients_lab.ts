@@ -1,0 +1,146 @@
+/** What the tests and the benchmark of client connections share: HAProxy, switchovers and verdicts. */
+import assert from "node:assert/strict";
+import { type Load, mysql2Load, type Results, type Target } from "../../../bench/clients/loads.ts";
+import { poll } from "../../../lab/lab.ts";
+import { tableName } from "../../../lab/workload.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import type { Host } from "../support/hosts.ts";
+import type { HostsLab } from "../support/hosts_lab.ts";
+import type { HostNode } from "../support/hosts_lab_node.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { assertSafe, assertSameData } from "../support/safety.ts";
+
+export const patienceMs = 60_000;
+export const limit = { deadlineMs: 20_000 } as const;
+
+/** HAProxy can switch to its own account only if the package is installed and this is the real root. */
+function haproxyUserFlags(): readonly string[] {
+  const installed = /^haproxy:/m.test(Deno.readTextFileSync("/etc/passwd"));
+  return installed && Deno.uid() === 0 && Deno.statSync("/").uid === 0 ? [] : ["--user", ""];
+}
+
+function startHaproxy(config: string, host: Host): AsyncDisposable {
+  const directory = new TemporaryDirectory();
+  const path = `${directory.path}/haproxy.cfg`;
+  Deno.writeTextFileSync(path, config);
+  // With -db it stays in the foreground.
+  const [program = "", ...args] = host.command(["haproxy", "-db", "-f", path]);
+  const silent = { stdin: "null", stdout: "null", stderr: "null" } as const;
+  const checked = new Deno.Command("haproxy", { args: ["-c", "-f", path] }).outputSync();
+  const warnings = new TextDecoder().decode(checked.stderr);
+  assert.ok(checked.success && warnings === "", `HAProxy rejects ${config}${warnings}`);
+  const child = new Deno.Command(program, { args, ...silent }).spawn();
+  return {
+    async [Symbol.asyncDispose]() {
+      child.kill("SIGKILL");
+      await child.status;
+      directory[Symbol.dispose]();
+    },
+  };
+}
+
+export function outputOf(result: ProcessResult): string {
+  assert.ok(succeeded(result), `${describeResult(result)}\n${result.stderrTail}`);
+  return result.stdoutTail;
+}
+
+/** Runs HAProxy on the client host, by default with the output of `xenon config haproxy`. */
+export async function haproxyOnClient(
+  lab: HostsLab,
+  config?: string,
+): Promise<AsyncDisposable & { readonly target: Target }> {
+  const { client } = lab.network;
+  const leader = await lab.leader(patienceMs);
+  const words = ["config", "haproxy", ...haproxyUserFlags()];
+  const text = config ?? outputOf(await leader.xenon(words, patienceMs));
+  const proxy = startHaproxy(text, client);
+  const target = { ...lab.account, host: client.address, port: 3306 };
+  await reaches(target, [await serverIdOf(leader)]);
+  return { ...proxy, target };
+}
+
+/** Waits until all replicas follow the primary, and returns it. */
+export async function primaryOf(lab: HostsLab): Promise<HostNode> {
+  assert.ok(await lab.whole(patienceMs), await lab.sentences());
+  return await lab.leader(patienceMs);
+}
+
+export async function switchOver(primary: HostNode): Promise<void> {
+  outputOf(await primary.xenon(["cluster", "switchover", "--yes"], patienceMs));
+}
+
+/** Switches over under four times the benchmark's load, so that commits are in progress. */
+export async function switchesUnderLoad(
+  lab: HostsLab,
+  target: Target,
+  count: number,
+): Promise<void> {
+  const load = mysql2Load(target, 5);
+  try {
+    for (let done = 0; done < count; done++) {
+      await written(load);
+      await switchOver(await primaryOf(lab));
+    }
+    await written(load);
+  } finally {
+    await load[Symbol.asyncDispose]();
+  }
+  const primary = await primaryOf(lab);
+  const ambiguous = await ambiguousCommits(primary, load.results);
+  assertSafe(ambiguous.length === 0, `Committed writes got errors: ${JSON.stringify(ambiguous)}`);
+  await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
+}
+
+export function connect(target: Target): Promise<Connection> {
+  return Connection.connect({ ...target, connectMs: limit.deadlineMs });
+}
+
+export async function serverIdOf(node: Pick<HostNode, "root">): Promise<number> {
+  await using connection = await node.root(limit.deadlineMs);
+  return await serverBehind(connection);
+}
+
+export async function serverBehind(connection: Connection): Promise<number> {
+  const [row] = await connection.query("SELECT @@server_id AS id", limit);
+  return Number(row?.["id"]);
+}
+
+/** Waits until six new connections in a row reach one of these servers. */
+export async function reaches(target: Target, serverIds: readonly number[]): Promise<void> {
+  let streak = 0;
+  let last: unknown;
+  const reached = await poll(patienceMs, async () => {
+    try {
+      await using connection = await connect(target);
+      last = await serverBehind(connection);
+    } catch (error) {
+      last = error;
+    }
+    streak = serverIds.includes(last as number) ? streak + 1 : 0;
+    return streak >= 6 || null;
+  });
+  assert.ok(reached, `port ${target.port} leads to ${last}, not to server ${serverIds}`);
+}
+
+/** Waits until the load has written `count` more rows. */
+export async function written({ results }: Load, count = 25): Promise<void> {
+  const wanted = results.succeeded.length + count;
+  const done = await poll(patienceMs, () => {
+    return Promise.resolve(results.succeeded.length >= wanted || null);
+  });
+  assert.ok(done, `the application does not write: ${results.failed.at(-1)?.error}`);
+}
+
+/** The failed requests whose row exists. Throws a SafetyError if the row of a success is missing. */
+export async function ambiguousCommits(
+  primary: Pick<HostNode, "root">,
+  results: Results,
+): Promise<Results["failed"]> {
+  await using connection = await primary.root(limit.deadlineMs);
+  const rows = await connection.query(`SELECT number FROM ${tableName}`, limit);
+  const present = new Set(rows.map((row) => Number(row["number"])));
+  const lost = results.succeeded.filter(({ number }) => !present.has(number));
+  assertSafe(lost.length === 0, `${lost.length} acknowledged writes are lost`);
+  return results.failed.filter(({ number }) => present.has(number));
+}

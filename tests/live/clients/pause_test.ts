@@ -1,0 +1,43 @@
+/** Clients of the virtual IP are unaffected when the leader's agent is replaced during a pause. */
+import assert from "node:assert/strict";
+import { tableName } from "../../../lab/workload.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { pause } from "../../../lib/real_clock.ts";
+import { testWithHosts } from "../support/hosts.ts";
+import { HostsLab } from "../support/hosts_lab.ts";
+import { mysqlPort } from "../support/hosts_member.ts";
+
+const patienceMs = 60_000;
+/** Longer than the address's lease without a pause, and longer than an election. */
+const withoutAgentMs = 2_500;
+
+await testWithHosts(
+  "during a pause, the virtual IP and its connections outlive the agent",
+  async () => {
+    await using lab = await HostsLab.open(3, { ownDisks: false });
+    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    const leader = await lab.leader(patienceMs);
+    const place = { host: lab.address, port: mysqlPort, connectMs: patienceMs };
+    await using client = await Connection.connect({ ...lab.account, ...place });
+    let next = 1;
+    const write = () =>
+      client.change(`INSERT INTO ${tableName} (number) VALUES (?)`, {
+        deadlineMs: patienceMs,
+        values: [next++],
+      });
+    await write();
+    const paused = await leader.xenon(["cluster", "pause", "--for", "10m"], patienceMs);
+    assert.ok(succeeded(paused), describeResult(paused));
+    // The first signal follows the command immediately, as in a script.
+    for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+      leader.signalAgent(signal);
+      await pause(withoutAgentMs);
+      await write();
+      await leader.startAgent();
+      assert.equal(await lab.leader(patienceMs), leader);
+      await pause(withoutAgentMs);
+      await write();
+    }
+  },
+);

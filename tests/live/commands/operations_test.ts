@@ -1,0 +1,401 @@
+/** The server and account commands of the real program, on a real cluster. */
+import assert from "node:assert/strict";
+import { type Lab, poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import { dialectOf } from "../../../mysql/sql/dialect.ts";
+import { describeResult, type ProcessResult, run } from "../../../lib/process.ts";
+import { openAgents } from "../support/agents_lab.ts";
+import { program } from "../support/lab.ts";
+
+const commandMs = 90_000;
+/** A busy machine is slow. */
+const patienceMs = 60_000;
+const quick = { deadlineMs: 10_000 } as const;
+const passwords = ["geheim 'eins'", "geheim \\zwei", "geheim drei", "geheim vier"] as const;
+
+Deno.test("an operator manages the servers and accounts of a real cluster", async (test) => {
+  await using lab = await openLab();
+  await accounts(test, lab);
+  await settings(test, lab);
+  await reload(test, lab);
+  await monitor(test, lab);
+  await shutdowns(test, lab);
+  await binaryLogs(test, lab);
+  await semiSync(test, lab);
+  await emptyCopy(test, lab);
+  await nobodyLeads(test, lab);
+});
+
+function openLab(): Promise<Lab> {
+  const purge = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
+  const edit = (config: string) => config.replace(/purge-binlog-.*/, purge);
+  return openAgents(patienceMs, { timing: "patient", edit });
+}
+
+async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
+  const [first] = await followersOf(lab);
+  const [one, two, three, four] = passwords;
+
+  await test.step("a follower forwards account changes to the leader", async () => {
+    const file = `${lab.directory}/app.password`;
+    Deno.writeTextFileSync(file, `${one}\n`, { mode: 0o600 });
+    const words = ["mysql", "createuser", "app'`\\", "127.0.0.1", "no", "--password-file", file];
+    const made = await succeed(first, words);
+    assert.match(made, /^The account "app'`\\"@"127\.0\.0\.1" was created on 127\.0\.0\.1:\d+ and/);
+    await logIn(await leaderOf(lab), "app'`\\", one);
+    const again = await xenon(first, words);
+    assert.match(failureOf(again), /already exists; next: /);
+  });
+
+  await test.step("passwords come from standard input or from arguments", async () => {
+    await succeed(first, ["mysql", "createsuperuser", "boss", "%", "-", "YES"], `${two}\nmore\n`);
+    await succeed(first, ["mysql", "changepassword", "app'`\\", "127.0.0.1", "-"], two);
+    await logIn(await leaderOf(lab), "app'`\\", two);
+    await succeed(first, ["mysql", "changepassword", "app'`\\", "127.0.0.1", three]);
+    await logIn(await leaderOf(lab), "app'`\\", three);
+    const grants = ["--database", "shop", "--privs", "select, Insert,", "--passwd", four];
+    await succeed(first, ["mysql", "createuserwithgrants", "--user", "clerk", ...grants]);
+    const refused = await xenon(first, ["mysql", "createuser", "x", "%", "NO"]);
+    assert.match(failureOf(refused), /standard input is not a terminal/);
+  });
+
+  await test.step("getuser prints the original's JSON", async () => {
+    const users = JSON.parse(await succeed(first, ["mysql", "getuser"]));
+    const find = (name: string) => users.find(({ User }: { User: string }) => User === name);
+    assert.deepEqual(find("boss"), { User: "boss", Host: "%", SuperPriv: "Y" });
+    assert.deepEqual(find("clerk"), { User: "clerk", Host: "%", SuperPriv: "N" });
+  });
+
+  await test.step("accounts are dropped; the cluster's own are not touched", async () => {
+    await succeed(first, ["mysql", "dropuser", "clerk", "%"]);
+    assert.match(failureOf(await xenon(first, ["mysql", "dropuser", "clerk", "%"])), /there is no/);
+    assert.match(
+      failureOf(await xenon(first, ["mysql", "dropuser", "repl", "%"])),
+      /cluster itself/,
+    );
+    const root = ["mysql", "createuser", "root", "10.%", "-", "NO"];
+    assert.match(failureOf(await xenon(first, root, "x")), /cluster itself logs in as "root"/);
+  });
+
+  await test.step("no password is in any log", async () => {
+    for (const { logPath, name } of lab.nodes) {
+      const log = await Deno.readTextFile(logPath);
+      assert.doesNotMatch(log, /geheim/, name);
+    }
+  });
+
+  await test.step("invalid arguments are refused before any agent is called", async () => {
+    for (
+      const words of [
+        ["createuser", "app", "%", "geheim drei", "maybe"],
+        ["createuserwithgrants", "--user", "x", "--privs", "SUPER"],
+      ]
+    ) {
+      const result = await xenon(first, ["mysql", ...words]);
+      assert.deepEqual(result.ended, { how: "exit", code: 2 }, words.join(" "));
+      assert.doesNotMatch(result.stderrTail, /geheim/);
+    }
+  });
+}
+
+async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("sysvar sets variables that the agent does not manage", async () => {
+    const [, second] = await followersOf(lab);
+    const said = await succeed(second, ["mysql", "sysvar", "set global Long_Query_Time=0.75;"]);
+    assert.equal(said, "long_query_time set until mysqld restarts\n");
+    await using connection = await second.root(5_000);
+    const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
+    assert.equal(Number(row?.t), 0.75);
+    for (
+      const [statement, because] of [
+        ["SET GLOBAL read_only=0", /read_only is managed by the agent/],
+        ["SET GLOBAL a=1; DROP TABLE t", /expected a number, a word/],
+        ["DROP TABLE t", /expected "SET GLOBAL name=value"/],
+        ["SET GLOBAL no_such_variable=1", /Unknown system variable/],
+      ] as const
+    ) {
+      const refused = await xenon(second, ["mysql", "sysvar", statement]);
+      assert.match(failureOf(refused), because, statement);
+    }
+    const leader = await leaderOf(lab);
+    const loose = await xenon(leader, ["mysql", "sysvar", "SET GLOBAL sync_binlog=0"]);
+    assert.match(failureOf(loose), /sync_binlog must be 1 on the primary/);
+  });
+}
+
+async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("a changed config is reloaded without a leader change", async () => {
+    const leader = await leaderOf(lab);
+    const [node] = await followersOf(lab);
+    const files = new Map(
+      await Promise.all(
+        [leader, node].map(async (one) =>
+          [one.configPath, await Deno.readTextFile(one.configPath)] as const
+        ),
+      ),
+    );
+    const edit = async (more: string, level = "") => {
+      for (const [path, text] of files) {
+        const edited = text.replace("[mysql]\n", `[mysql]\n${more}`) + level;
+        await Deno.writeTextFile(path, edited);
+      }
+    };
+    await edit('slave-sysvars = "long_query_time=0.25"\nno-such-key = 1\n');
+    node.signalAgent("SIGHUP");
+    const refused = /no-such-key: Unknown key.*keeps the previous settings/s;
+    assert.ok(await poll(patienceMs, async () => refused.test(await logOf(node)) || null));
+    assert.match(failureOf(await xenon(leader, ["config", "reload"])), /no-such-key: Unknown key/);
+
+    await edit('slave-sysvars = "long_query_time=0.25"\n', 'level = "DEBUG"\n');
+    const said = await succeed(leader, ["config", "reload", `${leader.id},${node.id}`]);
+    for (const { id } of [leader, node]) {
+      assert.ok(said.includes(`${id} log.level: "INFO" -> "DEBUG", effective immediately\n`), said);
+    }
+    const shown = await succeed(leader, "config show --all -o tsv --timeout 30".split(" "));
+    assert.match(shown, /^log\.level\t(?=.*INFO).*DEBUG/m);
+    await using connection = await node.root(5_000);
+    const set = await poll(patienceMs, async () => {
+      const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
+      return Number(row?.t) === 0.25 || null;
+    });
+    assert.ok(set, "the follower's variable is set");
+    assert.match(await logOf(leader), /"level":"DEBUG"/);
+    for (const [path, text] of files) await Deno.writeTextFile(path, text);
+    leader.signalAgent("SIGHUP");
+    node.signalAgent("SIGHUP");
+    assert.equal((await leaderOf(lab)).id, leader.id);
+  });
+}
+
+function logOf({ logPath }: LabNode): Promise<string> {
+  return Deno.readTextFile(logPath);
+}
+
+async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
+  const [node] = await followersOf(lab);
+
+  await test.step("kill ends the server, and the monitor starts it again", async () => {
+    const before = await node.serverProcess();
+    const said = await succeed(node, ["mysql", "kill"]);
+    assert.match(said, new RegExp(`mysqld ${before?.pid} was killed; the monitor will restart it`));
+    // A status from before the kill would still show a healthy cluster.
+    const again = await poll(patienceMs, async () => {
+      const now = await node.serverProcess();
+      return now !== null && now.pid !== before?.pid ? true : null;
+    });
+    assert.ok(again, "the monitor starts another server");
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+  });
+
+  await test.step("without the monitor a killed server stays dead, also for the next agent", async () => {
+    assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not restarted after a crash/);
+    assert.match(await succeed(node, ["mysql", "kill"]), /start it with "xenon mysql start"/);
+    await restartAgent(node);
+    await settled(node, (status) => /; MySQL is down/.test(status.sentence));
+    const status = JSON.parse(await succeed(node, ["mysql", "status"]));
+    assert.deepEqual([status.monitor, status.mysqld_running], ["OFF", false]);
+    assert.equal(await node.serverProcess(), null);
+  });
+
+  await test.step("start waits until the server responds, or reports why it failed", async () => {
+    assert.match(
+      await succeed(node, ["mysql", "start"]),
+      /^mysqld is running \(pid \d+\) and responds/,
+    );
+    assert.match(await succeed(node, ["mysql", "start"]), /^mysqld was already running/);
+    await succeed(node, ["mysql", "kill"]);
+    const { myCnfPath } = node.sandbox;
+    const good = await Deno.readTextFile(myCnfPath);
+    await Deno.writeTextFile(myCnfPath, `${good}\nno_such_option=1\n`);
+    const failed = await xenon(node, ["mysql", "start"]);
+    assert.match(failureOf(failed), /no_such_option[^]*Cannot start mysqld: mysqld exited/);
+    await Deno.writeTextFile(myCnfPath, good);
+    await succeed(node, ["mysql", "start"]);
+    assert.match(await succeed(node, ["mysql", "startmonitor"]), /restarted after a crash/);
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+  });
+}
+
+async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("a primary switches over before its server stops, and stays down", async () => {
+    const leader = await leaderOf(lab);
+    const result = await xenon(leader, ["mysql", "shutdown"]);
+    assert.equal(result.stdoutTail, 'mysqld is stopped; it stays down until "xenon mysql start"\n');
+    assert.match(
+      result.stderrTail,
+      /^Switching over to 127[^]*Stopping mysqld \d+\n/,
+    );
+    assert.ok(await lab.waitForLeader(patienceMs, [leader]), "another node leads");
+    const log = await Deno.readTextFile(leader.sandbox.errorLog);
+    assert.doesNotMatch(log, /Forced shutdown/, "no client saw a commit that the replicas lack");
+    await restartAgent(leader);
+    await settled(leader, ({ sentence }) => /an operator stopped MySQL: start it/.test(sentence));
+    assert.equal(await leader.serverProcess(), null);
+    const held = await lab.nodes.find((node) => node !== leader)?.status();
+    assert.equal(held?.mysqld.monitor, "ON");
+    await succeed(leader, ["mysql", "start"]);
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+  });
+
+  await test.step("without a successor a leader's server is stopped only by force", async () => {
+    const leader = await leaderOf(lab);
+    const followers = await followersOf(lab);
+    await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
+    const refused = await xenon(leader, ["mysql", "shutdown"]);
+    assert.match(failureOf(refused), /Nothing was changed: this node is the leader.*--force/);
+    assert.ok(await leader.open(), "the primary is still writable");
+    const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
+    assert.match(forced, /^mysqld is stopped/);
+    await Promise.all(lab.nodes.map((node) => succeed(node, ["mysql", "start"])));
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+  });
+}
+
+async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("binary logs that all members executed are purged on every node, except the last two", async () => {
+    const leader = await leaderOf(lab);
+    await rotate(leader, 4);
+    for (const node of await followersOf(lab)) await rotate(node, 3);
+    for (const node of lab.nodes) await untilLogs(node, (count) => count === 2);
+  });
+
+  await test.step("a member that is down blocks the purge, and the status reports it", async () => {
+    const [away, other] = await followersOf(lab);
+    await succeed(away, ["mysql", "shutdown"]);
+    const leader = await leaderOf(lab);
+    await rotate(leader, 4);
+    const because = new RegExp(`binary logs are kept: the position of ${away.id} is unknown`);
+    await settled(leader, ({ sentence }) => because.test(sentence));
+    const before = await countLogs(leader);
+    assert.ok(before >= 6, `there are ${before} binary logs`);
+    await succeed(leader, ["raft", "disablepurgebinlog"]);
+    await succeed(away, ["mysql", "start"]);
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+    await rotate(other, 3);
+    await untilLogs(other, (count) => count === 2);
+    assert.ok(await countLogs(leader) >= before, "a node with purging disabled keeps its logs");
+    await succeed(leader, ["raft", "enablepurgebinlog"]);
+    await untilLogs(leader, (count) => count === 2);
+  });
+}
+
+async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("unchecked semi-sync causes a warning, and is repaired once the check is enabled", async () => {
+    const leader = await leaderOf(lab);
+    await succeed(leader, ["raft", "disablechecksemisync"]);
+    await settled(leader, ({ sentence }) => /disabled the semi-sync check/.test(sentence));
+    await using connection = await leader.root(5_000);
+    const { semiSyncSource } = dialectOf(leader.sandbox.version);
+    await connection.query(`SET GLOBAL ${semiSyncSource.enabled} = OFF`, quick);
+    await settled(
+      leader,
+      ({ sentence, margin }) =>
+        /WRITES ARE NOT SAFE: semi-sync is OFF/.test(sentence) && /NOT SAFE/.test(margin.sentence),
+    );
+    await succeed(leader, ["raft", "enablechecksemisync"]);
+    await settled(
+      leader,
+      ({ sentence, mysql }) => mysql.semiSync.source && !/semi-sync/.test(sentence),
+    );
+  });
+}
+
+async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("a replica that needs purged binary logs is told to rebuild", async () => {
+    const [node] = await followersOf(lab);
+    await node.resetDataDirectory();
+    const because =
+      /the primary has purged binary logs that this server needs \(13114: .*rebuildme/;
+    await settled(node, ({ sentence }) => because.test(sentence));
+  });
+}
+
+async function nobodyLeads(test: Deno.TestContext, lab: Lab): Promise<void> {
+  await test.step("without a leader or an agent, the commands fail with the reason", async () => {
+    const leader = await leaderOf(lab);
+    const [one, two] = await followersOf(lab);
+    leader.signalAgent("SIGKILL");
+    two.signalAgent("SIGKILL");
+    await settled(one, ({ leader }) => leader === "");
+    const refused = await xenon(one, ["mysql", "getuser"]);
+    assert.match(failureOf(refused), /Cannot list the accounts: there is no leader/);
+    const silent = await xenon(two, ["mysql", "createuser", "x", "%", "-", "NO"], "geheim");
+    assert.match(failureOf(silent), /Cannot reach the agent at "127\.0\.0\.1:\d+"/);
+    assert.doesNotMatch(describeResult(silent), /geheim/);
+  });
+}
+
+type Status = NonNullable<Awaited<ReturnType<LabNode["status"]>>>;
+
+async function settled(node: LabNode, holds: (status: Status) => boolean): Promise<void> {
+  let last: Status | null = null;
+  const found = await poll(patienceMs, async () => {
+    last = await node.status();
+    return last !== null && holds(last) ? true : null;
+  });
+  assert.ok(found, `${node.name} says: ${JSON.stringify(last)}`);
+}
+
+async function leaderOf(lab: Lab): Promise<LabNode> {
+  const leader = await lab.waitForLeader(patienceMs);
+  assert.ok(leader, "there is no leader");
+  return leader;
+}
+
+async function followersOf(lab: Lab): Promise<readonly [LabNode, LabNode]> {
+  const leader = await leaderOf(lab);
+  const [one, two] = lab.nodes.filter((node) => node !== leader);
+  assert.ok(one !== undefined && two !== undefined);
+  return [one, two];
+}
+
+async function restartAgent(node: LabNode): Promise<void> {
+  node.signalAgent("SIGKILL");
+  await poll(patienceMs, () => Promise.resolve(node.agentAlive ? null : true));
+  await node.startAgent();
+  await settled(node, () => true);
+}
+
+function xenon(node: LabNode, words: readonly string[], stdin?: string): Promise<ProcessResult> {
+  const command = [...program, "--config", node.configPath, ...words];
+  return run(command, { deadlineMs: commandMs, ...(stdin === undefined ? {} : { stdin }) });
+}
+
+async function succeed(node: LabNode, words: readonly string[], stdin?: string): Promise<string> {
+  const result = await xenon(node, words, stdin);
+  const shown = `${words.slice(0, 2).join(" ")}: ${result.stderrTail}`;
+  assert.deepEqual(result.ended, { how: "exit", code: 0 }, shown);
+  return result.stdoutTail;
+}
+
+function failureOf(result: ProcessResult): string {
+  assert.deepEqual(result.ended, { how: "exit", code: 1 }, result.stdoutTail);
+  assert.equal(result.stdoutTail, "");
+  return result.stderrTail;
+}
+
+async function logIn(node: LabNode, user: string, password: string): Promise<void> {
+  const [host = "", port = ""] = node.mysql.split(":");
+  const options = { user, password, host, port: Number(port), connectMs: 10_000 };
+  await using _connection = await Connection.connect(options);
+}
+
+async function rotate(node: LabNode, times: number): Promise<void> {
+  await using connection = await node.root(5_000);
+  for (let count = 0; count < times; count++) await connection.query("FLUSH BINARY LOGS", quick);
+}
+
+async function countLogs(node: LabNode): Promise<number> {
+  await using connection = await node.root(5_000);
+  return (await connection.query("SHOW BINARY LOGS", quick)).length;
+}
+
+async function untilLogs(node: LabNode, holds: (count: number) => boolean): Promise<void> {
+  let count = 0;
+  const found = await poll(patienceMs, async () => {
+    count = await countLogs(node);
+    return holds(count) ? true : null;
+  });
+  assert.ok(found, `${node.name} has ${count} binary logs: ${(await node.status())?.sentence}`);
+}

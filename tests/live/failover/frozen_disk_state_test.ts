@@ -1,0 +1,54 @@
+/** Replicas keep answering heartbeats while the disk of their state files is frozen. */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import { tableName } from "../../../lab/workload.ts";
+import { pause } from "../../../lib/real_clock.ts";
+import { skippable } from "../../programs.ts";
+import { openAgents, statusLines } from "../support/agents_lab.ts";
+import { HostDisk, whyNoBreaking } from "../support/hosts_disk.ts";
+import { newRunName, removeDisk } from "../support/hosts_sweep.ts";
+
+const patienceMs = 60_000;
+/** Longer than the lease, and shorter than the 10 s after which an agent gives up on its disk. */
+const frozenMs = 5_000;
+
+const name = "a relay log rotation on every replica causes no failover while state files are slow";
+
+Deno.test(skippable(name, await whyNoBreaking()), async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const disk = await HostDisk.open(`${newRunName()}-disk`);
+  cleanup.defer(() => removeDisk(disk.directory));
+  const edit = (config: string) =>
+    config.replace(/^meta-datadir = .*\/(.*)"$/m, `meta-datadir = "${disk.directory}/$1"`);
+  await using lab = await openAgents(patienceMs, { timing: "patient", edit });
+  const leader = await lab.leader() ?? assert.fail("No leader");
+  const before = await leader.status();
+  const storedFiles = () =>
+    [...Deno.readDirSync(disk.directory)].filter(({ name }) => name.startsWith("meta"))
+      .map(({ name }) => Deno.readTextFileSync(`${disk.directory}/${name}/state.json`))
+      .flatMap((text) => /"relayLog":\s*\{[^}]*"file":\s*(\d+)/.exec(text)?.[1] ?? [])
+      .map(Number);
+  const storedAbove = (file: number) =>
+    poll(patienceMs, () => {
+      return Promise.resolve(storedFiles().filter((one) => one > file).length === 2 || null);
+    });
+  assert.ok(await storedAbove(0), "The replicas have not stored their relay logs");
+  const highest = Math.max(...storedFiles());
+  {
+    await using _frozen = await disk.freeze();
+    for (const replica of lab.nodes.filter((node) => node !== leader)) {
+      await using root = await replica.root(patienceMs);
+      for (let count = 0; count < highest; count++) {
+        await root.query("FLUSH LOCAL RELAY LOGS", { deadlineMs: patienceMs });
+      }
+    }
+    // The applier reports the new file only after its next transaction.
+    await using root = await leader.root(patienceMs);
+    await root.query(`INSERT INTO ${tableName} VALUES (1)`, { deadlineMs: patienceMs });
+    await pause(frozenMs);
+  }
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  const after = await leader.status();
+  assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], await statusLines(lab));
+  assert.ok(await storedAbove(highest), `The stored relay logs are still ${storedFiles()}`);
+});

@@ -1,0 +1,98 @@
+/**
+ * A machine backup freezes the primary's disk. That causes a failover, except during a pause or for
+ * the third time in a row.
+ */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import { tableName } from "../../../lab/workload.ts";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { pause } from "../../../lib/real_clock.ts";
+import { testWithHosts } from "../support/hosts.ts";
+import { whyNoBreaking } from "../support/hosts_disk.ts";
+import { HostsLab } from "../support/hosts_lab.ts";
+import type { HostNode } from "../support/hosts_lab_node.ts";
+
+const patienceMs = 90_000;
+/** Longer than the timeout for an unresponsive server, on the slowest machine. */
+const frozenMs = 12_000;
+/** Longer than the usual timeout, and shorter than the timeout during a cooldown. */
+const stalledMs = 5_000;
+let number = 1;
+
+await testWithHosts(
+  "a frozen disk causes no failover during a pause or a cooldown",
+  async (test) => {
+    await using lab = await HostsLab.open();
+    const settled = async () => {
+      assert.ok(await lab.whole(patienceMs), await lab.sentences());
+      return await lab.leader(patienceMs);
+    };
+
+    await test.step("during a pause the commit waits for the disk, and the term is unchanged", async () => {
+      const leader = await settled();
+      await report(leader, ["cluster", "pause", "--for", "5m", "--reason", "backup"]);
+      await leadsThrough(leader, frozenMs, () => report(leader, ["cluster", "resume"]));
+    });
+
+    await test.step("without a pause the cluster fails over, twice", async () => {
+      for (let round = 0; round < 2; round++) {
+        const leader = await settled();
+        await writeFrozen(leader, () => lab.leader(patienceMs, leader));
+      }
+    });
+
+    await test.step("the third primary waits for its disk, and reports the cooldown", async () => {
+      const leader = await settled();
+      assert.ok(await poll(patienceMs, async () => (await leader.status())?.cooldown ?? null));
+      await leadsThrough(leader, stalledMs);
+      for (const words of [["why"], ["cluster", "status"]]) {
+        assert.match(await report(leader, words), /cooldown\s+for\s+another\s+\d+\s+min/i);
+      }
+    });
+
+    await test.step("a dead primary is still replaced, and an operator ends the cooldown", async () => {
+      const leader = await settled();
+      await leader.signalServer("SIGKILL");
+      const next = await lab.leader(patienceMs, leader);
+      assert.match(await report(next, ["cluster", "resume"]), /^The cooldown has ended/);
+      assert.equal((await next.status())?.cooldown, null);
+    });
+  },
+  await whyNoBreaking(),
+);
+
+async function leadsThrough(
+  leader: HostNode,
+  ms: number,
+  then?: () => Promise<unknown>,
+): Promise<void> {
+  const before = await leader.status();
+  assert.ok(await writeFrozen(leader, () => pause(ms)), leader.lastWords());
+  await then?.();
+  const after = await leader.status();
+  assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], leader.lastWords());
+}
+
+/** Whether a commit that starts during the freeze succeeds afterwards. */
+async function writeFrozen(leader: HostNode, meanwhile: () => Promise<unknown>): Promise<boolean> {
+  await using root = await leader.root(patienceMs);
+  const sql = `INSERT INTO ${tableName} (number) VALUES (${number++})`;
+  const { disk } = leader;
+  assert.ok(disk !== null);
+  let ended = false;
+  let written: Promise<boolean>;
+  {
+    await using _frozen = await disk.freeze();
+    written = root.query(sql, { deadlineMs: patienceMs }).then(() => true, () => false);
+    written.then(() => ended = true);
+    await meanwhile();
+    assert.ok(!ended || !await written, "no commit gets through a frozen disk");
+  }
+  return await written;
+}
+
+async function report(node: HostNode, words: readonly string[]): Promise<string> {
+  const result = await node.xenon(words, patienceMs);
+  assert.ok(succeeded(result), describeResult(result));
+  return result.stdoutTail;
+}

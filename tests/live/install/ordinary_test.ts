@@ -1,0 +1,143 @@
+/**
+ * Faults under writes on typical hosts that were set up by the manual. No acknowledged write is
+ * lost, no two servers acknowledge commits, writes resume, and the former primary rejoins.
+ */
+import assert from "node:assert/strict";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { Ledger } from "../../../lab/ledger.ts";
+import { act } from "../../proof/act.ts";
+import { type Fault, nothing } from "../../proof/fault.ts";
+import { assertOutcome } from "../../proof/outcome.ts";
+import { testWithHosts } from "../support/hosts.ts";
+import type { OrdinaryNode } from "../support/ordinary_node.ts";
+import { ownOptionFile } from "../support/ordinary_files.ts";
+import { OrdinaryLab, whyNoOrdinaryHosts } from "../support/ordinary_lab.ts";
+import { crashWhileCommitting } from "../rejoin/rewind_waiting.ts";
+import { skippable } from "../../programs.ts";
+import { whyNotNow } from "../support/thorough.ts";
+
+const wholeMs = 60_000;
+const awayMs = 3_000;
+const writeEveryMs = 20;
+const commandMs = 30_000;
+
+const another = { hosts: 3, expect: { leader: "another", writes: "return" } } as const;
+const faults: readonly Fault<OrdinaryNode>[] = [
+  {
+    ...another,
+    name: "mysqld-kill",
+    title: "kill -9 of the primary's mysqld, which its unit restarts immediately",
+    made: "SIGKILL",
+    healed: "by the unit",
+    lasts: "a moment",
+    make: ({ leader }) => leader.signalServer("SIGKILL"),
+    heal: nothing,
+  },
+  {
+    ...another,
+    name: "power",
+    title: "the primary's host loses power",
+    made: "its disk loses what was not synced, all is killed, link down",
+    healed: "the host boots: /run is empty, units start",
+    lasts: "a while",
+    make: ({ leader }) => leader.losePower(),
+    heal: ({ leader }) => leader.returnPower(),
+  },
+];
+
+await testWithHosts("typical hosts survive faults of the primary", async (test) => {
+  await using lab = await OrdinaryLab.open();
+  assert.ok(await lab.whole(wholeMs), await lab.sentences());
+  const [{ logPath }] = lab.nodes as [OrdinaryNode];
+  // The package's unit restarts mysqld. The lab keeps that because it is the harder case.
+  assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql automatically .*Restart=no/);
+  const ledger = new Ledger();
+  for (const fault of faults) {
+    await test.step({
+      // The gate has a power loss in proof_test.ts.
+      ...skippable(`${fault.name}: ${fault.title}`, fault.name === "power" ? whyNotNow : null),
+      async fn() {
+        const outcome = await act({ lab, ledger, awayMs, writeEveryMs }, fault);
+        const said = lab.nodes.map((node) => node.lastWords());
+        assertOutcome({ ...outcome, said }, fault.expect);
+        for (const node of lab.nodes) assert.equal((await node.servers()).length, 1, node.id);
+      },
+    });
+  }
+  await test.step("a former primary rewinds with its logs outside the data directory", () =>
+    rewinds(lab));
+  await test.step("xenon doctor fixes a server that has only the package's settings", async () => {
+    const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+    const follower = lab.nodes.find((_, index) => statuses[index]?.role === "FOLLOWER");
+    assert.ok(follower !== undefined, await lab.sentences());
+    const whole = await doctor(follower);
+    // The lab leaves the package's unit unchanged on each host.
+    assert.deepEqual(whole.findings.map(({ name }) => name), Array(3).fill("unit_starts"));
+    const checked = whole.checks.map(({ name }) => name);
+    for (const name of ["member_unreached", "clocks_differ", "rewind"]) {
+      assert.ok(checked.includes(name));
+    }
+    await mendedByDoctor(follower);
+    assert.ok(await lab.whole(wholeMs), await lab.sentences());
+  });
+}, await whyNoOrdinaryHosts());
+
+async function rewinds(lab: OrdinaryLab): Promise<void> {
+  assert.ok(await lab.whole(wholeMs), await lab.sentences());
+  const former = await lab.leader(wholeMs);
+  // The unit then leaves the next start to the agent, as with Restart=no.
+  await former.ordinary.must(["touch", "/run/mysql.stopped"]);
+  const gtid = await crashWhileCommitting(lab, former);
+  assert.ok(await lab.whole(wholeMs), `${await lab.sentences()}\n${former.lastWords()}`);
+  assert.match(
+    (await former.xenon(["mysql", "takenback"], commandMs)).stdoutTail,
+    new RegExp(gtid),
+  );
+
+  const wrong = "/etc/mysql/mysql.conf.d/zzz.cnf";
+  former.ordinary.write(wrong, "[mysqld]\nlog_bin = /var/db/other\n");
+  const found = await complaints(former, "name");
+  Deno.removeSync(former.ordinary.path(wrong));
+  assert.ok(found.includes("rewind"), found.join());
+}
+
+/** Removes the manual's settings, and checks that `--fix` restores the required ones. */
+async function mendedByDoctor(node: OrdinaryNode): Promise<void> {
+  Deno.removeSync(node.ordinary.path(ownOptionFile));
+  await restartServer(node);
+  const packaged = await complaints(node);
+  for (const name of ["bind_address", "server_id", "skip_name_resolve", "sync_relay_log"]) {
+    assert.ok(packaged.includes(name), packaged.join());
+  }
+  const corrected = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
+  assert.match(corrected.stderrTail, /\/etc\/mysql\/mysql\.conf\.d\/zz-xenon\.cnf/);
+  const again = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
+  assert.equal(again.stderrTail, "", "there is nothing left to write");
+  await restartServer(node);
+  assert.deepEqual(await complaints(node), ["mysql"]);
+}
+
+async function restartServer(node: OrdinaryNode): Promise<void> {
+  for (const verb of ["shutdown", "start"]) {
+    const result = await node.xenon(["mysql", verb], wholeMs);
+    assert.ok(succeeded(result), describeResult(result) + node.lastWords());
+  }
+}
+
+/** The subject of each finding on this host. */
+async function complaints(
+  node: OrdinaryNode,
+  key: "about" | "name" = "about",
+): Promise<readonly string[]> {
+  return (await doctor(node, "--here")).findings.map((finding) => finding[key]);
+}
+
+type Named = readonly { readonly name: string; readonly about: string }[];
+
+async function doctor(
+  node: OrdinaryNode,
+  ...words: readonly string[]
+): Promise<{ readonly findings: Named; readonly checks: Named }> {
+  const command = ["doctor", "-o", "json", "--timeout", "30", ...words];
+  return JSON.parse((await node.xenon(command, commandMs)).stdoutTail);
+}

@@ -1,0 +1,130 @@
+/**
+ * The most common MySQL series with typical settings, under writes: bootstrap, failover,
+ * switchover, rebuild, backup and restore.
+ */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { throttleCommits, throttleMicros } from "../../../mysql/plans/plan_throttle.ts";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { switchOverTo } from "../support/agents_lab.ts";
+import { patienceMs, RebuildLab, uuidOf } from "../rebuild/rebuild_lab.ts";
+import { NewHost } from "../rebuild/rebuild_new_host.ts";
+import { type Series, testWithSeries } from "../support/series.ts";
+import { thoroughStep } from "../support/thorough.ts";
+
+const long = { deadlineMs: 240_000 };
+const commitMs = 10_000;
+/** Servers and agents alone keep two cores busy. */
+const everyMs = 50;
+
+/** Settings that are common in my.cnf. */
+const habits: Readonly<Record<Series, readonly string[]>> = {
+  "5.7": [
+    "plugin_load=rpl_semi_sync_master=semisync_master.so;rpl_semi_sync_slave=semisync_slave.so",
+    "rpl_semi_sync_master_enabled=1",
+    "rpl_semi_sync_slave_enabled=1",
+    "master_info_repository=FILE",
+    "relay_log_info_repository=FILE",
+    "skip-slave-start",
+  ],
+  "8.0": [
+    "default_authentication_plugin=mysql_native_password",
+    "plugin_load=rpl_semi_sync_master=semisync_master.so;rpl_semi_sync_slave=semisync_slave.so",
+    "rpl_semi_sync_master_enabled=1",
+    "rpl_semi_sync_slave_enabled=1",
+    "master_info_repository=TABLE",
+    "relay_log_info_repository=TABLE",
+    "binlog_transaction_dependency_tracking=COMMIT_ORDER",
+    "slave_parallel_type=LOGICAL_CLOCK",
+    "skip-slave-start",
+  ],
+  "8.4": ["mysql_native_password=ON", "require_secure_transport=ON"],
+};
+
+for (const series of ["8.0", "8.4", "5.7"] as const) {
+  await testWithSeries(
+    `a cluster of MySQL ${series}`,
+    { series: [series] },
+    async (test, [mysqld = ""]) => {
+      await using ward = await RebuildLab.open({ mysqld, serverLines: habits[series], everyMs });
+      await test.step("fails over", () => survive(ward, series));
+      await test.step("commits under the switchover throttle", () => commitBraked(ward));
+      await test.step("switches over", () => handOver(ward));
+      if (series === "5.7") {
+        await test.step("explains why it cannot rebuild a server", () => refuseCopies(ward));
+      } else {
+        await test.step("rebuilds a server", () => rebuild(ward));
+        await thoroughStep(test, "restores a backup on a new host", () => restore(ward));
+      }
+      await ward.verdict();
+    },
+  );
+}
+
+async function survive(ward: RebuildLab, series: Series): Promise<void> {
+  const { leader } = await ward.cast();
+  await ward.until(leader, ({ mysql }) => mysql.version.startsWith(series));
+  await leader.signalServer("SIGKILL");
+  assert.ok(await ward.lab.waitForLeader(patienceMs, [leader]), await ward.sentences());
+  if (series === "5.7") await comeBack(leader);
+}
+
+/** There is no rewind before 8.0.17, so a diverged former primary needs a rebuild. */
+async function comeBack(former: LabNode): Promise<void> {
+  const role = await poll(patienceMs, async () => {
+    const status = await former.status();
+    return status?.role === "INVALID" || status?.mysql.receiverRunning ? status.role : null;
+  });
+  if (role === "INVALID") await former.resetDataDirectory();
+}
+
+/** The agent removes a throttle that no switchover needs, so the commit follows immediately. */
+async function commitBraked(ward: RebuildLab): Promise<void> {
+  const { leader } = await ward.cast();
+  await using root = await leader.root(commitMs);
+  const braking = throttleCommits({ commitDelayMicros: 0 }, throttleMicros).map(({ sql }) => sql);
+  for (const sql of [...braking, "CREATE DATABASE braked"]) {
+    await root.query(sql, { deadlineMs: commitMs });
+  }
+  const databases = await root.query("SHOW DATABASES LIKE 'braked'", { deadlineMs: commitMs });
+  assert.equal(databases.length, 1);
+}
+
+async function handOver(ward: RebuildLab): Promise<void> {
+  await switchOverTo(ward.lab, (await ward.cast()).joiner, patienceMs);
+}
+
+async function rebuild(ward: RebuildLab): Promise<void> {
+  const { joiner } = await ward.cast();
+  const before = await uuidOf(joiner);
+  const result = await ward.lab.xenon(joiner, ["mysql", "rebuildme"], long);
+  assert.ok(succeeded(result), describeResult(result));
+  assert.notEqual(await uuidOf(joiner), before);
+}
+
+async function restore(ward: RebuildLab): Promise<void> {
+  const { lab } = ward;
+  const { leader } = await ward.cast();
+  const directory = `${lab.directory}/backups`;
+  const taken = await lab.xenon(leader, ["mysql", "backup", `--to=${directory}`], long);
+  assert.ok(succeeded(taken), describeResult(taken));
+  await using host = await NewHost.open(ward);
+  const { node } = host;
+  const restored = await lab.xenon(node, ["mysql", "restore", `--from=${directory}`], long);
+  assert.ok(succeeded(restored), describeResult(restored));
+  const added = await lab.xenon(leader, ["cluster", "add", node.id]);
+  assert.ok(succeeded(added), describeResult(added));
+  await ward.until(node, ({ role, mysql }) => role === "FOLLOWER" && mysql.receiverRunning);
+  const removed = await lab.xenon(leader, ["cluster", "remove", "--wait", node.id]);
+  assert.ok(succeeded(removed), describeResult(removed));
+}
+
+/** CLONE came with 8.0.17, and xtrabackup needs ssh. */
+async function refuseCopies(ward: RebuildLab): Promise<void> {
+  const { joiner } = await ward.cast();
+  const before = await uuidOf(joiner);
+  const refused = await ward.lab.xenon(joiner, ["mysql", "rebuildme"], long);
+  assert.match(refused.stderrTail, /cloning requires MySQL 8\.0\.17 or later/);
+  assert.equal(await uuidOf(joiner), before);
+}

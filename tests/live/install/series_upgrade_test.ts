@@ -1,0 +1,100 @@
+/** Upgrades MySQL in place under writes, node by node, as described in docs/maintenance.md. */
+import assert from "node:assert/strict";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import { findMysqld } from "../support/lab.ts";
+import { patienceMs, RebuildLab } from "../rebuild/rebuild_lab.ts";
+import { testWithSeries } from "../support/series.ts";
+import { whyNotNow } from "../support/thorough.ts";
+
+const quick = { deadlineMs: 30_000 };
+/** The first start of a newer server rewrites its dictionary. */
+const long = { deadlineMs: 240_000 };
+const name = "a cluster of MySQL 8.0 is upgraded to 8.4, node by node";
+
+await testWithSeries(
+  name,
+  { series: ["8.0", "8.4"], later: whyNotNow },
+  async (_, [mysqld = "", next = ""]) => {
+    await using ward = await RebuildLab.open({
+      mysqld,
+      edit: (config) => ownProgram(config, mysqld),
+      // What a server missed during its upgrade is soon applied.
+      everyMs: 500,
+    });
+    await useNativePasswords(ward);
+    await upgrade(ward, next);
+    await upgrade(ward, await findMysqld());
+    await ward.verdict();
+  },
+);
+
+/** Each host has its own /usr/sbin/mysqld, which a package replaces. */
+function ownProgram(config: string, program: string): string {
+  const [, directory = ""] = /^defaults-file = "(.*)\/my\.cnf"$/m.exec(config) ?? [];
+  install(directory, program);
+  return config.replace(/^mysqld = .*$/m, `mysqld = "${directory}/mysqld"`);
+}
+
+/** A script, because a server finds its plugins relative to its executable. */
+function install(directory: string, program: string): void {
+  const path = `${directory}/mysqld`;
+  Deno.writeTextFileSync(`${path}.new`, `#!/bin/sh\nexec "${program}" "$@"\n`, { mode: 0o755 });
+  Deno.renameSync(`${path}.new`, path);
+}
+
+/** The accounts that 8.0 creates with default_authentication_plugin=mysql_native_password. */
+async function useNativePasswords(ward: RebuildLab): Promise<void> {
+  const { leader } = await ward.cast();
+  const password = Deno.readTextFileSync(`${ward.lab.directory}/replication.password`).trim();
+  await using root = await leader.root(quick.deadlineMs);
+  const rows = await root.query(
+    "SELECT User AS user FROM mysql.user WHERE User LIKE 'repl%'",
+    quick,
+  );
+  for (const { user } of rows) {
+    const native = `'${user}'@'%' IDENTIFIED WITH mysql_native_password BY '${password}'`;
+    await root.query(`ALTER USER ${native}`, quick);
+  }
+}
+
+/** The replicas first, then the primary, whose stop causes a switchover. */
+async function upgrade(ward: RebuildLab, program: string): Promise<void> {
+  const { leader, joiner: first, other: second } = await ward.cast();
+  await upgradeOne(ward, first, program);
+  await says(ward, first, "newer_than_others");
+  const early = await ward.lab.xenon(first, ["raft", "trytoleader"]);
+  assert.match(early.stderrTail, new RegExp(`older servers would replicate.*upgrade ${second.id}`));
+  await upgradeOne(ward, second, program);
+  await says(ward, first, null);
+  // Otherwise writes would be blocked until they have caught up.
+  for (const node of [first, second]) {
+    await ward.until(node, ({ mysql }) => mysql.secondsBehind === "0");
+  }
+  await upgradeOne(ward, leader, program);
+  await says(ward, leader, null);
+  assert.notEqual(await ward.lab.waitForLeader(patienceMs), leader);
+}
+
+async function upgradeOne(ward: RebuildLab, node: LabNode, program: string): Promise<void> {
+  const stopped = await ward.lab.xenon(node, ["mysql", "shutdown"], long);
+  assert.ok(succeeded(stopped), describeResult(stopped));
+  install(node.sandbox.directory, program);
+  const started = await ward.lab.xenon(node, ["mysql", "start"], long);
+  assert.ok(succeeded(started), describeResult(started));
+  const { major, minor, patch } = await versionOf(program);
+  const release = `${major}.${minor}.${patch}`;
+  await ward.until(
+    node,
+    ({ mysql }) => mysql.version.startsWith(release) && mysql.receiverRunning,
+  );
+}
+
+/** Waits until this is the node's only warning; with null, until it has none. */
+function says(ward: RebuildLab, node: LabNode, trouble: string | null): Promise<void> {
+  return ward.until(
+    node,
+    ({ troubles }) => troubles.map(({ name }) => name).join() === (trouble ?? ""),
+  );
+}

@@ -1,0 +1,171 @@
+/**
+ * A host whose first process is a real systemd. It has its own namespaces and control group, and an
+ * overlay that leaves the underlying system unchanged.
+ *
+ *     await using host = await SystemdHost.open("/", null);
+ *     await host.must("systemctl start mysql");
+ */
+import { poll } from "../../../lab/lab.ts";
+import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { newRunName } from "../support/hosts_sweep.ts";
+import { whyMissing, whyNoNamespaces } from "../../programs.ts";
+
+const bootMs = 60_000;
+const commandMs = 120_000;
+const goneMs = 30_000;
+
+/** The host's address, on an unconnected interface. */
+export const address = "10.99.0.1";
+
+/**
+ * $1 is a directory for its files, $2 its control group, $3 the system root, and $4 an optional
+ * directory whose usr is overlaid on the system's.
+ */
+const bootScript = `set -e
+echo $$ >"$2/cgroup.procs"
+exec unshare --cgroup --mount --uts --ipc --net --pid --fork --kill-child --propagation private \\
+  sh -c "$5" sh "$1" "$3" "$4"`;
+
+const firstSteps = `set -e
+mount -t tmpfs tmpfs "$1"
+cd "$1"
+mkdir upper work usr work-usr root
+mount -t overlay overlay -o "lowerdir=$2,upperdir=$1/upper,workdir=$1/work" root
+[ -z "$3" ] || mount -t overlay overlay \
+  -o "lowerdir=$3/usr:$2/usr,upperdir=$1/usr,workdir=$1/work-usr" root/usr
+cd root
+mkdir -p proc sys dev run tmp .old
+mount -t proc proc proc
+mount -t sysfs -o ro sysfs sys
+mount -t cgroup2 cgroup2 sys/fs/cgroup
+mount -t tmpfs tmpfs run
+mount -t tmpfs tmpfs tmp
+mount -t tmpfs -o mode=755 tmpfs dev
+mkdir dev/pts dev/shm
+for one in null zero full random urandom tty; do touch dev/$one; mount --bind /dev/$one dev/$one; done
+mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
+mount -t tmpfs tmpfs dev/shm
+ln -s pts/ptmx dev/ptmx
+ln -s /proc/self/fd dev/fd
+ip link set lo up
+ip link add eth0 type veth peer name eth1
+ip address add ${address}/24 dev eth0
+ip link set eth0 up
+ip link set eth1 up
+hostname db1
+pivot_root . .old
+exec chroot . sh -c 'umount -l /.old
+exec env -i container=laboratory PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
+  /lib/systemd/systemd --unit=basic.target --log-target=null --show-status=no'`;
+
+/** Why this machine cannot run such a host; null if it can. */
+export function whyNoSystemd(): string | null {
+  const missing = whyNoNamespaces() ?? whyMissing("systemctl", "systemd") ??
+    whyMissing("ip", "iproute2") ?? whyMissing("logrotate");
+  if (missing !== null) return missing;
+  if (controlGroups() === null) return "cgroup v2 is not mounted here";
+  const systems = Deno.readTextFileSync("/proc/filesystems");
+  return /\boverlay$/m.test(systems) ? null : "this kernel has no overlay file systems";
+}
+
+function controlGroups(): string | null {
+  const mounts = Deno.readTextFileSync("/proc/mounts");
+  return /^\S+ (\S+) cgroup2 /m.exec(mounts)?.[1] ?? null;
+}
+
+export class SystemdHost implements AsyncDisposable {
+  readonly #directory: TemporaryDirectory;
+  readonly #group: string;
+  readonly #boot: Deno.ChildProcess;
+  #first = 0;
+
+  private constructor(directory: TemporaryDirectory, group: string, boot: Deno.ChildProcess) {
+    this.#directory = directory;
+    this.#group = group;
+    this.#boot = boot;
+  }
+
+  /** Boots the system in a directory, with programs that were unpacked elsewhere. */
+  static async open(system: string, unpacked: string | null): Promise<SystemdHost> {
+    const directory = new TemporaryDirectory();
+    const group = `${controlGroups()}/${newRunName()}-systemd`;
+    Deno.mkdirSync(group);
+    const args = [
+      "-c",
+      bootScript,
+      "sh",
+      directory.path,
+      group,
+      system,
+      unpacked ?? "",
+      firstSteps,
+    ];
+    const output = { stdin: "null", stdout: "inherit", stderr: "inherit" } as const;
+    const host = new SystemdHost(
+      directory,
+      group,
+      new Deno.Command("sh", { args, ...output }).spawn(),
+    );
+    const state = await poll(bootMs, () => host.#look());
+    if (state === true) return host;
+    await host[Symbol.asyncDispose]();
+    throw new Error(`systemd does not come up on "${system}"`);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    try {
+      this.#boot.kill("SIGKILL");
+    } catch {
+      // It has already exited.
+    }
+    await this.#boot.status;
+    // A control group can be removed once its last process has exited.
+    await poll(goneMs, async () => {
+      const words = ["find", this.#group, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";"];
+      await run(words, { deadlineMs: goneMs });
+      return succeeded(await run(["test", "!", "-e", this.#group], { deadlineMs: goneMs })) || null;
+    });
+    this.#directory[Symbol.dispose]();
+  }
+
+  /** Runs a shell command as root on this host. */
+  run(line: string): Promise<ProcessResult> {
+    const spaces = ["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd"];
+    const env = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C.UTF-8"];
+    const command = [
+      "nsenter",
+      `--target=${this.#first}`,
+      ...spaces,
+      "--",
+      ...env,
+      "sh",
+      "-c",
+      line,
+    ];
+    return run(command, { deadlineMs: commandMs });
+  }
+
+  /** Like `run`, but the command must succeed. Returns its output. */
+  async must(line: string): Promise<string> {
+    const result = await this.run(line);
+    if (succeeded(result)) return result.stdoutTail.trim();
+    throw new Error(`${line}: ${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`);
+  }
+
+  /** The path of a file as seen from outside the host. */
+  path(path: string): string {
+    return `/proc/${this.#first}/root${path}`;
+  }
+
+  /** Waits until the first process has become systemd and responds. */
+  async #look(): Promise<true | null> {
+    const children = `/proc/${this.#boot.pid}/task/${this.#boot.pid}/children`;
+    const first = Number((await Deno.readTextFile(children).catch(() => "")).trim());
+    if (first === 0) return null;
+    this.#first = first;
+    const name = await Deno.readTextFile(`/proc/${first}/comm`).catch(() => "");
+    if (name.trim() !== "systemd") return null;
+    return succeeded(await this.run("systemctl is-active basic.target")) || null;
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * A stop of the primary's unit under a real systemd becomes a switchover. One host runs three members: the
+ * first has the package's unit name and drop-in, the others get theirs from `xenon doctor --fix`.
+ */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import { nodeConfigText } from "../../../lab/node_config.ts";
+import { stopHookText } from "../../../agent/checks/stop_hook.ts";
+import { succeeded } from "../../../lib/process.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import { sandboxOptionFile } from "../../../lab/sandbox_options.ts";
+import { findMysqld } from "../support/lab.ts";
+import { furnish } from "../support/ordinary_host.ts";
+import { unpackedBeside } from "../support/ordinary_lab.ts";
+import { assertSafe } from "../support/safety.ts";
+import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
+import { skippable } from "../../programs.ts";
+
+const built = new URL("../../../dist/xenon.deb", import.meta.url).pathname;
+const patienceMs = 120_000;
+
+const members = ["mysql", "db2", "db3"].map((unit, index) => {
+  const config = `/etc/xenon/${index === 0 ? "xenon" : unit}.toml`;
+  return {
+    unit,
+    config,
+    number: index + 1,
+    id: `127.0.0.1:${8801 + index}`,
+    xenon: `xenon --config ${config}`,
+    client: `mysql --no-defaults -N -S /srv/${unit}/socket`,
+  };
+});
+type Member = typeof members[number];
+const [first, second] = members as [Member, Member, Member];
+
+const title = "systemd switches over before it stops the primary";
+
+Deno.test(skippable(title, whyNoSystemd()), async (test) => {
+  await using host = await SystemdHost.open("/", unpackedBeside(await findMysqld()));
+  await install(host);
+  const steps = {
+    "without an agent, and outside a cluster, a restart is only a restart": outsideCluster,
+    "doctor --fix installs the drop-in for other units": fixUnits,
+    "a stop under load switches over, loses nothing, and is not undone": stopUnderLoad,
+    "a restart switches over, and the server rejoins": restart,
+    "the agent's own stop of the unit does not wait for itself": ownStop,
+    "without a successor, a waiting commit is not reported as successful": noSuccessor,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await test.step(name, () => step(host))) break;
+  }
+});
+
+async function outsideCluster(host: SystemdHost): Promise<void> {
+  const packaged = await host.must(
+    "cat /usr/lib/systemd/system/mysql.service.d/xenon-switchover.conf",
+  );
+  assert.equal(packaged, stopHookText(["/usr/bin/xenon"], first.config).trim());
+  await host.must("systemctl restart mysql");
+  await host.must("systemctl start xenon");
+  for (const { unit, xenon } of members.slice(1)) {
+    await host.must(`systemd-run --unit=agent-${unit} --service-type=notify ${xenon} agent`);
+  }
+  await host.must(
+    `${first.xenon} mysql stopmonitor; systemctl restart mysql; ${first.xenon} mysql startmonitor`,
+  );
+  assert.doesNotMatch(await host.must("cat /srv/mysql.log"), /systemd is stopping/);
+}
+
+async function fixUnits(host: SystemdHost): Promise<void> {
+  const findings = async ({ xenon }: Member) =>
+    (await host.run(`${xenon} doctor --here`)).stdoutTail;
+  assert.match(await findings(second), /db2.service on the primary does not switch over first/);
+  for (const { xenon } of members.slice(1)) await host.run(`${xenon} doctor --here --fix --yes`);
+  for (const member of [first, second]) {
+    assert.doesNotMatch(await findings(member), /does not switch over/);
+  }
+  await host.must(
+    `${first.xenon} cluster add ${members.map(({ id }) => id).join(",")} --wait --timeout 100`,
+  );
+}
+
+async function stopUnderLoad(host: SystemdHost): Promise<void> {
+  await makePrimary(host, first);
+  await host.must(
+    `${first.client} -e 'CREATE DATABASE shop; CREATE TABLE shop.t (n INT PRIMARY KEY)'`,
+  );
+  // A number is printed only after its commit has succeeded.
+  const writer =
+    `seq 1000000 | sed 's/.*/INSERT shop.t VALUES (&); SELECT &;/' | ${first.client} -n >/root/acknowledged`;
+  const writing = host.run(writer);
+  await host.must("until [ -s /root/acknowledged ]; do sleep 0.1; done; systemctl stop mysql");
+  await writing;
+  const next = await switchedFrom(host, first);
+  const acknowledged = Number(await host.must("tail -1 /root/acknowledged"));
+  const found = Number(
+    await host.must(`${next.client} -e 'SELECT COUNT(*) FROM shop.t WHERE n <= ${acknowledged}'`),
+  );
+  assertSafe(found === acknowledged, `${found} of ${acknowledged} acknowledged rows`);
+  assert.match(await host.must(`${first.xenon} mysql status -o json`), /an operator stopped MySQL/);
+  assert.equal(await host.must("systemctl show --property=ActiveState --value mysql"), "inactive");
+  await host.must("systemctl start mysql");
+  await makePrimary(host, first);
+}
+
+async function restart(host: SystemdHost): Promise<void> {
+  await makePrimary(host, second);
+  await host.must("systemctl restart db2");
+  await switchedFrom(host, second);
+  await makePrimary(host, second);
+  const sums = await Promise.all(
+    members.map(({ client }) => host.must(`${client} -e 'CHECKSUM TABLE shop.t'`)),
+  );
+  assertSafe(new Set(sums).size === 1, sums.join());
+}
+
+async function ownStop(host: SystemdHost): Promise<void> {
+  await host.must(`${second.xenon} mysql shutdown --timeout 60`);
+  await switchedFrom(host, second);
+  assert.equal(await host.must("systemctl show --property=Result --value db2"), "success");
+}
+
+async function noSuccessor(host: SystemdHost): Promise<void> {
+  await host.must(`${second.xenon} mysql start`);
+  await makePrimary(host, first);
+  await host.must("systemctl stop db2 db3");
+  const insert = host.run(`${first.client} -e 'INSERT shop.t VALUES (0)'`);
+  await host.must(
+    `until [ -n "$(${first.client} -e 'SELECT @@GLOBAL.gtid_owned')" ]; do sleep 0.1; done
+    systemctl stop mysql`,
+  );
+  assertSafe(!succeeded(await insert), "a commit that no replica has was reported as successful");
+}
+
+/** The new primary, which the history must show as the result of a switchover. */
+async function switchedFrom(host: SystemdHost, former: Member): Promise<Member> {
+  await host.must(`${former.xenon} cluster status --wait-leader --timeout 60 || [ $? = 3 ]`);
+  const [last] = JSON.parse(await host.must(`${former.xenon} history -o json`)).changes;
+  assert.deepEqual(
+    [last.before, last.cause.name],
+    [former.id, "handed_over"],
+    await host.must(`tail -30 /srv/${former.unit}.log`),
+  );
+  const next = members.find(({ id }) => id === last.leader);
+  assert.ok(next);
+  return next;
+}
+
+async function makePrimary(host: SystemdHost, { xenon, client }: Member): Promise<void> {
+  await host.must(`${xenon} cluster status --wait --timeout 100`);
+  const writable = await poll(patienceMs, async () => {
+    await host.run(`${xenon} raft trytoleader`);
+    return await host.must(`${client} -e 'SELECT @@read_only'`) === "0" || null;
+  });
+  assert.ok(writable, (await host.run(`${xenon} cluster status`)).stdoutTail);
+  await host.must(`${xenon} cluster status --wait --timeout 100`);
+}
+
+async function install(host: SystemdHost): Promise<void> {
+  Deno.copyFileSync(built, host.path("/root/xenon.deb"));
+  await host.must(`rm -f /var/lib/man-db/auto-update; dpkg -i /root/xenon.deb
+    mkdir -p /var/log/mysql /var/lib/mysql /etc/xenon /srv; ${furnish}
+    umask 077; echo of-the-replicas >/etc/xenon/repl; echo of-all-three-agents >/etc/xenon/secret
+    install -d -o mysql /srv/mysql
+    mysqld --no-defaults --initialize-insecure --user=mysql --datadir=/srv/mysql/data --innodb-redo-log-capacity=32M
+    rm /srv/mysql/data/auto.cnf; cp -a /srv/mysql /srv/db2; cp -a /srv/mysql /srv/db3`);
+  const version = await versionOf(await findMysqld());
+  for (const { unit, number, id, config } of members) {
+    const [directory, port] = [`/srv/${unit}`, 3305 + number];
+    const files = {
+      [`${directory}.cnf`]: sandboxOptionFile({
+        version,
+        port,
+        serverId: number,
+        bindAddress: "127.0.0.1",
+        socket: `${directory}/socket`,
+        dataDirectory: `${directory}/data`,
+        pidFile: `${directory}/pid`,
+        errorLog: `${directory}/error.log`,
+        asRoot: false,
+        extraLines: ["super_read_only=ON", "skip_replica_start=ON"],
+      }),
+      [`/usr/lib/systemd/system/${unit}.service`]:
+        "[Service]\nUser=mysql\nType=notify\nTimeoutSec=infinity\n" +
+        `ExecStart=/usr/sbin/mysqld --defaults-file=${directory}.cnf\n`,
+      [config]: nodeConfigText({
+        id,
+        stateDirectory: `${directory}-agent`,
+        mysqlPort: port,
+        mysqld: "/usr/sbin/mysqld",
+        defaultsFile: `${directory}.cnf`,
+        mysqlPasswordFile: "",
+        replicationPasswordFile: "/etc/xenon/repl",
+        secretFile: "/etc/xenon/secret",
+        logFile: `${directory}.log`,
+        timing: "guide",
+      }).replace('passwd-file = ""', `service = "${unit}"`),
+    };
+    for (const [path, text] of Object.entries(files)) Deno.writeTextFileSync(host.path(path), text);
+  }
+  await host.must("systemctl daemon-reload; systemctl start mysql db2 db3");
+}

@@ -1,0 +1,96 @@
+/** Bootstraps that a node refuses, and concurrent bootstraps. */
+import assert from "node:assert/strict";
+import { type Listener, serveHttp } from "../../../agent/http/server.ts";
+import { readSecretFile } from "../../../agent/credentials/secrets.ts";
+import { createHandler } from "../../../agent/rpc/handler.ts";
+import { RpcError } from "../../../agent/rpc/wire_rpc.ts";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { Ward, type WardNode } from "../support/bad_input_lab.ts";
+
+Deno.test("a bootstrap that one node refuses leaves no node reserved", async () => {
+  await using ward = new Ward();
+  const [founder, fresh] = await Promise.all([ward.start(), ward.start({ witness: true })]);
+  await founder.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
+  const before = [founder.state(), fresh.state()].map(foundingOf);
+  const unwilling = await startUnwilling(ward.directory);
+  const id = `127.0.0.1:${unwilling.endpoint.port}`;
+  try {
+    const result = await founder.xenon("cluster", "add", `${fresh.id},${id}`);
+    assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
+    assert.match(result.stderrTail, new RegExp(`Nothing was changed: ${id}: not today`));
+  } finally {
+    await unwilling.close(0);
+  }
+  assert.deepEqual([founder.state(), fresh.state()].map(foundingOf), before);
+  await foundWithout(founder, fresh);
+});
+
+Deno.test("the same command on three nodes at once creates one cluster", async () => {
+  await using ward = new Ward();
+  const nodes = await Promise.all([ward.start(), ward.start(), ward.start({ witness: true })]);
+  for (const node of nodes) {
+    await node.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
+  }
+  const list = nodes.map(({ id }) => id).join(",");
+  const results = await Promise.all(nodes.map((node) => node.xenon("cluster", "add", list)));
+  for (const result of results) assert.ok(succeeded(result), result.stderrTail);
+  const clusters = nodes.map((node) => JSON.parse(node.state()).payload.durable.membership.cluster);
+  assert.equal(new Set(clusters).size, 1, clusters.join());
+});
+
+async function foundWithout(founder: WardNode, fresh: WardNode): Promise<void> {
+  const result = await founder.xenon("cluster", "add", fresh.id);
+  assert.match(result.stdoutTail, /^Bootstrapped cluster /, describeResult(result));
+  await founder.until((status) => status?.role === "LEADER");
+  await fresh.until((status) => status?.leader === founder.id);
+}
+
+function foundingOf(state: string): unknown {
+  const { payload: { durable } } = JSON.parse(state);
+  return [durable.founding, durable.membership];
+}
+
+/** An agent that presents itself as a witness and then refuses every protocol step. */
+async function startUnwilling(directory: string): Promise<Listener> {
+  let self = "127.0.0.1:1";
+  const onFault = (error: unknown): never => {
+    throw error;
+  };
+  const handler = createHandler({
+    get self() {
+      return self;
+    },
+    bootId: crypto.randomUUID(),
+    secret: await readSecretFile(`${directory}/secret`, "rpc.secret-file"),
+    nowMs: () => performance.now(),
+    after(afterMs, then) {
+      const timer = setTimeout(then, afterMs);
+      return () => clearTimeout(timer);
+    },
+    clusterId: () => null,
+    methods: {
+      "node.introduce": () => Promise.resolve(introductionOf(self)),
+      "raft.message": () => Promise.reject(new RpcError("refused", "not today")),
+    },
+    onFault,
+    pages: new Map(),
+  });
+  const server = await serveHttp({ host: "127.0.0.1", port: 0, handler, onFault });
+  self = `127.0.0.1:${server.endpoint.port}`;
+  return server;
+}
+
+function introductionOf(id: string) {
+  return {
+    id,
+    member: crypto.randomUUID(),
+    cluster: null,
+    members: [],
+    founding: false,
+    // Two witnesses would be refused before the bootstrap begins, so it claims to have a server.
+    witness: false,
+    held: "",
+    purged: "",
+    problems: [],
+  };
+}

@@ -1,0 +1,331 @@
+/** The HTTP API, tokens and the audit log on a real cluster. */
+import assert from "node:assert/strict";
+import type { AuditEntry } from "../../../agent/auth/wire_auth.ts";
+import { type Lab, poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { run, succeeded } from "../../../lib/process.ts";
+import { ApiError, type ClusterDocument, createApiClient, createClient } from "../../../mod.ts";
+import { openAgents, statusLines } from "../support/agents_lab.ts";
+import { Contract, send } from "./api_checks.ts";
+import { program } from "../support/lab.ts";
+import { assertSameData } from "../support/safety.ts";
+
+const patienceMs = 60_000;
+const limit = { deadlineMs: patienceMs };
+
+interface Scene {
+  readonly lab: Lab;
+  readonly contract: Contract;
+  readonly viewer: string;
+  readonly operator: string;
+}
+
+Deno.test("the API, tokens and the audit log work on every member", async (t) => {
+  await using lab = await openAgents(patienceMs);
+  const { primary, replica } = await rolesOf(lab);
+  const scene = {
+    lab,
+    contract: await Contract.of(replica.id),
+    viewer: await createToken(lab, primary, ["grafana"]),
+    operator: await createToken(lab, replica, ["alice", "--role", "operator"]),
+  };
+  await t.step("a viewer reads the whole cluster from any member", () => reads(scene));
+  await t.step("roles and parameters are enforced", () => refusals(scene));
+  await t.step("an operator pauses, resumes and switches over", () => actions(scene));
+  await t.step("the command works with only an address and a token", () => laptop(scene));
+  await t.step(
+    "a row value reaches neither anonymous callers nor the terminal",
+    () => hostileRow(scene),
+  );
+  await t.step("a rebuild repairs the replica", () => rebuild(scene));
+  await t.step(
+    "the stream shows a failover, and a member that was down learns of a revocation",
+    () => failover(scene),
+  );
+  await t.step("an operator starts a backup", () => backup(scene));
+  await t.step("the audit log survives a crash, and no file has a token", () => audit(scene));
+  assert.deepEqual(scene.contract.untested, []);
+});
+
+async function rolesOf(lab: Lab) {
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  const primary = await lab.waitForLeader(patienceMs);
+  const [replica, other] = lab.nodes.filter((node) => node !== primary);
+  assert.ok(primary && replica && other);
+  return { primary, replica, other };
+}
+
+async function xenon(lab: Lab, node: LabNode, words: readonly string[]): Promise<string> {
+  const result = await lab.xenon(node, words);
+  assert.ok(succeeded(result), result.stderrTail);
+  return result.stdoutTail;
+}
+
+async function createToken(lab: Lab, node: LabNode, words: readonly string[]): Promise<string> {
+  return (await xenon(lab, node, ["token", "create", ...words])).trim();
+}
+
+async function reads({ lab, contract, viewer: token }: Scene): Promise<void> {
+  const { primary, replica, other } = await rolesOf(lab);
+  const get = (path: string, { id: agent } = replica) =>
+    contract.expect(200, { agent, path }, { token });
+  await get("/samples");
+  for (const node of lab.nodes) {
+    assert.deepEqual(await get("/whoami", node), {
+      name: "grafana",
+      role: "viewer",
+      node: node.id,
+    });
+    const { verdict, members }: ClusterDocument = await get("/cluster", node);
+    assert.equal(
+      verdict.message,
+      `${primary.id} is the primary and writable. 3/3 voters healthy; tolerates 1 failure.`,
+    );
+    assert.deepEqual(members.map(({ answered }) => answered), [true, true, true]);
+  }
+  assert.equal((await get("/why")).verdict.name, "writes_open");
+  assert.equal((await get(`/why?node=${other.id}`)).verdict.name, "node_well");
+  assert.equal((await get("/history")).changes[0].primary, primary.id);
+  const details = await get(`/nodes/${encodeURIComponent(other.id)}?logLines=2`);
+  assert.deepEqual(
+    [details.errors, details.gtids.extra, details.errant.gtids, details.log.length],
+    [[], "", "", 2],
+  );
+  const differs = (name: string) =>
+    details.settings.find(({ key }: { key: string }) => key === name)?.differs;
+  assert.deepEqual([differs("mysql.port"), differs("mysqld.sql_mode")], [true, false]);
+}
+
+async function refusals({ lab, contract, viewer, operator }: Scene): Promise<void> {
+  const { primary, replica: { id: agent } } = await rolesOf(lab);
+  const post = (status: number, path: string, body: unknown) =>
+    contract.expect(status, { agent, path }, { token: operator, body });
+  await contract.expect(401, { agent, path: "/cluster" }, {});
+  await contract.expect(401, { agent, path: "/cluster" }, { token: `xenon_${"0".repeat(64)}` });
+  await contract.expect(403, { agent, path: "/switchover" }, { token: viewer, body: {} });
+  await contract.expect(403, { agent, path: "/audit" }, { token: viewer });
+  assert.match(
+    (await post(400, "/switchover", { dry_run: true })).because,
+    /Unknown parameter "dry_run"/,
+  );
+  await post(400, "/switchover?dryRun=true", {});
+  await post(400, "/pause", { seconds: 0 });
+  await post(404, "/switchover", { to: "db9.example:8801" });
+  await post(409, "/switchover", { to: primary.id });
+  assert.equal((await post(200, "/switchover", { to: primary.id, dryRun: true })).ok, false);
+  for (
+    const method of [
+      "raft.message",
+      "node.set",
+      "user.change",
+      "token.create",
+      "token.sync",
+      "backup.send",
+    ]
+  ) {
+    await post(403, "/rpc", { node: agent, method });
+  }
+  await post(403, "/rpc", { node: agent, method: "jobs.submit", params: { kind: "restore" } });
+  await post(200, "/rpc", { node: primary.id, method: "node.ping" });
+  using impostor = createClient({ secret: operator });
+  await assert.rejects(impostor.status(agent));
+  assert.equal(await lab.leader(), primary);
+}
+
+async function actions({ lab, contract, operator: token }: Scene): Promise<void> {
+  const { primary, replica: { id: agent }, other } = await rolesOf(lab);
+  const post = (path: string, body: unknown) =>
+    contract.expect(200, { agent, path }, { token, body });
+  using client = createApiClient({ agent: `http://${agent}`, token });
+  assert.equal((await post("/pause", { dryRun: true })).ok, true);
+  assert.equal((await client.cluster()).pause, null);
+  await post("/pause", { seconds: 600, reason: "new disks" });
+  assert.equal((await client.cluster()).pause?.reason, "new disks");
+  await post("/resume", {});
+  assert.equal((await client.cluster()).pause, null);
+  assert.match(
+    (await client.switchover({ to: other.id, dryRun: true })).messages[0] ?? "",
+    /^Dry run/,
+  );
+  assert.equal(await lab.leader(), primary);
+  assert.match((await post("/switchover", { to: other.id })).messages[0], /^Switchover complete/);
+  assert.equal(await lab.leader(), other);
+}
+
+async function laptop({ lab, viewer, operator }: Scene): Promise<void> {
+  const { replica } = await rolesOf(lab);
+  const remote = (token: string, ...words: string[]) =>
+    run([...program, ...words], {
+      ...limit,
+      env: { XENON_AGENT: `http://${replica.id}`, XENON_TOKEN: token },
+    });
+  const status = await remote(viewer, "cluster", "status");
+  assert.ok(succeeded(status), status.stderrTail);
+  assert.match(status.stdoutTail, /3\/3 voters healthy/);
+  assert.match((await remote(viewer, "mysql", "kill")).stderrTail, /needs the operator role/);
+  assert.match(
+    (await remote(operator, "token", "create", "eve")).stderrTail,
+    /needs the cluster secret/,
+  );
+  for (const words of [["cluster", "pause"], ["cluster", "resume"], ["audit"]]) {
+    const result = await remote(operator, ...words);
+    assert.ok(succeeded(result), result.stderrTail);
+  }
+}
+
+async function hostileRow({ lab, viewer: token }: Scene): Promise<void> {
+  const { primary, replica } = await rolesOf(lab);
+  const insert = "INSERT INTO crm.people VALUES (CONCAT('ann@example.com', CHAR(27), '[2J'))";
+  await using source = await primary.root(patienceMs);
+  await source.query("CREATE DATABASE crm", limit);
+  await source.query("CREATE TABLE crm.people (mail VARCHAR(80) PRIMARY KEY)", limit);
+  await assertSameData(lab.nodes);
+  await using copy = await replica.root(patienceMs);
+  // Without a binary log entry the agent sees no errant transaction, only the duplicate key.
+  await copy.query("SET SESSION sql_log_bin = 0", limit);
+  replica.signalAgent("SIGSTOP");
+  try {
+    for (
+      const sql of ["SET GLOBAL super_read_only = 0", insert, "SET GLOBAL super_read_only = 1"]
+    ) await copy.query(sql, limit);
+  } finally {
+    replica.signalAgent("SIGCONT");
+  }
+  await source.query(insert, limit);
+  const shown = async () =>
+    (await send(primary.id, "/api/v1/cluster", { token })).text.includes("ann@example.com") || null;
+  assert.ok(await poll(patienceMs, shown), await statusLines(lab));
+  for (const { id } of lab.nodes) {
+    for (const path of ["/status", "/metrics", "/replica", "/primary", "/leader"]) {
+      const { text } = await send(id, path);
+      assert.ok(!text.includes("ann@") && !text.includes(lab.directory), `${path}: ${text}`);
+    }
+  }
+  for (
+    const words of [["cluster", "status"], ["why"], ["why", "-o", "tsv"], ["why", "-o", "yaml"]]
+  ) {
+    const { stdoutTail, stderrTail } = await lab.xenon(primary, words);
+    assert.match(stdoutTail, /ann@example\.com/);
+    assert.ok(!(stdoutTail + stderrTail).includes("\u001b"), words.join(" "));
+  }
+}
+
+async function rebuild({ lab, contract, operator: token }: Scene): Promise<void> {
+  const agent = (await lab.waitForLeader(patienceMs))?.id ?? "";
+  const ask = (path: string, body?: unknown) =>
+    contract.expect(200, { agent, path }, { token, body });
+  const { members }: ClusterDocument = await ask("/cluster");
+  const node = members.find(({ status }) => status?.mysql.applierRunning === false)?.id;
+  assert.equal((await ask("/rebuild", { node: agent, dryRun: true })).ok, false);
+  const checked = await ask("/rebuild", { node, dryRun: true });
+  assert.equal(checked.ok, true, checked.messages.join("\n"));
+  const ended = (number: number) =>
+    poll(3 * patienceMs, async () => {
+      const { job } = await ask(`/nodes/${node}/jobs/${number}`);
+      return job.state === "running" ? null : job;
+    });
+  const canceled = (await ask("/rebuild", { node })).job.number;
+  await ask(`/nodes/${node}/jobs/${canceled}/cancel`, {});
+  assert.equal((await ended(canceled)).state, "canceled");
+  const job = await ended((await ask("/rebuild", { node })).job.number);
+  assert.equal(job.state, "done", job.sentence);
+  assert.ok(
+    (await ask("/jobs")).jobs.some((one: typeof job) =>
+      one.node === node && one.number === job.number
+    ),
+  );
+  await assertSameData(lab.nodes);
+}
+
+async function failover({ lab, contract, viewer }: Scene): Promise<void> {
+  const { primary, replica } = await rolesOf(lab);
+  using client = createApiClient({ agent: `http://${replica.id}`, token: viewer });
+  const events = client.events({ signal: AbortSignal.timeout(patienceMs) });
+  async function until(holds: (document: ClusterDocument) => boolean): Promise<void> {
+    for (;;) {
+      const { done, value } = await events.next();
+      assert.ok(!done, await statusLines(lab));
+      contract.check("/events", 200, value);
+      if (holds(value)) return;
+    }
+  }
+  await until((document) => document.primary === primary.id);
+  primary.signalAgent("SIGKILL");
+  await primary.signalServer("SIGKILL");
+  await until((document) =>
+    document.primary !== primary.id && document.verdict.name === "writes_open"
+  );
+  assert.match(
+    await xenon(lab, replica, ["token", "revoke", "grafana"]),
+    /is revoked.*did not confirm/s,
+  );
+  await assert.rejects(
+    until(() => false),
+    (error) => error instanceof ApiError && error.status === 401,
+  );
+  await primary.agentGone();
+  await primary.startAgent();
+  assert.ok(await poll(patienceMs, async () => await primary.healthy() || null));
+  for (const { id: agent } of [primary, ...lab.nodes]) {
+    await contract.expect(401, { agent, path: "/whoami" }, { token: viewer });
+  }
+}
+
+async function backup({ lab, contract, operator: token }: Scene): Promise<void> {
+  const { replica } = await rolesOf(lab);
+  const ask = (path: string, body?: unknown) =>
+    contract.expect(200, { agent: replica.id, path }, { token, body });
+  assert.match((await ask("/backup", { dryRun: true })).messages[0], /No backup repository/);
+  await contract.expect(409, { agent: replica.id, path: "/backup" }, { token, body: {} });
+  Deno.mkdirSync(`${lab.directory}/repository`, { mode: 0o700 });
+  const section =
+    `\n[repository]\nurl = "${lab.directory}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
+  for (const node of lab.nodes) {
+    Deno.writeTextFileSync(node.configPath, section, { append: true });
+    await xenon(lab, node, ["config", "reload"]);
+  }
+  assert.ok(
+    await poll(patienceMs, async () => (await ask("/backup", { dryRun: true })).ok || null),
+  );
+  await ask("/backup", {});
+  const stored = async () => (await ask("/backups")).repository.overview.backups[0] ?? null;
+  assert.ok(await poll(3 * patienceMs, stored), JSON.stringify(await ask("/jobs")));
+}
+
+async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> {
+  const { primary, replica } = await rolesOf(lab);
+  for (let count = 0; count < 200; count++) {
+    await send(replica.id, "/api/v1/cluster", { token: "guess" });
+  }
+  const { entries }: { entries: AuditEntry[] } = await contract.expect(200, {
+    agent: primary.id,
+    path: "/audit?limit=1000",
+  }, { token: operator });
+  const guesses = entries.filter(({ error }) => error === "invalid token");
+  assert.equal(guesses.reduce((sum, { count }) => sum + count, 0), 200);
+  assert.ok(guesses.length <= 4);
+  const lines = await xenon(lab, primary, ["audit"]);
+  for (
+    const expected of [
+      /cluster secret \(\S+.*\) {2}127\.0\.0\.1 {2}token\.create \{"name":"alice","role":"operator".* {2}ok/,
+      /token alice {2}127\.0\.0\.1 {2}POST \/api\/v1\/switchover .* {2}ok/,
+      /token alice .* POST \/api\/v1\/switchover .* failed: Nothing was changed/,
+      /token alice .* raft\.pause on /,
+      // Recorded by the agent that was killed.
+      /agent \S+ .* raft\.tryToLeader {2}ok/,
+      /token grafana .* mysql\.kill {2}denied/,
+      /token grafana .* login {2}denied.*revoked token/,
+      /anonymous .* login {2}denied.*signature/,
+    ]
+  ) assert.match(lines, expected);
+  assert.ok(
+    lab.nodes.some(({ logPath }) =>
+      /Audit: token alice from 127\.0\.0\.1/.test(Deno.readTextFileSync(logPath))
+    ),
+  );
+  const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", lab.directory], {
+    ...limit,
+    stdin: `${viewer}\n${operator}\n`,
+  });
+  assert.equal(found.stdoutTail, "");
+}

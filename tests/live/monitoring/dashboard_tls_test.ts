@@ -1,0 +1,47 @@
+/** The web dashboard in Chromium, on a cluster that requires mutual TLS between its agents. */
+import assert from "node:assert/strict";
+import { requireTls } from "../../../lab/tls.ts";
+import { succeeded } from "../../../lib/process.ts";
+import { skippable, whyMissing } from "../../programs.ts";
+import { openAgents } from "../support/agents_lab.ts";
+import { launchBrowser, openPage } from "../support/browser.ts";
+
+const timeoutMs = 60_000;
+
+Deno.test({
+  ...skippable("the dashboard works over TLS without a client certificate", whyMissing("chromium")),
+  // Playwright keeps timers and pipes for the life of the process.
+  sanitizeOps: false,
+  sanitizeResources: false,
+  async fn() {
+    await using lab = await openAgents(timeoutMs, { timing: "patient", prepare: requireTls() });
+    const primary = await lab.waitForLeader(timeoutMs);
+    const [home, next] = lab.nodes.filter((node) => node !== primary);
+    assert.ok(home && next);
+    const link = await lab.xenon(home, ["ui"]);
+    assert.ok(succeeded(link), link.stderrTail);
+    await using browser = await launchBrowser();
+    const errors: string[] = [];
+    const page = await openPage(browser, link.stdoutTail.trim(), errors);
+    await page.getByRole("heading", { name: "Healthy" }).waitFor();
+    assert.equal(page.url(), `https://${home.id}/ui/#/`);
+
+    await page.getByRole("button", { name: "Switch over" }).click();
+    await page.getByLabel("New primary").selectOption(next.id);
+    await page.getByText("Dry run passed").waitFor();
+    await page.getByRole("dialog").getByRole("button", { name: /^Switch/ }).click();
+    await page.getByText("Done", { exact: true }).waitFor();
+    await page.keyboard.press("Escape");
+    await page.locator(".node.primary.ok", { hasText: next.id }).waitFor();
+
+    home.signalAgent("SIGSTOP");
+    await page.getByRole("heading", { name: /^Stale data/ }).waitFor();
+    const [opened] = await Promise.all([
+      page.waitForEvent("popup"),
+      page.locator(".banner").getByRole("link", { name: next.id }).click(),
+    ]);
+    await opened.locator(".node", { hasText: home.id }).getByText("Agent unreachable").waitFor();
+    assert.equal(opened.url(), `https://${next.id}/ui/#/`);
+    assert.deepEqual(errors, []);
+  },
+});

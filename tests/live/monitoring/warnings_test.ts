@@ -1,0 +1,100 @@
+/**
+ * Clusters that replicate normally but would fail at the next failover get a warning in advance.
+ */
+import assert from "node:assert/strict";
+import { type Lab, poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { openAgents, statusLines } from "../support/agents_lab.ts";
+
+/** A busy machine is slow. */
+const patienceMs = 60_000;
+const quick = { deadlineMs: 20_000 } as const;
+const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
+
+Deno.test("problems that would break the next failover are reported while the primary is up", async (test) => {
+  await using lab = await openAgents(patienceMs);
+  const leader = await lab.leader();
+  assert.ok(leader !== null);
+  const [one, other] = lab.nodes.filter((node) => node !== leader);
+  assert.ok(one !== undefined && other !== undefined);
+  await changePassword(leader, one);
+  await run(one, "SET GLOBAL server_id = 1");
+  await run(leader, "SET GLOBAL server_id = 1");
+
+  await test.step("a dump loaded without binary logging, which blocks a switchover to nodes that lack it", async () => {
+    await run(leader, `SET GLOBAL gtid_purged = '+${dump}'`);
+    const sentence = await named(lab, leader, "transactions_out_of_reach");
+    assert.match(sentence, new RegExp(`can never get ${dump} .* rebuildme --from=${leader.id}`));
+    const result = await lab.xenon(other, ["raft", "trytoleader"]);
+    assert.ok(!succeeded(result), describeResult(result));
+    assert.match(describeResult(result), new RegExp(`${other.id} lacks ${dump}`));
+  });
+
+  await test.step("a duplicate server_id, before any receiver reconnects", async () => {
+    const sentence = await named(lab, one, "server_id_twice");
+    assert.match(sentence, /both have server_id 1: set a unique server_id/);
+    assert.ok((await one.status())?.mysql.receiverRunning);
+  });
+
+  await test.step("a replica whose binary logs were reset", async () => {
+    await run(one, "RESET BINARY LOGS AND GTIDS");
+    assert.match(await named(lab, one, "history_forgotten"), /a reset removed those GTIDs/);
+  });
+
+  await test.step("a table created without binary logging stops the appliers", async () => {
+    const unlogged = ["SET sql_log_bin = 0", "CREATE DATABASE shop", "CREATE TABLE shop.t (i INT)"];
+    await run(leader, ...unlogged);
+    await run(leader, "INSERT INTO shop.t VALUES (1)");
+    const sentence = await named(lab, other, "applier_stopped");
+    assert.match(
+      sentence,
+      /\(1049: .*Unknown database 'shop'.*sql_log_bin=0.*xenon mysql rebuildme/,
+    );
+    const margin = await poll(patienceMs, async () => {
+      const said = (await leader.status())?.margin;
+      return said?.losses === 0 ? said.sentence : null;
+    });
+    assert.match(margin ?? "", /^1\/3 voters healthy; no lossless failover is possible now/);
+  });
+
+  await test.step("a password that fails for new logins while the receiver still runs", async () => {
+    const sentence = await named(lab, one, "replica_login_failed");
+    assert.match(sentence, /refuses replication\.passwd of this node \(1045: Access denied/);
+    assert.ok((await one.status())?.mysql.receiverRunning);
+    await run(one, "STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD");
+    assert.match(
+      await named(lab, one, "receiver_refused"),
+      /1045: Access denied.*replication\.passwd/,
+    );
+  });
+
+  await test.step("each problem is logged once, as a warning", async () => {
+    const lines = (await Deno.readTextFile(other.logPath)).split("\n");
+    const told = lines.filter((line) => line.includes('"applier_stopped"'));
+    assert.equal(told.length, 1, told.join("\n"));
+    assert.match(told[0] ?? "", /"WARNING"/);
+  });
+});
+
+/** Changes this replica's password on the primary, without telling the replica's agent. */
+async function changePassword(leader: LabNode, node: LabNode): Promise<void> {
+  await using root = await node.root(patienceMs);
+  const [row] = await root.query("SHOW REPLICA STATUS", quick);
+  await run(leader, `ALTER USER '${row?.["Source_User"]}'@'%' IDENTIFIED BY 'another'`);
+}
+
+async function run(node: LabNode, ...statements: readonly string[]): Promise<void> {
+  await using root = await node.root(patienceMs);
+  for (const sql of statements) await root.query(sql, quick);
+}
+
+/** Waits for this warning on the node, and returns its message. */
+async function named(lab: Lab, node: LabNode, name: string): Promise<string> {
+  const sentence = await poll(patienceMs, async () => {
+    const status = await node.status();
+    return status?.troubles.find((trouble) => trouble.name === name)?.sentence ?? null;
+  });
+  assert.ok(sentence !== undefined, `${name} is not named:\n${await statusLines(lab)}`);
+  return sentence;
+}

@@ -1,0 +1,90 @@
+/** Scheduled events on real servers run only on the primary. */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import type { Connection } from "../../../mysql/client/client.ts";
+import { DatabaseNode } from "../support/database_node.ts";
+import { LabServer } from "../support/lab.ts";
+
+const patienceMs = 60_000;
+const quick = { deadlineMs: 20_000 } as const;
+const endless = { signal: new AbortController().signal, entitled: () => true };
+const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
+
+const everySecond = "ON SCHEDULE EVERY 1 SECOND";
+const insert = "DO INSERT INTO shop.ran (name, server) VALUES";
+const preparation = [
+  "CREATE DATABASE shop",
+  "CREATE TABLE shop.ran (id INT AUTO_INCREMENT PRIMARY KEY, name TEXT, server INT)",
+  // This account no longer exists.
+  `CREATE DEFINER = 'gone''d'@'h' EVENT shop.orphan ${everySecond} ${insert} ('orphan', 0)`,
+  `CREATE EVENT shop.\`it\`\`s "on"\` ${everySecond} ${insert} ('on', @@server_id)`,
+  `CREATE EVENT shop.off ${everySecond} ${insert} ('off', @@server_id)`,
+  "ALTER EVENT shop.off DISABLE",
+  `CREATE EVENT shop.once ON SCHEDULE AT NOW() ON COMPLETION PRESERVE ${insert} ('once', 0)`,
+];
+
+Deno.test("events move with the primary, and disabled events stay disabled", async (test) => {
+  const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
+  await using a = new DatabaseNode(labs[0]!);
+  await using b = new DatabaseNode(labs[1]!);
+  for (const node of [a, b]) await node.database.prepare();
+  const replicas = [a, b].map(({ replica }) => replica);
+  const lead = async (node: DatabaseNode, term: number) => {
+    const wish = { clusterUuid, term, k: 0, held: "", replicas, progress: () => {} };
+    await node.database.promote(wish, endless);
+  };
+  const keep = async (node: DatabaseNode, term: number) => {
+    const wish = { clusterUuid, term, k: 0, replicas };
+    const settled = async () => {
+      const round = await node.database.reconcilePrimary(wish, await node.facts());
+      return round.settled ? round : null;
+    };
+    const round = await poll(patienceMs, settled);
+    assert.ok(round !== null && round !== undefined);
+    return round.because;
+  };
+
+  await test.step("the primary records which events are enabled", async () => {
+    await lead(a, 1);
+    await b.followUntilSettled(a);
+    await using root = await a.client();
+    for (const sql of preparation) await root.query(sql, quick);
+    await ran(root, "once", 0);
+    await ran(root, "on", 1);
+    assert.equal(await keep(a, 1), null);
+    const { executed } = await a.facts();
+    await b.until("it has all that", (seen) => seen.executed.length >= executed.length);
+    assert.deepEqual(await states(b), Array(4).fill("REPLICA_SIDE_DISABLED"));
+  });
+
+  await test.step("the next primary enables the same events", async () => {
+    await a.database.fence(quick.deadlineMs);
+    await lead(b, 2);
+    assert.equal(await keep(b, 2), null);
+    await using root = await b.client();
+    await ran(root, "on", 2);
+    assert.deepEqual(await states(b), ["ENABLED", "DISABLED", "DISABLED", "ENABLED"]);
+    const rows = await root.query("SELECT DEFINER AS d FROM information_schema.EVENTS", quick);
+    assert.ok(rows.some((row) => row["d"] === "gone'd@h"), "it keeps its definer");
+    const count = "SELECT COUNT(*) AS n FROM shop.ran WHERE name = 'once'";
+    assert.equal(Number((await root.query(count, quick))[0]?.["n"]), 1);
+  });
+
+  await test.step("the former primary runs none of them as a replica", async () => {
+    await a.followUntilSettled(b);
+    const off = async () => (await states(a)).every((state) => state !== "ENABLED") || null;
+    assert.ok(await poll(patienceMs, off));
+  });
+});
+
+async function ran(root: Connection, name: string, server: number): Promise<void> {
+  const sql = `SELECT 1 FROM shop.ran WHERE name = '${name}' AND server = ${server} LIMIT 1`;
+  const found = async () => (await root.query(sql, quick))[0] ?? null;
+  assert.ok(await poll(patienceMs, found), `${name} never ran on ${server}`);
+}
+
+async function states(node: DatabaseNode): Promise<readonly unknown[]> {
+  await using root = await node.client();
+  const sql = "SELECT STATUS AS status FROM information_schema.EVENTS ORDER BY EVENT_NAME";
+  return (await root.query(sql, quick)).map((row) => row["status"]);
+}

@@ -1,0 +1,81 @@
+/** A server whose global session defaults would break the agent if it inherited them. */
+
+import assert from "node:assert/strict";
+import type { Connection } from "../../../mysql/client/client.ts";
+import { plainMode } from "../../../mysql/client/sessions.ts";
+import { survey } from "../../../mysql/facts/survey.ts";
+import { DatabaseNode } from "../support/database_node.ts";
+import { LabServer } from "../support/lab.ts";
+
+const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
+const endless = { signal: new AbortController().signal, entitled: () => true };
+
+Deno.test("promotion, demotion and fencing work regardless of global session defaults", async () => {
+  const lines = [
+    "autocommit=0",
+    "completion_type=2",
+    "transaction_read_only=ON",
+    "max_execution_time=1",
+    "max_join_size=1",
+    "sql_mode=ANSI,NO_BACKSLASH_ESCAPES",
+    "wait_timeout=60",
+    "interactive_timeout=60",
+  ];
+  await using node = new DatabaseNode(await LabServer.start(1, lines));
+  const other = await node.client();
+  // This cannot be set in my.cnf.
+  await other.query("SET GLOBAL sql_select_limit = 1", { deadlineMs: 20_000 });
+  await other.close();
+  const { database, replica } = node;
+  const wish = { clusterUuid, k: 0, held: "", progress: () => {} };
+  const replicas = [replica, { id: "10.0.0.9:3306", since: 0 }];
+  await database.prepare();
+  await database.promote({ ...wish, replicas, term: 1 }, endless);
+  await database.administration.changeAccount({
+    kind: "create",
+    user: "u",
+    host: "%",
+    password: "p\\'p",
+    requireX509: false,
+    grants: { kind: "everything" },
+  });
+  assert.ok((await database.administration.accounts()).some(({ user }) => user === "u"));
+  await database.demote(5_000, endless);
+  await database.promote({ ...wish, replicas, term: 2 }, endless);
+  const facts = await node.facts();
+  assert.ok(facts.semiSyncSource.installed && facts.semiSyncReplica.installed && !facts.readOnly);
+  assert.match(facts.executed, new RegExp(`${clusterUuid}:1-2`));
+  assert.deepEqual(await patienceOfKept(node), ["31536000"]);
+  await findsWhatOthersLeft(await node.client());
+  assert.deepEqual(await database.fence(5_000), { kind: "closed" });
+});
+
+/** The wait_timeout of the agent's persistent sessions. */
+async function patienceOfKept(node: DatabaseNode): Promise<readonly unknown[]> {
+  await using client = await node.client();
+  await plainMode(client, 20_000);
+  const rows = await client.query(
+    "SELECT DISTINCT VARIABLE_VALUE AS seconds FROM performance_schema.variables_by_thread " +
+      "JOIN performance_schema.threads USING (THREAD_ID) " +
+      "JOIN performance_schema.session_connect_attrs AS attribute " +
+      "ON attribute.PROCESSLIST_ID = threads.PROCESSLIST_ID " +
+      "WHERE VARIABLE_NAME = 'wait_timeout' AND ATTR_NAME = 'program_name' AND ATTR_VALUE = 'xenon'",
+    { deadlineMs: 20_000 },
+  );
+  return rows.map(({ seconds }) => seconds);
+}
+
+/** The poll that doctor uses. */
+async function findsWhatOthersLeft(connection: Connection): Promise<void> {
+  await using own = connection;
+  const statements = [
+    "CREATE DATABASE shop",
+    "CREATE TABLE shop.log (text INT)",
+    "CREATE TABLE shop.carts (number INT PRIMARY KEY)",
+    "CREATE USER 'app'@'web1.example' IDENTIFIED BY 'secret'",
+  ];
+  await plainMode(own, 20_000);
+  for (const sql of statements) await own.query(sql, { deadlineMs: 20_000 });
+  const { keylessTables, namedAccounts } = await survey(own, 20_000);
+  assert.deepEqual([keylessTables, namedAccounts], [["shop.log"], ["'app'@'web1.example'"]]);
+}

@@ -1,0 +1,174 @@
+/** The repository on both kinds of storage: parts, encryption, damage, interrupted uploads and wrong settings. */
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { randomBytes } from "node:crypto";
+import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
+import { maintain } from "../../../backup/repository/expire.ts";
+import { Repository } from "../../../backup/repository/repository.ts";
+import { type RepositoryOptions, settingsOf } from "../../../backup/repository/settings.ts";
+import { mapAhead } from "../../../backup/repository/streams.ts";
+import { findSeaweedfs, S3Server } from "../../../lab/s3_server.ts";
+import { skippable, whyMissing } from "../../programs.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { shell } from "./repository_lab.ts";
+
+const weed = await findSeaweedfs();
+const data = randomBytes(3.5 * 2 ** 20);
+const stream = () => ReadableStream.from([data]);
+const keysIn = async ({ store }: Repository, prefix: string) =>
+  (await Array.fromAsync(store.list(prefix))).map(({ key }) => key).sort();
+
+async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<void> {
+  using keys = new TemporaryDirectory();
+  await shell(`age-keygen -o ${keys.path}/right; age-keygen -o ${keys.path}/wrong`, "");
+  const options = { ...plain, keyFile: `${keys.path}/right`, bandwidthMegabytes: 2 };
+  const open = (more = {}, create = false) =>
+    Repository.open(settingsOf({ ...options, ...more }), { create });
+  await assert.rejects(open(), /has no repository\.json/);
+  const repository = await open({}, true);
+
+  await t.step("data returns unchanged, and a damaged or missing part is named", async () => {
+    const parts = await repository.upload("x/data", stream());
+    const read = async () =>
+      Buffer.concat(await Array.fromAsync(repository.download("x/data", parts)));
+    assert.deepEqual(await keysIn(repository, "x/"), [
+      "x/data.zst.age.000000",
+      "x/data.zst.age.000001",
+    ]);
+    assert.ok((await read()).equals(data));
+    await repository.store.put("x/data.zst.age.000001", new Uint8Array(9));
+    await assert.rejects(read(), /x\/data\.zst\.age\.000001 is damaged/);
+    await repository.store.remove("x/data.zst.age.000000");
+    await assert.rejects(read(), /x\/data\.zst\.age\.000000 is missing/);
+  });
+
+  await t.step(
+    "an interrupted upload has no first part and no record, and is removed a day later",
+    async () => {
+      const directory = "backups/2026-07-01T02-00-00Z.0123abcd/";
+      async function* failing() {
+        yield* [data, randomBytes(data.length)];
+        throw new Error("killed");
+      }
+      await assert.rejects(repository.upload(`${directory}data.tar`, failing()), /killed/);
+      await repository.store.put("backups/notes.txt", new Uint8Array(1));
+      const left = await keysIn(repository, directory);
+      assert.ok(left.length > 0 && left.every((key) => !key.endsWith(".000000")), `${left}`);
+      assert.deepEqual((await readCatalog(repository)).backups, []);
+      const policy = { keepCount: 1, keepDays: 0 };
+      await maintain(repository, { history: 1, policy, now: Date.now() });
+      assert.deepEqual(await keysIn(repository, directory), left);
+      await maintain(repository, { history: 1, policy, now: Date.now() + 2 * 86_400_000 });
+      assert.deepEqual(await keysIn(repository, "backups/"), ["backups/notes.txt"]);
+    },
+  );
+
+  await t.step("one of several simultaneous writers creates a record", async () => {
+    const won = await Promise.all(
+      [1, 2, 3, 4].map((writer) => repository.writeOnce("y/once.json", { writer })),
+    );
+    assert.equal(won.filter(Boolean).length, 1);
+  });
+
+  await t.step("a listing is complete beyond one page", async () => {
+    const put = (_: unknown, index: number) =>
+      repository.store.put(`many/${index}`, new Uint8Array(1));
+    await Array.fromAsync(mapAhead(Array(1_010), 8, put));
+    assert.equal(new Set(await keysIn(repository, "many/")).size, 1_010);
+  });
+
+  await t.step("a wrong or missing key and a newer format are refused", async () => {
+    for (const keyFile of [`${keys.path}/wrong`, ""]) {
+      await assert.rejects(open({ keyFile }), /is encrypted for age1/);
+    }
+    await assert.rejects(open({ keyFile: `${keys.path}/none` }), /Cannot use the key file/);
+    await repository.write("repository.json", { format: 2 });
+    await assert.rejects(open(), /has format 2 .* upgrade xenon/);
+  });
+}
+
+Deno.test({
+  ...skippable("a repository in a directory", whyMissing("age")),
+  fn: async (t) => {
+    using directory = new TemporaryDirectory();
+    const unset = {
+      s3Endpoint: "",
+      s3Region: "",
+      s3CredentialsFile: "",
+      s3CredentialsCommand: "",
+      keyFile: "",
+    };
+    const options = { ...unset, url: directory.path, bandwidthMegabytes: 0 };
+    await exercise(t, options);
+    await t.step(
+      "backups work with and without the zstd program, in any combination",
+      () => withoutZstd(options),
+    );
+    await t.step("a directory that is absent or was unmounted is not written to", async () => {
+      const settings = settingsOf({ ...options, url: `${directory.path}/mount` });
+      await assert.rejects(Repository.open(settings, { create: true }), /create or mount/);
+      await Deno.mkdir(`${directory.path}/mount`);
+      const repository = await Repository.open(settings, { create: true });
+      await repository.store.remove("repository.json");
+      await assert.rejects(repository.upload("x/data", stream()), /create or mount/);
+    });
+  },
+});
+
+Deno.test({
+  ...skippable("a repository in S3", weed.missing ?? whyMissing("age")),
+  fn: async (t) => {
+    await using s3 = await S3Server.start(weed.program);
+    await exercise(t, s3.options("a/b"));
+    await t.step(
+      "wrong credentials and a missing bucket are explained without secrets",
+      async () => {
+        const open = (more: object) =>
+          Repository.open(settingsOf({ ...s3.options("c"), ...more }), { create: true });
+        const printing = (SecretAccessKey: string) => ({
+          s3CredentialsFile: "",
+          s3CredentialsCommand: `echo '${
+            JSON.stringify({ AccessKeyId: "xenon", SecretAccessKey })
+          }'`,
+        });
+        await open(printing(s3.keys.secretAccessKey));
+        await assert.rejects(
+          open(printing("hunter2")),
+          ({ message }: Error) =>
+            /HTTP 403 .* check the S3 credentials/.test(message) && !message.includes("hunter2"),
+        );
+        await assert.rejects(
+          open({ ...printing(""), s3CredentialsCommand: "echo hunter2" }),
+          /No S3 credentials/,
+        );
+        await assert.rejects(open({ url: "s3://absent" }), /create the bucket/);
+      },
+    );
+  },
+});
+
+async function withoutZstd(options: RepositoryOptions): Promise<void> {
+  using directory = new TemporaryDirectory();
+  const { path } = directory;
+  await shell(`cd ${path}; mkdir bin repository; ln -s $(command -v cat tee) bin`, "");
+  await Deno.writeFile(`${path}/it's in`, data);
+  const repository = await Repository.open(settingsOf({ ...options, url: `${path}/repository` }), {
+    create: true,
+  });
+  const usual = Deno.env.get("PATH") ?? "";
+  try {
+    for (const [writing, reading] of [[usual, `${path}/bin`], [`${path}/bin`, usual]] as const) {
+      Deno.env.set("PATH", writing);
+      const parts = await repository.uploadOutput("x/data", ["cat", `${path}/it's in`], () => {});
+      await assert.rejects(
+        repository.uploadOutput("x/none", ["cat", `${path}/none`], () => {}),
+        /cat.* failed/,
+      );
+      Deno.env.set("PATH", reading);
+      await repository.downloadInto(["tee", `${path}/out`], { name: "x/data", parts }, () => {});
+      assert.ok(data.equals(await Deno.readFile(`${path}/out`)));
+    }
+  } finally {
+    Deno.env.set("PATH", usual);
+  }
+}

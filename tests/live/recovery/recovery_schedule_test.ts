@@ -1,0 +1,109 @@
+/** Scheduled backups, retention and the hold on purging with real agents, and a forced failover. */
+import assert from "node:assert/strict";
+import { timeOfName } from "../../../agent/backup/schedule.ts";
+import { type Lab, poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { openAgents } from "../support/agents_lab.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { patienceMs, untilRepository, xenon } from "./repository_lab.ts";
+
+const limits = { deadlineMs: patienceMs };
+
+function reconfigure(node: LabNode, edit: (config: string) => string): void {
+  Deno.writeTextFileSync(node.configPath, edit(Deno.readTextFileSync(node.configPath)));
+  node.signalAgent("SIGHUP");
+}
+
+async function untilWarning(node: LabNode, pattern: RegExp): Promise<void> {
+  const found = await poll(
+    patienceMs,
+    async () => pattern.test((await node.status())?.sentence ?? "") || null,
+  );
+  assert.ok(found, `${pattern} is not in: ${(await node.status())?.sentence}`);
+}
+
+Deno.test("a repository is added to a running cluster", async (t) => {
+  using directory = new TemporaryDirectory();
+  const path = `${directory.path}/mounted`;
+  const purging = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
+  const edit = (config: string) => config.replace("purge-binlog-disabled = true", purging);
+  await using lab = await openAgents(patienceMs, { timing: "guide", edit });
+  const primary = (await lab.waitForLeader(patienceMs))!;
+  const [replica, other] = lab.nodes.filter((node) => node !== primary) as [LabNode, LabNode];
+  const section =
+    `[repository]\nurl = "${path}"\narchive-interval = 500\nkeep-count = 2\nkeep-days = 0\n`;
+  await using root = await primary.root(patienceMs);
+  const write = () => root.query("INSERT INTO xenon_demo.probes VALUES ()", limits);
+
+  await t.step("a missing directory and members without the section are reported", async () => {
+    reconfigure(primary, (config) => config + section);
+    await untilWarning(primary, /does not exist: create or mount/);
+    await Deno.mkdir(path);
+    await untilWarning(primary, /archiving would stop after a failover to \S+, \S+/);
+    for (const node of [replica, other]) reconfigure(node, (config) => config + section);
+    await untilRepository(lab, primary, ({ overview }) => overview?.backups.length);
+  });
+
+  await t.step("binary logs are not purged while the repository is away", async () => {
+    await Deno.rename(path, `${path}.away`);
+    const logs = async () => (await root.query("SHOW BINARY LOGS", limits)).length;
+    for (const _ of [1, 2, 3, 4]) await write().then(() => root.query("FLUSH BINARY LOGS", limits));
+    await untilWarning(
+      primary,
+      /not archived in the backup repository yet.*delete repository-location/,
+    );
+    assert.equal(await logs(), 5);
+    await Deno.rename(`${path}.away`, path);
+    assert.ok(await poll(patienceMs, async () => await logs() === 2 || null));
+  });
+
+  await t.step(
+    "with a member down, each scheduled time has one backup, and old ones expire",
+    async () => {
+      await other.end();
+      const first = (await untilRepository(lab, primary, () => true)).overview!.backups[0]!.name;
+      reconfigure(primary, (config) => `${config}schedule = "*/20 * * * * *"\n`);
+      const { overview } = await untilRepository(
+        lab,
+        primary,
+        (status) => status.overview?.backups[0]?.name !== first,
+      );
+      for (const { name, source } of overview!.backups) {
+        assert.deepEqual([timeOfName(name) % 20_000, source], [0, replica.id]);
+      }
+      const stored = Deno.readTextFileSync(replica.logPath).match(/Stored the backup \S+/g) ?? [];
+      assert.equal(new Set(stored).size, stored.length);
+    },
+  );
+
+  await t.step("a forced failover starts a new history and a backup", async () => {
+    await write();
+    await primary.end();
+    await forceFailover(lab, replica);
+  });
+});
+
+async function forceFailover(lab: Lab, last: LabNode): Promise<void> {
+  const cluster = await poll(patienceMs, async () => {
+    const status = await last.status();
+    return status?.leader === "" ? status.cluster : null;
+  });
+  await xenon(
+    lab,
+    last,
+    "cluster",
+    "failover",
+    "--to",
+    last.id,
+    "--allow-data-loss",
+    "--cluster",
+    cluster!,
+  );
+  await untilWarning(last, /history 2 of the archive started .* after a forced failover/);
+  await untilRepository(
+    lab,
+    last,
+    ({ overview, running }) => overview?.backups.at(-1)?.history === 2 && !running,
+  );
+  assert.match(await xenon(lab, last, "backup", "drill"), /The drill restored/);
+}

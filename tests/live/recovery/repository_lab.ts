@@ -1,0 +1,79 @@
+/** Shared by the tests of point-in-time recovery that run a cluster with agents. */
+import assert from "node:assert/strict";
+import * as v from "valibot";
+import { backupStatusSchema, type RepositoryStatus } from "../../../agent/backup/wire_backup.ts";
+import { type Lab, poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { callAgent } from "../support/agent_call.ts";
+
+export const patienceMs = 120_000;
+
+/** The standard output of a command that must succeed. */
+export async function xenon(lab: Lab, node: LabNode, ...words: readonly string[]): Promise<string> {
+  const result = await lab.xenon(node, words, { deadlineMs: 2 * patienceMs });
+  assert.ok(
+    succeeded(result),
+    `${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`,
+  );
+  return result.stdoutTail;
+}
+
+/** Runs a script with the MySQL client programs on the PATH. */
+export async function shell(
+  script: string,
+  mysqld: string,
+  env: Readonly<Record<string, string>> = {},
+) {
+  const PATH = `${mysqld.replace(/\/[^/]*$/, "")}:${Deno.env.get("PATH")}`;
+  const result = await run(["bash", "-e", "-o", "pipefail", "-c", script], {
+    deadlineMs: patienceMs,
+    env: { PATH, ...env },
+  });
+  assert.ok(succeeded(result), `${script}\n${result.stderrTail}`);
+  return result.stdoutTail;
+}
+
+/** Waits until the repository status of the node meets a condition. */
+export async function untilRepository(
+  lab: Lab,
+  node: LabNode,
+  isMet: (status: RepositoryStatus) => unknown,
+): Promise<RepositoryStatus> {
+  let last: unknown;
+  const status = await poll(patienceMs, async () => {
+    last = await callAgent(lab, node, { method: "backup.status", params: {} }).catch(String);
+    const { repository = null } = v.safeParse(backupStatusSchema, last).output as {
+      repository?: RepositoryStatus;
+    };
+    return repository !== null && isMet(repository) ? repository : null;
+  });
+  assert.ok(
+    status,
+    `${isMet} is not met by ${JSON.stringify(last)}\n${
+      Deno.readTextFileSync(node.logPath).slice(-2_000)
+    }`,
+  );
+  return status;
+}
+
+/** Runs the command that `xenon restore` printed for copying a table back. */
+export async function copyBack(lab: Lab, primary: LabNode, printed: string): Promise<void> {
+  const command = /^Copy a table: +(.*)$/m.exec(printed)?.[1] ?? "";
+  const { socket, rootPassword, mysqld } = primary.sandbox;
+  const login = `${lab.directory}/primary.cnf`;
+  await Deno.writeTextFile(
+    login,
+    `[client]\nuser=root\npassword=${rootPassword}\nsocket=${socket}\n`,
+    { mode: 0o600 },
+  );
+  await shell(
+    command.replace("-h PRIMARY", `--defaults-file=${login}`).replaceAll("DATABASE", "xenon_demo")
+      .replace("TABLE", "numbers"),
+    mysqld,
+  );
+}
+
+export function clientFileIn(printed: string): string {
+  return /^Connect: +mysql --defaults-file=(\S+)$/m.exec(printed)?.[1] ?? "";
+}

@@ -1,0 +1,92 @@
+/**
+ * Five servers. A replica whose agent is down keeps a commit that the former primary rewinds, and
+ * then receives the next primary's writes through it. It has the largest GTID set but must not be
+ * elected: see raft/diverged.ts.
+ */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { openAgents, statusLines } from "../support/agents_lab.ts";
+import { assertSafe } from "../support/safety.ts";
+
+const patienceMs = 60_000;
+const patient = { deadlineMs: patienceMs } as const;
+
+Deno.test("a rewound commit does not overwrite a later one", async () => {
+  await using lab = await openAgents(patienceMs, { voters: 5 });
+  const first = await lab.waitForLeader(patienceMs);
+  const [stray, ...others] = lab.nodes.filter((node) => node !== first);
+  assert.ok(first && stray);
+  await tell(first, [
+    "CREATE DATABASE shop",
+    "CREATE TABLE shop.price (id INT PRIMARY KEY, is_now TEXT)",
+    "INSERT INTO shop.price VALUES (1, 'old')",
+  ]);
+
+  assert.ok(await lab.waitApplied(patienceMs));
+
+  // One acknowledgement is not enough among five.
+  stray.signalAgent("SIGKILL");
+  await stray.agentGone();
+  await shutOut(first, others);
+  const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'rewound'"]));
+  await shows(stray, "rewound");
+  await first.signalServer("SIGKILL");
+  await unanswered;
+
+  const second = await lab.waitForLeader(patienceMs, [first]);
+  assert.ok(second, await statusLines(lab));
+  await tell(second, ["UPDATE shop.price SET is_now = 'acknowledged'"]);
+  await shows(stray, "acknowledged");
+
+  // The remaining three need the vote of the diverged replica, whose agent never heard from the
+  // second leader.
+  for (const node of [first, second]) node.signalAgent("SIGKILL");
+  for (const node of [first, second]) await node.signalServer("SIGKILL");
+  await stray.startAgent();
+  const sound = others.filter((node) => node !== second);
+  const elected = await poll(patienceMs, async () => {
+    const leader = (await stray.status())?.leader;
+    return lab.nodes.find(({ id }) => id === leader) ?? null;
+  });
+  assert.ok(elected && sound.includes(elected), await statusLines(lab));
+
+  // Commits need two replicas.
+  await second.startAgent();
+  const third = await lab.waitForLeader(patienceMs);
+  assert.ok(third, await statusLines(lab));
+  for (const node of sound) {
+    assertSafe(await priceOn(node) === "acknowledged", `${node.id} lost an acknowledged write`);
+  }
+  assert.equal((await stray.status())?.role, "INVALID");
+});
+
+async function tell(node: LabNode, statements: readonly string[]): Promise<void> {
+  await using root = await node.root(patienceMs);
+  for (const sql of statements) await root.query(sql, patient);
+}
+
+/** Locks their accounts on the primary only, and kills their sessions. */
+async function shutOut(leader: LabNode, followers: readonly LabNode[]): Promise<void> {
+  await using root = await leader.root(patienceMs);
+  await root.query("SET sql_log_bin = 0", patient);
+  for (const follower of followers) {
+    await using there = await follower.root(patienceMs);
+    const [replica] = await there.query("SHOW REPLICA STATUS", patient);
+    const user = { ...patient, values: [String(replica?.["Source_User"])] };
+    await root.query("ALTER USER ?@'%' ACCOUNT LOCK", user);
+    const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = ?";
+    for (const { id } of await root.query(sql, user)) await root.query(`KILL ${id}`, patient);
+  }
+}
+
+async function priceOn(node: LabNode): Promise<unknown> {
+  await using root = await node.root(patienceMs);
+  const [row] = await root.query("SELECT is_now FROM shop.price", patient);
+  return row?.["is_now"];
+}
+
+async function shows(node: LabNode, price: string): Promise<void> {
+  const seen = await poll(patienceMs, async () => await priceOn(node) === price ? true : null);
+  assert.ok(seen, `${node.id} never showed ${price}`);
+}

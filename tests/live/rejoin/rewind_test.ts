@@ -1,0 +1,373 @@
+/**
+ * A former primary's unacknowledged transactions are rewound before its server restarts. Covers all
+ * kinds of statements, a killed server, a fenced server, and changes that cannot be undone.
+ */
+import assert from "node:assert/strict";
+import { type Lab, poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { openOfflineBinlog } from "../../../agent/rewind/offline_binlog.ts";
+import type { Connection } from "../../../mysql/client/client.ts";
+import { formatLine, parse } from "../../../mysql/gtid.ts";
+import { run, succeeded } from "../../../lib/process.ts";
+import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
+import { directoriesOf } from "../../../mysql/server/server_variables.ts";
+import { openAgents, statusLines } from "../support/agents_lab.ts";
+import { findMysqld, LabServer } from "../support/lab.ts";
+import { thoroughStep } from "../support/thorough.ts";
+
+const patienceMs = 60_000;
+const statementMs = 10_000;
+const quick = { deadlineMs: statementMs } as const;
+
+const tables = [
+  "CREATE DATABASE shop",
+  "CREATE TABLE shop.plain (a INT PRIMARY KEY, b LONGTEXT)",
+  "CREATE TABLE shop.wide (a INT PRIMARY KEY AUTO_INCREMENT, b INT)",
+  "INSERT INTO shop.wide (b) VALUES (1), (2), (3), (4), (5)",
+  "CREATE TABLE shop.altered (a INT PRIMARY KEY)",
+  "CREATE TABLE shop.dropped (a INT PRIMARY KEY)",
+  "CREATE TABLE shop.emptied (a INT PRIMARY KEY)",
+  "INSERT INTO shop.emptied VALUES (1), (2)",
+];
+
+/** One statement per session, because each waits for an acknowledgement that never arrives. */
+const unacknowledged = [
+  "INSERT INTO shop.plain VALUES (1, REPEAT('x', 3000000))",
+  "UPDATE shop.wide SET b = b + 100",
+  "CREATE TABLE shop.made (a INT PRIMARY KEY)",
+  "ALTER TABLE shop.altered ADD COLUMN b INT",
+  "DROP TABLE shop.dropped",
+  "TRUNCATE TABLE shop.emptied",
+  "CREATE DATABASE office",
+];
+
+Deno.test("unacknowledged transactions are rewound, and the former primary rejoins", async (test) => {
+  await using lab = await openAgents(patienceMs, { timing: "patient" });
+  const first = await leaderOf(lab);
+  {
+    await using root = await first.root(statementMs);
+    for (const sql of tables) await root.query(sql, quick);
+  }
+
+  await test.step("after kill -9 of its mysqld", async () => {
+    const former = await leaderOf(lab);
+    const before = await uuidOf(former);
+    await using sessions = await waitingCommits(former, unacknowledged);
+    void sessions;
+    await former.signalServer("SIGKILL");
+    await followsAgain(lab, former);
+    assert.notEqual(await uuidOf(former), before, "its GTIDs are never reused");
+    const [kept] = keptOf(lab, former);
+    assert.match(await readBinaryLog(kept ?? ""), /CREATE TABLE shop\.made/);
+    await sameEverywhere(lab);
+  });
+
+  await test.step("after a fence while commits were waiting", async () => {
+    const former = await leaderOf(lab);
+    const directories = keptOf(lab, former).length;
+    await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (2, 'y')"]);
+    void sessions;
+    {
+      await using root = await former.root(statementMs);
+      await root.query("SET GLOBAL offline_mode = ON", quick);
+    }
+    await followsAgain(lab, former);
+    assert.equal(keptOf(lab, former).length, directories + 1);
+    await sameEverywhere(lab);
+  });
+
+  await test.step("on both nodes, if the next primary dies too", () => twoInARow(lab));
+
+  await test.step("nothing is changed if an engine cannot undo the transaction", async () => {
+    const former = await leaderOf(lab);
+    {
+      await using root = await former.root(statementMs);
+      await root.query("CREATE TABLE shop.old (a INT) ENGINE = MyISAM", quick);
+    }
+    const directories = keptOf(lab, former).length;
+    await using sessions = await waitingCommits(former, ["INSERT INTO shop.old VALUES (1)"]);
+    void sessions;
+    await former.signalServer("SIGKILL");
+    const invalid = await poll(patienceMs, async () => {
+      const status = await former.status();
+      return status?.role === "INVALID" ? status : null;
+    });
+    assert.ok(invalid, await statusLines(lab));
+    assert.match(Deno.readTextFileSync(former.logPath), /Starting without a rewind.*MyISAM/);
+    assert.equal(keptOf(lab, former).length, directories);
+  });
+});
+
+Deno.test("nothing is rewound once another start may have committed it", async (test) => {
+  await using lab = await openAgents(patienceMs, { timing: "patient" });
+  {
+    await using root = await (await leaderOf(lab)).root(statementMs);
+    for (const sql of tables) await root.query(sql, quick);
+  }
+  await test.step("a manual start that aborts on a bad option", () =>
+    staysDiverged(lab, abortedStart));
+  await thoroughStep(
+    test,
+    "a manual start that is killed during recovery",
+    () => staysDiverged(lab, killedStart),
+  );
+  await thoroughStep(
+    test,
+    "a manual start that has no binary log, and so leaves its in-use flag",
+    () => staysDiverged(lab, startWithoutLog),
+  );
+});
+
+/** Kills the primary during a commit, runs `start`, and asserts that the agent rewinds nothing. */
+async function staysDiverged(lab: Lab, start: (sandbox: Sandbox) => Promise<void>): Promise<void> {
+  const former = await leaderOf(lab);
+  await using sessions = await waitingCommits(former, ["UPDATE shop.wide SET b = b + 1"]);
+  void sessions;
+  former.signalAgent("SIGKILL");
+  const server = await former.serverProcess();
+  assert.ok(server !== null);
+  former.sandbox.server.kill(server);
+  assert.ok(await former.sandbox.server.waitGone(server, patienceMs));
+  await former.agentGone();
+  await start(former.sandbox);
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  await former.startAgent();
+  const status = await poll(patienceMs, async () => {
+    const status = await former.status();
+    return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
+  });
+  assert.deepEqual(keptOf(lab, former), []);
+  assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
+  await former.resetDataDirectory();
+  await sameEverywhere(lab);
+}
+
+/** Its errors go to another file, so the usual error log does not show this start. */
+function manualStart({ myCnfPath, directory }: Sandbox): string[] {
+  return [`--defaults-file=${myCnfPath}`, `--log-error=${directory}/manual.log`];
+}
+
+/** MySQL rejects an unknown option only after crash recovery. */
+async function abortedStart(sandbox: Sandbox): Promise<void> {
+  const command = [sandbox.mysqld, ...manualStart(sandbox), "--no-such-option=1"];
+  assert.ok(!succeeded(await run(command, { deadlineMs: patienceMs })));
+}
+
+async function startWithoutLog(sandbox: Sandbox): Promise<void> {
+  const script = `${sandbox.directory}/stop.sql`;
+  Deno.writeTextFileSync(script, "SHUTDOWN;\n");
+  const command = [sandbox.mysqld, ...manualStart(sandbox), "--skip-log-bin", "--skip-networking"];
+  const result = await run([...command, `--init-file=${script}`], { deadlineMs: patienceMs });
+  assert.ok(succeeded(result), Deno.readTextFileSync(`${sandbox.directory}/manual.log`));
+}
+
+async function killedStart(sandbox: Sandbox): Promise<void> {
+  const child = new Deno.Command(sandbox.mysqld, { args: manualStart(sandbox) }).spawn();
+  const recovers = await poll(patienceMs, async () => {
+    const text = await Deno.readTextFile(`${sandbox.directory}/manual.log`).catch(() => "");
+    return text.includes("InnoDB initialization has ended") || null;
+  });
+  child.kill("SIGKILL");
+  await child.status;
+  assert.ok(recovers);
+}
+
+Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", async () => {
+  await using lab = await openAgents(patienceMs, {
+    timing: "patient",
+    serverLines: ["log_error_verbosity = 1"],
+  });
+  const former = await leaderOf(lab);
+  const root = await former.root(statementMs);
+  for (const sql of tables) await root.query(sql, quick);
+  const [row] = await root.query("SELECT @@log_error_verbosity AS verbosity", quick);
+  assert.equal(Number(row?.["verbosity"]), 2, "the promotion raised the verbosity");
+  root.destroy();
+  await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'z')"]);
+  await former.signalServer("SIGTERM");
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  const outcome = await poll(patienceMs, async () => {
+    const status = await former.status();
+    return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
+  });
+  assert.ok(outcome, await statusLines(lab));
+  assert.equal(keptOf(lab, former).length > 0, sessions.told() === 0, outcome.sentence);
+});
+
+/** The second primary dies while the first one's server is starting. */
+async function twoInARow(lab: Lab): Promise<void> {
+  const former = await leaderOf(lab);
+  const directories = lab.nodes.map((node) => keptOf(lab, node).length);
+  await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
+  await former.signalServer("SIGKILL");
+  const next = await lab.waitForLeader(patienceMs, [former]);
+  assert.ok(next, await statusLines(lab));
+  await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
+  await next.signalServer("SIGKILL");
+  await followsAgain(lab, next);
+  assert.equal(sessions.told() + more.told(), 0);
+  assert.deepEqual(
+    lab.nodes.map((node, index) => keptOf(lab, node).length - (directories[index] ?? 0)),
+    lab.nodes.map((node) => node === former || node === next ? 1 : 0),
+  );
+  await sameEverywhere(lab);
+}
+
+async function leaderOf(lab: Lab): Promise<LabNode> {
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  const leader = await lab.waitForLeader(patienceMs);
+  assert.ok(leader !== null);
+  return leader;
+}
+
+/**
+ * Sessions whose commits wait forever: the replicas' accounts are locked on this server only, and
+ * their sessions are killed.
+ */
+async function waitingCommits(
+  node: LabNode,
+  statements: readonly string[],
+): Promise<AsyncDisposable & { readonly told: () => number }> {
+  await using root = await node.root(statementMs);
+  let told = 0;
+  const sessions = await Promise.all(statements.map(() => node.root(statementMs)));
+  const accounts = await root.query(
+    "SELECT DISTINCT user AS user FROM mysql.user WHERE user LIKE 'repl%'",
+    quick,
+  );
+  await root.query("SET sql_log_bin = 0", quick);
+  for (const { user } of accounts) {
+    await root.query(`ALTER USER '${user}'@'%' ACCOUNT LOCK`, quick);
+  }
+  const dumps = await root.query(
+    "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'",
+    quick,
+  );
+  for (const { id } of dumps) await root.query(`KILL ${id}`, quick);
+  for (const [index, sql] of statements.entries()) {
+    // Usually the server exits before it responds.
+    sessions[index]?.query(sql, { deadlineMs: patienceMs }).then(() => told++, () => {});
+  }
+  const wait = await poll(statementMs, async () => {
+    const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", quick);
+    const owned = String(row?.["owned"] ?? "").match(/#/g) ?? [];
+    return owned.length >= statements.length ? true : null;
+  });
+  assert.ok(wait, "all commits are waiting");
+  return {
+    told: () => told,
+    async [Symbol.asyncDispose]() {
+      for (const session of sessions) session.destroy();
+      await Promise.all(sessions.map((session: Connection) => session.closed));
+    },
+  };
+}
+
+async function followsAgain(lab: Lab, former: LabNode): Promise<void> {
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  assert.equal((await former.status())?.role, "FOLLOWER");
+}
+
+async function uuidOf(node: LabNode): Promise<string> {
+  await using root = await node.root(statementMs);
+  const [row] = await root.query("SELECT @@server_uuid AS uuid", quick);
+  return String(row?.["uuid"]);
+}
+
+/** The binary logs with this node's rewound transactions. */
+function keptOf(lab: Lab, node: LabNode): readonly string[] {
+  const meta = `${lab.directory}/meta${lab.nodes.indexOf(node) + 1}`;
+  const directories = [...Deno.readDirSync(meta)].filter(({ name }) =>
+    name.startsWith("taken-back")
+  );
+  return directories.flatMap(({ name }) =>
+    [...Deno.readDirSync(`${meta}/${name}`)].filter((file) => file.name.startsWith("binlog"))
+      .map((file) => `${meta}/${name}/${file.name}`)
+  );
+}
+
+async function readBinaryLog(path: string): Promise<string> {
+  const tool = (await findMysqld()).replace(/mysqld$/, "mysqlbinlog");
+  const result = await run([tool, "--base64-output=decode-rows", path], {
+    deadlineMs: statementMs,
+  });
+  assert.ok(succeeded(result), result.stderrTail);
+  return result.stdoutTail;
+}
+
+/** Every server holds the same transactions and the same rows. */
+async function sameEverywhere(lab: Lab): Promise<void> {
+  const leader = await leaderOf(lab);
+  await using root = await leader.root(statementMs);
+  const [row] = await root.query("SELECT @@GLOBAL.gtid_executed AS executed", quick);
+  const seen = await Promise.all(lab.nodes.map(async (node) => {
+    await using there = await node.root(statementMs);
+    await there.query("SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 30)", {
+      deadlineMs: patienceMs,
+      values: [String(row?.["executed"])],
+    });
+    const names = ["plain", "wide", "altered", "dropped", "emptied"].map((name) => `shop.${name}`);
+    const sums = await there.query(`CHECKSUM TABLE ${names.join(", ")}`, quick);
+    const checks = await there.query(`CHECK TABLE ${names.join(", ")}`, quick);
+    const made = await there.query("SHOW TABLES IN shop", quick);
+    assert.deepEqual(new Set(checks.map((check) => check["Msg_text"])), new Set(["OK"]));
+    return JSON.stringify([sums, made]);
+  }));
+  assert.equal(new Set(seen).size, 1, seen.join("\n"));
+}
+
+Deno.test("the end of a binary log is parsed as its server reports it", async () => {
+  await using server = await LabServer.start();
+  await using root = await connectAsRoot(server.sandbox, statementMs);
+  const all = async (statements: readonly string[]) => {
+    for (const sql of statements) await root.query(sql, quick);
+  };
+  await all(["SET GLOBAL super_read_only = OFF", "SET GLOBAL read_only = OFF", ...tables]);
+  const { version } = await settingsOf(root);
+  const tagged = /^8\.[0-2]\./.test(version) ? [] : ["SET gtid_next = 'AUTOMATIC:evening'"];
+  await all([
+    ...unacknowledged,
+    "CREATE TABLE shop.old (a INT) ENGINE = MyISAM",
+    "INSERT INTO shop.old VALUES (1)",
+    "SET binlog_transaction_compression = ON",
+    "INSERT INTO shop.plain VALUES (2, REPEAT('y', 9000))",
+    "SET binlog_transaction_compression = OFF",
+    "FLUSH BINARY LOGS",
+    ...tagged,
+    "INSERT INTO shop.plain VALUES (3, 'z')",
+    "SET gtid_next = 'AUTOMATIC'",
+    "CREATE USER 'reader'@'%' IDENTIFIED BY 'x'",
+    "XA START 'one'",
+    "INSERT INTO shop.plain VALUES (4, 'z')",
+    "XA END 'one'",
+    "XA PREPARE 'one'",
+    "XA COMMIT 'one'",
+    "DROP TABLE shop.old",
+    "DROP DATABASE office",
+  ]);
+  const { data, executed } = await settingsOf(root);
+  const directories = directoriesOf(new Map([["datadir", data], ["log_bin", "binlog"]]));
+  assert.ok(directories !== null);
+  const refusal = () => Promise.resolve(null);
+  const log = await openOfflineBinlog({ directories, keepIn: data, date: String, refusal });
+  assert.equal(formatLine(log.held), formatLine(parse(executed)));
+  const { last } = await log.end(100);
+  const [{ name = "" } = {}] = (await root.query("SHOW BINARY LOGS", quick)).slice(-1)
+    .map((row) => ({ name: String(row["Log_name"]) }));
+  const events = await root.query(`SHOW BINLOG EVENTS IN '${name}'`, quick);
+  const begins = events.filter((event) => String(event["Info"]).includes("GTID_NEXT"));
+  assert.deepEqual(last.map(({ at }) => at), begins.map((event) => Number(event["Pos"])));
+  const firm = last.map(({ firm }) => firm === null ? "undone" : "firm");
+  assert.deepEqual(firm, ["undone", "undone", "undone", "firm", "firm", "undone"]);
+});
+
+async function settingsOf(root: Connection) {
+  const sql = "SELECT @@version AS version, @@datadir AS data, @@GLOBAL.gtid_executed AS executed";
+  const [row] = await root.query(sql, quick);
+  return {
+    version: String(row?.["version"]),
+    data: String(row?.["data"]).replace(/\/$/, ""),
+    executed: String(row?.["executed"]),
+  };
+}

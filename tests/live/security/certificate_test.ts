@@ -1,0 +1,87 @@
+/** A cluster that verifies certificates: the warning before an expiry, the cause after it, and a new CA. */
+import assert from "node:assert/strict";
+import { poll } from "../../../lab/lab.ts";
+import type { LabNode } from "../../../lab/lab_node.ts";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { openAgents } from "../support/agents_lab.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+
+const patienceMs = 120_000;
+
+/** Makes ca.pem, and server.pem that is valid for $1, such as "20 days". */
+const issueScript = `set -e
+new="req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+openssl $new -x509 -days 400 -subj "/CN=test CA $1" -keyout ca.key -out ca.pem
+openssl $new -subj /CN=localhost -keyout server.key -out server.csr
+: >index; echo 01 >serial
+printf '[ca]\\ndefault_ca=c\\n[c]\\ndatabase=index\\nserial=serial\\nnew_certs_dir=.\\npolicy=p\\n[p]\\ncommonName=supplied\\n' >ca.cnf
+echo subjectAltName=DNS:localhost >extensions
+openssl ca -batch -notext -config ca.cnf -md sha256 -cert ca.pem -keyfile ca.key -extfile extensions \\
+  -enddate "$(date -u -d "$1" +%y%m%d%H%M%SZ)" -in server.csr -out server.pem`;
+
+Deno.test("certificates are watched, and renewed without a restart", async (test) => {
+  using directory = new TemporaryDirectory();
+  const issue = async (validFor: string) => {
+    const result = await run(["sh", "-c", issueScript, "sh", validFor], {
+      deadlineMs: patienceMs,
+      directory: directory.path,
+    });
+    assert.ok(succeeded(result), describeResult(result));
+  };
+  await issue("20 days");
+  await using lab = await openAgents(patienceMs, {
+    serverLines: [
+      `ssl_ca=${directory.path}/ca.pem`,
+      `ssl_cert=${directory.path}/server.pem`,
+      `ssl_key=${directory.path}/server.key`,
+    ],
+    edit: (config) =>
+      config.replace(
+        "[mysql]",
+        `[mysql]\nssl-mode = "VERIFY_CA"\nssl-ca = "${directory.path}/ca.pem"`,
+      ),
+  });
+  const [node] = lab.nodes as [LabNode];
+  const renew = async (validFor: string) => {
+    await issue(validFor);
+    await Promise.all(lab.nodes.map(async (one) => {
+      await using root = await one.root(patienceMs);
+      await root.query("ALTER INSTANCE RELOAD TLS", { deadlineMs: patienceMs });
+    }));
+  };
+
+  await test.step("a warning and a metric come weeks ahead", async () => {
+    await untilTroubles(node, /^the TLS certificate of MySQL expires at/);
+    const metrics = await (await fetch(`http://${node.id}/metrics`)).text();
+    const daysOf = (name: string) => {
+      const seconds = Number(
+        new RegExp(`_seconds\\{certificate="${name}"\\} (.+)`).exec(metrics)?.[1],
+      );
+      return Math.round((seconds - Date.now() / 1_000) / 86_400);
+    };
+    assert.deepEqual([daysOf("server"), daysOf("mysql.ssl-ca")], [20, 400]);
+  });
+
+  await test.step("after the expiry the certificate is named, not the password", async () => {
+    // The agent reads the date every 30 s, and can only do so while the certificate is valid.
+    await renew("40 seconds");
+    await untilTroubles(node, /the TLS certificate of MySQL expired at/);
+    const said = await untilTroubles(node, /login of the agent .*has not expired/);
+    assert.doesNotMatch(said, /passwd/);
+  });
+
+  await test.step("a certificate of a new CA ends the warnings", async () => {
+    await renew("300 days");
+    await untilTroubles(node, /^$/);
+  });
+});
+
+async function untilTroubles(node: LabNode, wanted: RegExp): Promise<string> {
+  let said = "no answer";
+  const found = await poll(patienceMs, async () => {
+    said = (await node.status())?.troubles.map(({ sentence }) => sentence).join("\n") ?? said;
+    return wanted.test(said) || null;
+  });
+  assert.ok(found, said);
+  return said;
+}
