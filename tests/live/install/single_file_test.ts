@@ -7,7 +7,7 @@ import { isThere, skippable, whyNoNamespaces } from "../../programs.ts";
 const built = new URL("../../../dist/xenon", import.meta.url).pathname;
 /** Long enough for a cold start on a busy machine. */
 const startMsMax = 60_000;
-const hasCommit = isThere("git") && existsSync(new URL("../../.git", `file://${built}`));
+const hasCommit = isThere("git") && existsSync(new URL("../.git", `file://${built}`));
 const commit = hasCommit ? "[+][0-9a-f]{8,}([.]modified)?" : "";
 const versionLine = new RegExp(`^xenon ${manifest.version}${commit}\n$`);
 
