@@ -80,7 +80,6 @@ function* durability({ facts, followerSets }: ServerSettingFacts): Recommendatio
   // An operator who relaxes sync_binlog on replicas accepts that a host crash makes them uncertain.
   const relaxed = followerSets.has("sync_binlog");
   const one = { value: "1", live: true };
-  const uncertain = "makes the server an uncertain voter until it has caught up";
   yield expect(
     { name: "sync_binlog", ...one },
     relaxed ? 1 : syncBinlog,
@@ -94,13 +93,20 @@ function* durability({ facts, followerSets }: ServerSettingFacts): Recommendatio
   yield expect(
     { name: "relay_log_recovery", value: "OFF" },
     relayLogRecovery ? "ON" : "OFF",
-    `each restart discards acknowledged transactions, which ${uncertain}`,
+    "each restart discards acknowledged transactions, which makes the server an uncertain " +
+      "voter until it has caught up",
   );
-  yield expect(
-    { name: "sync_relay_log", ...one, severity: "note" },
-    relaxed ? 1 : syncRelayLog,
-    `a host crash ${uncertain}; 1 costs a sync for each received transaction`,
-  );
+  yield {
+    name: "sync_relay_log",
+    value: "10000",
+    live: true,
+    severity: "note",
+    problem: syncRelayLog === 1
+      ? "sync_relay_log is 1, so commits wait while this replica syncs every event; that protects " +
+        "writes only if several hosts lose power together"
+      : null,
+    first: "check that no two members share a power supply or hypervisor",
+  };
   yield expect(
     { name: "log_error_verbosity", value: String(verbosityMin), live: true },
     Math.min(facts.logErrorVerbosity, verbosityMin),

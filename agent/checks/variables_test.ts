@@ -48,7 +48,6 @@ const cases: readonly (readonly [string, ServerSettingFacts, readonly string[]])
       "warning sync_binlog = 1",
       "warning innodb_flush_log_at_trx_commit = 1",
       "warning relay_log_recovery = OFF",
-      "note sync_relay_log = 1",
     ],
   ],
   ["an error log without warnings", serverWith({ logErrorVerbosity: 1 }), [
@@ -118,4 +117,11 @@ Deno.test("isSame() accepts all spellings of a boolean", () => {
   for (const on of ["ON", "on", "1", "true", null]) assert.ok(isSame(on, "ON"));
   for (const off of ["OFF", "0", "FALSE"]) assert.ok(!isSame(off, "ON"));
   assert.ok(isSame("logical_clock", "LOGICAL_CLOCK"));
+});
+
+Deno.test("sync_relay_log = 1 gets a note, and only the operator may relax it", () => {
+  const server = serverWith({ durability: { ...durability, syncRelayLog: 1 } });
+  assert.deepEqual(unfulfilled(server), ["note sync_relay_log = 10000"]);
+  const note = recommendations(server).find(({ problem }) => problem !== null);
+  assert.match(note?.first ?? "", /power supply/);
 });

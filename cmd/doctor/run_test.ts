@@ -69,7 +69,12 @@ async function doctor(words: string, host: Host = {}) {
   return { written, told, said, seen, ...await run(typed, { world, programs }) };
 }
 
-const loose = { syncBinlog: 1, flushLogAtTrxCommit: 2, relayLogRecovery: true, syncRelayLog: 1 };
+const loose = {
+  syncBinlog: 1,
+  flushLogAtTrxCommit: 2,
+  relayLogRecovery: true,
+  syncRelayLog: 10_000,
+};
 const durability = { ...loose, skipReplicaStart: true };
 const wrong = hostWith({ login: loginWith(serverWith({ durability })) });
 

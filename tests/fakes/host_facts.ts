@@ -21,8 +21,7 @@ export function serverWith(
   facts: Parameters<typeof followerWith>[0] = {},
   changes: Partial<ServerSettingFacts> = {},
 ): ServerSettingFacts {
-  const durability = { ...followerWith({}).durability, syncRelayLog: 1 };
-  const seen: ServerFacts = followerWith({ durability, ...facts });
+  const seen: ServerFacts = followerWith(facts);
   const word = seen.version.major < 8 ? "slave" : "replica";
   const variables = new Map([
     ["skip_name_resolve", "ON"],
