@@ -20,6 +20,7 @@ import {
   makesWritable,
   promote,
   type PromoteGoal,
+  rotateBinaryLog,
 } from "../plans/plan_promote.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import {
@@ -62,6 +63,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
   const { runner, progress } = parts;
   runner.prepareMarker();
   const [first, present] = await Promise.all([parts.look(), withPresentAccounts(parts)]);
+  await rotate(parts, first);
   let facts = first;
   let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;
@@ -95,6 +97,12 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     if (isWaiting(plan) && facts.executed === before.executed) await killBlockers(parts, facts);
   }
   throw new Error(`Cannot promote: the server is still read-only after ${roundsMax} rounds`);
+}
+
+async function rotate(parts: PromotionParts, facts: ServerFacts): Promise<void> {
+  const statements = rotateBinaryLog(facts, parts.goal.k);
+  for (const { what } of statements) parts.progress(what);
+  await runKillingBlockers(parts, { plan: { kind: "run", statements }, facts });
 }
 
 function stopsApplier(plan: Plan & { readonly kind: "run" }, facts: ServerFacts): boolean {

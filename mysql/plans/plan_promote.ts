@@ -72,6 +72,25 @@ export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
     (!marked ? mark(facts, goal, marker) : goal.staysClosed ? run() : makeWritable(facts));
 }
 
+/** Reading this much of a binary log takes about as long as a rotation. */
+const scannedBytesMax = 2 ** 20;
+/** The same if replicas were repointed before a switchover, and have had time to read. */
+const scannedEarlyBytesMax = 16 * 2 ** 20;
+
+/**
+ * Runs once, before the other steps. To serve a new replica, MySQL reads from the start of the file
+ * with the first transaction that it lacks, and the marker waits meanwhile: ten seconds or more for a
+ * full file. After a rotation, a replica that has everything executed so far starts in an empty file.
+ */
+export function rotateBinaryLog(facts: ServerFacts, k: number): readonly Statement[] {
+  const { enabled, clients } = facts.semiSyncSource;
+  const bytesMax = clients >= k ? scannedEarlyBytesMax : scannedBytesMax;
+  // A rotation would wait for the unacknowledged marker of an interrupted promotion.
+  if (k === 0 || enabled || (facts.binlogEnd?.position ?? 0) <= bytesMax) return [];
+  const sql = "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS";
+  return [statement(sql, "rotate the binary log", { deadline: "thread", mayFail: true })];
+}
+
 /**
  * A fence left offline_mode ON because XA COMMIT ignores read_only, so a client could commit before
  * the marker. Replicas cannot log in either, so the promotion can proceed only if k is 0.

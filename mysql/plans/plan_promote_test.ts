@@ -12,7 +12,13 @@ import {
   sourceUuid,
   statementsOf,
 } from "../../tests/fakes/mysql_server.ts";
-import { afterRun, promote, type PromoteGoal, reconcilePlan } from "./plan_promote.ts";
+import {
+  afterRun,
+  promote,
+  type PromoteGoal,
+  reconcilePlan,
+  rotateBinaryLog,
+} from "./plan_promote.ts";
 import type { Plan, Statement } from "./plan.ts";
 import { noopCommit } from "../sql/empty_transaction.ts";
 import { parseSysvars } from "../sql/sysvars.ts";
@@ -398,4 +404,16 @@ Deno.test("an account that is refused stops a promotion only where its acknowled
   };
   assert.deepEqual(made([true, true, false]), [true, true, true]);
   assert.deepEqual(made([true, false, false]), [false, false, false]);
+});
+
+Deno.test("a long binary log is rotated, unless nothing would wait for it or a commit could block it", () => {
+  const rotates = (megabytes: number, source: Partial<ServerFacts["semiSyncSource"]>, k = 1) => {
+    const binlogEnd = { file: "binlog.000001", position: megabytes * 2 ** 20 };
+    const semiSyncSource = { ...followerFacts.semiSyncSource, ...source };
+    return rotateBinaryLog(followerWith({ binlogEnd, semiSyncSource }), k).length > 0;
+  };
+  assert.deepEqual([rotates(1, {}), rotates(2, {})], [false, true]);
+  assert.deepEqual([rotates(2, { clients: 1 }), rotates(20, { clients: 1 })], [false, true]);
+  assert.equal(rotates(500, {}, 0), false);
+  assert.equal(rotates(500, { enabled: true }), false);
 });
