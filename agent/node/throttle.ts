@@ -113,5 +113,7 @@ export class Throttle {
 }
 
 function isSuccessorBehind({ handover, replies }: Leader): boolean {
-  return handover !== null && (replies[handover.candidate]?.unapplied ?? 0) > unthrottledMax;
+  const reply = handover === null ? undefined : replies[handover.candidate];
+  if (reply === undefined) return false;
+  return reply.unapplied > unthrottledMax || reply.receivingFrom !== null && !reply.inStep;
 }

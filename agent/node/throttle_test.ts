@@ -16,14 +16,21 @@ class Primary {
   paused = false;
   handover: { readonly candidate: string } | null = null;
   unapplied = 0;
+  inStep = true;
   readonly lines: string[] = [];
   readonly throttle = new Throttle({
     clock: { now: () => this.now },
     log: { write: (_, message) => void this.lines.push(message) },
     database: { throttleCommits: (micros) => Promise.resolve(void (this.micros = micros)) },
     state: () => {
-      const { role, paused, handover, unapplied } = this;
-      const state = { role, paused, handover, stage: "leading", replies: { b: { unapplied } } };
+      const { role, paused, handover, unapplied, inStep } = this;
+      const state = {
+        role,
+        paused,
+        handover,
+        stage: "leading",
+        replies: { b: { unapplied, inStep, receivingFrom: "a" } },
+      };
       return state as unknown as State;
     },
     budgetMs: () => this.budgetMs,
@@ -46,6 +53,12 @@ class Primary {
 }
 
 const overBudget = { budgetMs: 500, catchUpMs: 2_000 };
+
+Deno.test("commits are throttled for a successor that is behind in receiving", async () => {
+  const primary = new Primary();
+  assert.equal(await primary.poll({ inStep: false }), 0);
+  assert.equal(await primary.poll({ handover: { candidate: "b" } }), throttleMicros);
+});
 
 Deno.test("commits are throttled from when the successor lags until the switchover ends", async () => {
   const primary = new Primary();

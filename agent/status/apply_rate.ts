@@ -29,13 +29,22 @@ export class ApplyRate {
   seen({ held: text, unapplied }: RateSample, at: Millis): void {
     if (text !== this.#counted.text) this.#counted = { text, count: Number(count(parse(text))) };
     const held = this.#counted.count;
-    const kept = this.#samples.filter((one) => one.at > at - windowMs);
+    // A server that has not been polled yet reports nothing, and a rewind or rebuild removes
+    // transactions. Neither change is a rate.
+    const kept = this.#samples.filter((one) =>
+      one.at > at - windowMs && one.held > 0 && one.held <= held
+    );
     this.#samples = [...kept, { at, held, applied: held - unapplied }];
   }
 
   /** The time of the last sample. */
   get seenAt(): Millis | null {
     return this.#samples.at(-1)?.at ?? null;
+  }
+
+  /** Whether the server got a transaction in the last seconds. */
+  get isGrowing(): boolean {
+    return this.#samples[0]?.held !== this.#samples.at(-1)?.held;
   }
 
   /** The number of transactions in the last sample up to that time. */

@@ -25,7 +25,7 @@ interface Had {
 /** The state of a writable leader; `others` has the replies of b and c. */
 function leading(at: number, own: number, others: readonly [Had, Had]): State {
   const replies = others.map(({ held, unapplied = 0, closed }, index) => [ids[index + 1], {
-    held: `${uuid}:1-${held}`,
+    held: held === 0 ? "" : `${uuid}:1-${held}`,
     unapplied,
     ...closed ? { unfit: "it takes no writes", unfitName: "priority_zero" } : { unfit: null },
     receivingFrom: "a:3306",
@@ -43,15 +43,21 @@ function leading(at: number, own: number, others: readonly [Had, Had]): State {
   } as unknown as State;
 }
 
-/** The estimate after three seconds of polls at 1000 writes a second. */
-function saidOf(others: (second: number) => readonly [Had, Had]): string | undefined {
+type Replicas = (second: number) => readonly [Had, Had];
+
+/** The estimates after three seconds of polls. The primary ends with 4000 transactions. */
+function estimated(others: Replicas, writesPerMs = 1) {
   const estimate = new DowntimeEstimator();
   let state = leading(0, 1_000, others(0));
   for (let at = 0; at <= 3_000; at += 250) {
-    state = leading(at, 1_000 + at, others(at / 1_000));
+    state = leading(at, 4_000 - (3_000 - at) * writesPerMs, others(at / 1_000));
     estimate.seen(state, state.server, at);
   }
-  return estimate.now(config, state)?.sentence;
+  return { ...estimate.now(config, state), budgeted: estimate.backlog(config, state)?.left };
+}
+
+function saidOf(others: Replicas): string | undefined {
+  return estimated(others).sentence;
 }
 
 Deno.test("with caught-up replicas the downtime is one election", () => {
@@ -68,7 +74,59 @@ Deno.test("each replica's relay log is counted at its own apply rate", () => {
     { held: 1_000 + 1_000 * second, unapplied: 600 * second },
     { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
   ];
+  assert.equal(saidOf(behind), "about 4.7 s: b:1 has 1800 received transactions to apply");
+});
+
+Deno.test("one lagging replica counts while clients write, because only it may have the last write", () => {
+  const behind: Replicas = (second) => [
+    { held: 1_000 + 1_000 * second },
+    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
+  ];
+  assert.deepEqual(estimated(behind), {
+    ms: 4_200,
+    crashMs: 4_200,
+    sentence: "about 1.5 s to 4.2 s: c:1 has 2000 received transactions to apply",
+    budgeted: 2_000,
+  });
+  const ended: Replicas = (
+    second,
+  ) => [{ held: 4_000 }, { held: 4_000, unapplied: 3_000 - 100 * second }];
+  assert.deepEqual(estimated(ended, 0), {
+    ms: 1_520,
+    crashMs: 200,
+    sentence: "about 1.5 s",
+    budgeted: 0,
+  });
+});
+
+Deno.test("a replica that is behind in receiving cannot win, however little it has to apply", () => {
+  const behind: Replicas = (second) => [
+    { held: 300 + 1_000 * second },
+    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
+  ];
   assert.equal(saidOf(behind), "about 4.2 s: c:1 has 2000 received transactions to apply");
+});
+
+Deno.test("a backlog counts before its rate is known, and a server's first poll is no rate", () => {
+  const burst = (second: number): Had => ({
+    held: 1_000 + 1_000 * second,
+    unapplied: second < 3 ? 0 : 240,
+  });
+  assert.equal(estimated((second) => [burst(second), burst(second)]).crashMs, 320);
+  const restarted: Replicas = (second) => [
+    { held: 1_000 + 1_000 * second },
+    { held: second < 1 ? 0 : 2_200 + 100 * second },
+  ];
+  assert.equal(estimated(restarted).crashMs, 10_200);
+});
+
+Deno.test("one stalled applier is predicted, but does not count for the budget", () => {
+  const { sentence, budgeted } = estimated((second) => [
+    { held: 1_000 + 1_000 * second },
+    { held: 1_000 + 1_000 * second, unapplied: 1_000 * second + 9 },
+  ]);
+  assert.match(sentence ?? "", /^about 1.5 s to an hour or more: c:1/);
+  assert.equal(budgeted, 0);
 });
 
 Deno.test("a lagging node with priority 0 counts, because only it may have the last write", () => {
@@ -78,7 +136,7 @@ Deno.test("a lagging node with priority 0 counts, because only it may have the l
   ];
   assert.equal(
     saidOf(behind),
-    "about 4.2 s: c:1 has 2000 received transactions to apply before it can pass on transactions that only it may have",
+    "about 1.5 s to 4.2 s: c:1 has 2000 received transactions to apply before it can pass on transactions that only it may have",
   );
   const inStep = (second: number): [Had, Had] => {
     const held = 1_000 + 1_000 * second;
@@ -92,7 +150,7 @@ Deno.test("a replica that has much to receive delays the new primary", () => {
     { held: 1_000 + 1_000 * second },
     { held: 1_000 + 240 * second },
   ];
-  assert.equal(saidOf(behind), "about 7.6 s: c:1 has 1780 transactions to receive");
+  assert.equal(saidOf(behind), "about 8.9 s: c:1 has 1780 transactions to receive");
 });
 
 Deno.test("a stalled applier gives the longest estimate", () => {
@@ -102,7 +160,7 @@ Deno.test("a stalled applier gives the longest estimate", () => {
   });
   assert.equal(
     saidOf((second) => [stopped(second), stopped(second)]),
-    "an hour or more: b:1 has 3009 received transactions to apply",
+    "an hour or more: c:1 has 3009 received transactions to apply",
   );
 });
 

@@ -111,8 +111,11 @@ export const nodeStatusSchema = v.object({
   quorum: v.object({ n: count, q: count, k: count }),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v.object({ losses: count, sentence: text, reasons: v.optional(marginReasons, []) }),
-  /** The predicted write downtime if the primary's host failed now; null if unknown. */
-  away: v.optional(v.nullable(v.object({ ms: seconds, sentence: text })), null),
+  /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */
+  away: v.optional(
+    v.nullable(v.object({ ms: seconds, crashMs: v.exactOptional(seconds), sentence: text })),
+    null,
+  ),
   /** The delay that the agent currently adds to commits; absent if there is none. */
   commitThrottleMs: v.exactOptional(seconds),
   /** On a leader that has a `[publish] command`. */
