@@ -13,15 +13,14 @@ import { tableName, Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
 import { pause } from "../lib/real_clock.ts";
-import { versionOf } from "../mysql/server/server.ts";
 import { faultNamed } from "./fault_list.ts";
 import { GroupLab, GroupLocator } from "./group_replication.ts";
 import { HeavyLoad } from "./heavy_load.ts";
+import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
 import { LabRunner } from "./runner.ts";
 
 const calmMs = 1_500;
 const settleMs = 3_000;
-const patienceMs = 60_000;
 const statementMs = 10_000;
 
 interface Load {
@@ -89,12 +88,8 @@ async function main(words: readonly string[]): Promise<void> {
   );
   const ours = await withXenon(order, { mysqld, load });
   const theirs = await withGroup(order, { mysqld, load, cacheDirectory: templateDirectory(world) });
-  const { major, minor, patch } = await versionOf(mysqld);
-  print(
-    `Conditions: ${new Date().toISOString().slice(0, 10)}, MySQL ${major}.${minor}.${patch}, ` +
-      `${load.writers} writers${load.mixed ? " and large rows" : ""}, ${values.runs} runs, ` +
-      `${navigator.hardwareConcurrency} cores, load average ${Deno.loadavg()[1]?.toFixed(1)}`,
-  );
+  const large = load.mixed ? " and large rows" : "";
+  print(await conditions(mysqld, `${load.writers} writers${large}, ${values.runs} runs`));
   print(tableOf(values.fault, ours, theirs));
 }
 
@@ -147,23 +142,14 @@ async function outageOf(
   await using heavy = new HeavyLoad({ locator, account });
   workload.start();
   if (load.mixed) heavy.start();
-  await written(ledger);
+  await nextWrite(ledger);
   await pause(calmMs);
   const fromAt = performance.now();
   await onGroup[name]?.(lab, load);
-  await written(ledger);
+  await nextWrite(ledger);
   const untilAt = performance.now();
   await workload.stop();
   return longestGap(ledger.acknowledged, { fromAt, untilAt }).ms;
-}
-
-/** Waits until a write that was sent after this call is acknowledged. */
-async function written(ledger: Ledger): Promise<void> {
-  const fromAt = performance.now();
-  while ((ledger.acknowledged.at(-1)?.sentAt ?? -Infinity) < fromAt) {
-    if (performance.now() - fromAt > patienceMs) throw new Error("No server accepts writes");
-    await pause(calmMs / 100);
-  }
 }
 
 async function countLost(lab: GroupLab, { acknowledged }: Ledger): Promise<number> {
@@ -189,19 +175,12 @@ function tableOf(
 ): string {
   const of = (all: readonly Found[], name: string) =>
     all.filter(({ fault }) => fault === name).map(({ outageMs }) => outageMs);
-  const shown = (list: readonly number[]) =>
-    `${Math.round(median(list))} (${Math.round(Math.max(...list))})`;
-  return [
-    "| fault | xenon, ms: median (max) | Group Replication | times as long |",
-    "| --- | --- | --- | --- |",
-    ...faults.map((name) => {
+  return table(
+    ["fault", "xenon, ms: median (max)", "Group Replication", "times as long"],
+    faults.map((name) => {
       const [here, there] = [of(ours, name), of(theirs, name)];
       const ratio = (median(there) / median(here)).toFixed(1);
-      return `| ${name} | ${shown(here)} | ${shown(there)} | ${ratio} |`;
+      return [name, medianAndMax(here), medianAndMax(there), ratio];
     }),
-  ].join("\n");
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
+  );
 }

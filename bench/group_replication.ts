@@ -29,6 +29,8 @@ const askEveryMs = 10;
 export interface GroupOptions {
   readonly mysqld: string;
   readonly cacheDirectory: string;
+  /** Extra [mysqld] lines for every server. */
+  readonly serverLines?: readonly string[];
 }
 
 /** A single-primary group with a test table. */
@@ -97,7 +99,7 @@ export class GroupLab implements AsyncDisposable {
     Deno.removeSync(this.#directory, { recursive: true });
   }
 
-  async #open({ mysqld, cacheDirectory }: GroupOptions): Promise<void> {
+  async #open({ mysqld, cacheDirectory, serverLines = [] }: GroupOptions): Promise<void> {
     const ports = findFreePorts(2 * memberCount);
     const seeds = ports.slice(memberCount).map((port) => `127.0.0.1:${port}`);
     const group = crypto.randomUUID();
@@ -108,7 +110,7 @@ export class GroupLab implements AsyncDisposable {
         cacheDirectory,
         serverId: index + 1,
         port: ports[index] ?? 0,
-        extraLines: groupLines(group, address, seeds),
+        extraLines: [...groupLines(group, address, seeds), ...serverLines],
       });
       this.#members.push(member);
       await startSandbox(member, { deadlineMs: startMs });

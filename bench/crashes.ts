@@ -1,0 +1,112 @@
+/**
+ * Kills the primary's mysqld at a fixed interval under saturating writers, so that the server that
+ * has just rejoined may still lag at the next crash. Each downtime is compared with the prediction
+ * in the primary's status, and the longest with the crashes in which no replica lagged.
+ *
+ *     deno run -A bench/crashes.ts [--crashes 20] [--seconds 15] [--writers 8] [--budget 0]
+ *       [--timeline]
+ */
+import { parseArgs } from "node:util";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
+import { createWorld } from "../cmd/real/world.ts";
+import { failOver } from "../lab/failover.ts";
+import { Lab, poll } from "../lab/lab.ts";
+import { Ledger, median } from "../lab/ledger.ts";
+import { Locator } from "../lab/locator.ts";
+import { verifyWrites } from "../lab/verdict.ts";
+import { Workload } from "../lab/workload.ts";
+import { pause } from "../lib/real_clock.ts";
+import { conditions, medianAndMax, print, table } from "./measure.ts";
+
+const deadlineMs = 60_000;
+const warmUpMs = 3_000;
+/** A crash counts as one without lag if no more downtime than this was predicted. */
+const unlaggedMs = 500;
+
+interface Crash {
+  readonly predictedMs: number;
+  readonly downtimeMs: number;
+}
+
+if (import.meta.main) await main(Deno.args);
+
+async function main(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      crashes: { type: "string", default: "20" },
+      seconds: { type: "string", default: "15" },
+      writers: { type: "string", default: "8" },
+      budget: { type: "string", default: "0" },
+      timeline: { type: "boolean", default: false },
+    },
+  });
+  const world = createWorld("bench");
+  const mysqld = await findMysqld(undefined, world);
+  await using lab = new Lab({
+    mysqld,
+    cacheDirectory: templateDirectory(world),
+    program: [new URL("../dist/xenon", import.meta.url).pathname],
+    timing: "patient",
+    edit: (config) => config.replace("[raft]\n", `$&downtime-budget = ${values.budget}\n`),
+    report: print,
+  });
+  await lab.open();
+  await lab.warm();
+  const [ledger, writers] = [new Ledger(), Number(values.writers)];
+  await using locator = new Locator(lab.nodes.map(({ id }) => id));
+  locator.start();
+  await using workload = new Workload({ locator, ledger, account: lab.account, writers });
+  workload.start();
+  const startedAt = performance.now();
+  const crashes: Crash[] = [];
+  let nextAt = startedAt + warmUpMs;
+  while (crashes.length < Number(values.crashes)) {
+    await pause(Math.max(0, nextAt - performance.now()));
+    const predictedMs = await prediction(lab);
+    nextAt = performance.now() + 1_000 * Number(values.seconds);
+    const { outageMs } = await failOver({
+      lab,
+      ledger,
+      report: values.timeline ? print : () => {},
+      what: "kill -9 of mysqld",
+      fault: (node) => node.signalServer("SIGKILL"),
+    });
+    crashes.push({ predictedMs, downtimeMs: Math.round(outageMs) });
+    print(`crash ${crashes.length}: ${JSON.stringify(crashes.at(-1))}`);
+  }
+  await workload.stop();
+  const rate = Math.round(1_000 * ledger.acknowledged.length / (performance.now() - startedAt));
+  print(await conditions(mysqld, `${writers} writers, ${rate} writes/s, budget ${values.budget}`));
+  print(report(crashes));
+  await lab.waitHealthy(deadlineMs);
+  const { lost } = await verifyWrites(lab, ledger);
+  if (lost > 0) throw new Error(`${lost} acknowledged writes were lost`);
+}
+
+/** Waits until the last server has rejoined, because no failover is possible before. */
+async function prediction(lab: Lab): Promise<number> {
+  if (!await lab.waitHealthy(deadlineMs)) throw new Error("The cluster did not become healthy");
+  const ms = await poll(deadlineMs, async () => {
+    const status = await (await lab.leader())?.status();
+    return status?.away?.crashMs ?? null;
+  });
+  if (ms === undefined) throw new Error("The primary predicts no downtime");
+  return ms;
+}
+
+function report(crashes: readonly Crash[]): string {
+  const downtimes = (list: readonly Crash[]) => list.map(({ downtimeMs }) => downtimeMs);
+  const unlagged = crashes.filter(({ predictedMs }) => predictedMs <= unlaggedMs);
+  const row = (name: string, list: readonly Crash[]) => [
+    name,
+    list.length,
+    medianAndMax(downtimes(list)),
+    (Math.max(...downtimes(list)) / median(downtimes(unlagged))).toFixed(1),
+    medianAndMax(list.map(({ downtimeMs, predictedMs }) => downtimeMs - predictedMs)),
+  ];
+  return table(
+    ["Crashes", "Count", "Downtime, ms", "Longest to median without lag", "Above prediction, ms"],
+    [row("Without lag", unlagged), row("All", crashes)],
+  );
+}

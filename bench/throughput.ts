@@ -1,0 +1,176 @@
+/**
+ * Compares xenon with Group Replication without any fault: the throughput of sysbench's
+ * oltp_write_only, and how long one large transaction stalls other commits. Both clusters run
+ * throughout and take turns, so that a change in the machine's load affects both.
+ *
+ *     deno run -A bench/throughput.ts [--runs 3] [--seconds 10] [--threads 16] [--megabytes 100]
+ *       [--mysqld-option sync_relay_log=1]...
+ */
+import { parseArgs } from "node:util";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
+import { createWorld } from "../cmd/real/world.ts";
+import { Lab } from "../lab/lab.ts";
+import { Ledger, longestGap, median } from "../lab/ledger.ts";
+import { FixedLocator } from "../lab/locator.ts";
+import { connectAsRoot } from "../lab/sandbox.ts";
+import { type Account, Workload } from "../lab/workload.ts";
+import { describeResult, run, succeeded } from "../lib/process.ts";
+import type { Connection } from "../mysql/client/client.ts";
+import { GroupLab } from "./group_replication.ts";
+import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
+
+const deadlineMs = 180_000;
+/** The sandbox's small defaults would make this a benchmark of page flushing. */
+const memoryLines = ["innodb_buffer_pool_size=512M", "innodb_redo_log_capacity=512M"];
+
+interface Server {
+  /** `host:port` */
+  readonly mysql: string;
+  root(deadlineMs: number): Promise<Connection>;
+}
+
+interface System {
+  readonly name: string;
+  readonly primary: Server;
+  readonly servers: readonly Server[];
+  readonly account: Account;
+}
+
+if (import.meta.main) await main(Deno.args);
+
+async function main(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      runs: { type: "string", default: "3" },
+      seconds: { type: "string", default: "10" },
+      threads: { type: "string", default: "16" },
+      megabytes: { type: "string", default: "100" },
+      "mysqld-option": { type: "string", multiple: true, default: [] },
+    },
+  });
+  const world = createWorld("bench");
+  const mysqld = await findMysqld(undefined, world);
+  const servers = { mysqld, cacheDirectory: templateDirectory(world), serverLines: memoryLines };
+  await using group = await GroupLab.open(servers);
+  await using lab = new Lab({
+    ...servers,
+    serverLines: [...memoryLines, ...values["mysqld-option"]],
+    program: [new URL("../dist/xenon", import.meta.url).pathname],
+    timing: "patient",
+    report: print,
+  });
+  await lab.open();
+  const systems = [await xenonSystem(lab), await groupSystem(group)];
+  for (const system of systems) await prepare(system);
+  const [runs, ledger] = [Number(values.runs), new Ledger()];
+  const rates = await compare(systems, runs, async (system) => {
+    const load = [`--threads=${values.threads}`, `--time=${values.seconds}`, "run"];
+    return Number(/transactions:.*\(([\d.]+) per sec/.exec(await sysbench(system, load))?.[1]);
+  });
+  const stalls = await compare(
+    systems,
+    runs,
+    (one) => stallMs(one, ledger, Number(values.megabytes)),
+  );
+  print(await conditions(mysqld, `${runs} runs`));
+  print(table(["Median (maximum)", ...systems.map(({ name }) => name), "Ratio"], [
+    [`sysbench, ${values.threads} threads, transactions/s`, ...rates],
+    [`Stall for a transaction of ${values.megabytes} MB, ms`, ...stalls],
+  ]));
+}
+
+async function xenonSystem(lab: Lab): Promise<System> {
+  const primary = await lab.waitForLeader(deadlineMs);
+  if (primary === null) throw new Error("The cluster has no primary");
+  return { name: "xenon", primary, servers: lab.nodes, account: lab.account };
+}
+
+async function groupSystem(group: GroupLab): Promise<System> {
+  const serverOf = (member: GroupLab["members"][number]): Server => ({
+    mysql: `127.0.0.1:${member.port}`,
+    root: (ms) => connectAsRoot(member, ms),
+  });
+  const [primary, servers] = [serverOf(await group.primary()), group.members.map(serverOf)];
+  return { name: "Group Replication", primary, servers, account: group.account };
+}
+
+/** Returns the table cells: the result of each system, and the ratio of the medians. */
+async function compare(
+  systems: readonly System[],
+  runs: number,
+  measure: (system: System) => Promise<number>,
+): Promise<readonly string[]> {
+  const results = new Map(systems.map((system) => [system, [] as number[]]));
+  for (let turn = 1; turn <= runs; turn++) {
+    for (const [system, list] of results) {
+      const result = await measure(system);
+      const endedAt = performance.now();
+      await replicated(system);
+      list.push(result);
+      const lagMs = Math.round(performance.now() - endedAt);
+      print(
+        `run ${turn}, ${system.name}: ${Math.round(result)}; replicas caught up in ${lagMs} ms`,
+      );
+    }
+  }
+  const [ours = [], theirs = []] = results.values();
+  return [medianAndMax(ours), medianAndMax(theirs), (median(ours) / median(theirs)).toFixed(2)];
+}
+
+async function prepare(system: System): Promise<void> {
+  await using root = await system.primary.root(deadlineMs);
+  const statements = [
+    "CREATE DATABASE sbtest",
+    "CREATE TABLE sbtest.large (id INT AUTO_INCREMENT PRIMARY KEY, body VARBINARY(1000))",
+    `GRANT ALL ON sbtest.* TO ${system.account.user}`,
+  ];
+  for (const sql of statements) await root.query(sql, { deadlineMs });
+  await sysbench(system, ["prepare"]);
+  await replicated(system);
+}
+
+async function sysbench({ primary, account }: System, args: readonly string[]): Promise<string> {
+  const [host, port] = primary.mysql.split(":");
+  const login = [`--mysql-host=${host}`, `--mysql-port=${port}`, `--mysql-user=${account.user}`];
+  const result = await run(["sysbench", "oltp_write_only", "--tables=4", ...login, ...args], {
+    deadlineMs,
+    env: { MYSQL_PWD: account.password },
+  });
+  if (!succeeded(result)) throw new Error(`${describeResult(result)}\n${result.stdoutTail}`);
+  return result.stdoutTail;
+}
+
+/** The longest interval between two small commits, until every replica has applied the large one. */
+async function stallMs(system: System, ledger: Ledger, megabytes: number): Promise<number> {
+  const { primary, account } = system;
+  await using root = await primary.root(deadlineMs);
+  const locator = new FixedLocator(primary.mysql);
+  await using workload = new Workload({
+    locator,
+    ledger,
+    account,
+    writers: 1,
+    everyMs: 50,
+    patient: true,
+  });
+  workload.start();
+  const fromAt = await nextWrite(ledger);
+  await root.query(
+    "INSERT INTO sbtest.large (body) SELECT RANDOM_BYTES(1000) FROM sbtest.sbtest1 a " +
+      `JOIN sbtest.sbtest2 b WHERE a.id <= 1000 AND b.id <= ${megabytes}`,
+    { deadlineMs },
+  );
+  await replicated(system);
+  return longestGap(ledger.acknowledged, { fromAt, untilAt: await nextWrite(ledger) }).ms;
+}
+
+async function replicated({ primary, servers }: System): Promise<void> {
+  await using source = await primary.root(deadlineMs);
+  const [row] = await source.query("SELECT @@GLOBAL.gtid_executed AS executed", { deadlineMs });
+  for (const server of servers) {
+    await using root = await server.root(deadlineMs);
+    const values = [String(row?.["executed"])];
+    await root.query("SELECT WAIT_FOR_EXECUTED_GTID_SET(?)", { deadlineMs, values });
+  }
+}
