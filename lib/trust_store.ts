@@ -11,7 +11,9 @@ const systemBundles = [
 
 /** The PEM certificates in a text, without keys and comments. */
 export function pemCertificates(text: string): string[] {
-  return text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  return text.replace(/(?:TRUSTED|X509) (?=CERTIFICATE-)/g, "").match(
+    /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g,
+  ) ?? [];
 }
 
 /**

@@ -9,6 +9,7 @@ import { formatEndpoint, isLoopback } from "../config/endpoint.ts";
 import { rollingChangeMs } from "./members.ts";
 import { describe, type Finding } from "./registry.ts";
 import { loopbackOnly, networkingOff, remedies, slowLogin, wrongPort } from "./remedies.ts";
+import { tlsFailed } from "../../mysql/client/client_error.ts";
 
 type Failed = LoginProbeResult & { readonly kind: "failed" };
 
@@ -122,6 +123,9 @@ function errorText({ errorNumber, because }: Failed): string {
 /** The fix for a failed replication login at `node`, if the error alone determines it. */
 function fixOfError(node: string, { errorNumber, code = "" }: Failed): string | undefined {
   if (wrongPassword.has(errorNumber)) return remedies.replicationPassword;
+  if (code === tlsFailed) {
+    return `check the certificate of MySQL on ${node}, and replication.ssl-mode and replication.ssl-ca`;
+  }
   if (["ENOTFOUND", "EAI_AGAIN"].includes(code)) {
     return `add the host name of ${node} to DNS, or to /etc/hosts on every node`;
   }

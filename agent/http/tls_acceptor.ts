@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Secured } from "./connection.ts";
+import { peerProblem } from "../../lib/certificate_chain.ts";
 
 /** PEM texts. A reload replaces the whole object. */
 export interface ServerCredentials {
@@ -33,10 +34,12 @@ export function tlsAcceptor(
     const key = keyOf(plain);
     plain.once("close", () => waiting.delete(key));
     return new Promise((resolve) => {
-      waiting.set(key, (socket) => {
+      waiting.set(key, async (socket) => {
         waiting.delete(key);
+        // Nothing else listens for errors during the verification.
+        socket.on("error", () => socket.destroy());
         const isCurrent = () => credentials()?.ca === used.ca;
-        resolve({ socket, peerName: verifiedName(socket), isCurrent });
+        resolve({ socket, peerName: await verifiedName(socket, used), isCurrent });
       });
       serverFor(used).emit("connection", plain);
     });
@@ -47,8 +50,9 @@ function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
-function verifiedName(socket: TLSSocket): string | null {
+async function verifiedName(socket: TLSSocket, { ca }: ServerCredentials): Promise<string | null> {
   if (!socket.authorized) return null;
-  const { subject, subjectaltname, raw } = socket.getPeerCertificate() ?? {};
-  return raw === undefined ? null : String(subject?.CN ?? subjectaltname ?? "unnamed");
+  const peer = socket.getPeerCertificate(true);
+  if (await peerProblem(peer, { ca }) !== null) return null;
+  return String(peer.subject?.CN ?? peer.subjectaltname ?? "unnamed");
 }

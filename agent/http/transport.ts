@@ -5,8 +5,14 @@
  */
 import * as http from "node:http";
 import * as https from "node:https";
-import { checkServerIdentity, createSecureContext, type PeerCertificate } from "node:tls";
+import {
+  checkServerIdentity,
+  createSecureContext,
+  type PeerCertificate,
+  type TLSSocket,
+} from "node:tls";
 import { headerReader, type Message } from "./body.ts";
+import { peerProblem } from "../../lib/certificate_chain.ts";
 
 /** Shorter than the server's limit, so that the client closes an idle connection first. */
 const idleMsMax = 30_000;
@@ -63,7 +69,8 @@ export class HandshakeError extends Error {
 interface Pool {
   readonly agent: http.Agent;
   readonly request: typeof http.request;
-  readonly encrypted: boolean;
+  /** Resolves to why the server is not trusted, or to null. Absent without TLS. */
+  readonly verify?: (socket: TLSSocket) => Promise<string | null>;
 }
 
 export function createHttpTransport({ tls }: { readonly tls?: ClientTls } = {}): HttpTransport {
@@ -112,7 +119,7 @@ const poolOptions = {
 };
 
 function openPlainPool(): Pool {
-  return { agent: new http.Agent(poolOptions), request: http.request, encrypted: false };
+  return { agent: new http.Agent(poolOptions), request: http.request };
 }
 
 function openSecurePool({ ca, cert, key }: ClientCredentials): Pool {
@@ -120,7 +127,15 @@ function openSecurePool({ ca, cert, key }: ClientCredentials): Pool {
   // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
   const verified = { secureContext, rejectUnauthorized: true, maxCachedSessions: 0 };
   const agent = new https.Agent({ ...poolOptions, ...verified });
-  return { agent, request: https.request, encrypted: true };
+  const trusted = new WeakSet<TLSSocket>();
+  async function verify(socket: TLSSocket) {
+    if (trusted.has(socket)) return null;
+    if (!socket.authorized) await new Promise((resolve) => socket.once("secureConnect", resolve));
+    const problem = await peerProblem(socket.getPeerCertificate(true), { ca });
+    if (problem === null) trusted.add(socket);
+    return problem;
+  }
+  return { agent, request: https.request, verify };
 }
 
 /** Closes the idle connections now, and the others when their requests end. */
@@ -161,30 +176,37 @@ function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.Incomi
     headers: { ...headers, "content-length": body.length },
   });
   return new Promise((resolve, reject) => {
-    let shakingHands = false;
+    let [shakingHands, reused] = [false, false];
     const abort = () => {
       reject(signal.reason);
-      // Deno repeats a request whose kept connection closes, even a destroyed one. Nothing would read
-      // that answer, and its connection would stay occupied.
-      request.reusedSocket = false;
       request.destroy();
     };
     signal.addEventListener("abort", abort, { once: true });
     request.once("close", () => signal.removeEventListener("abort", abort));
-    request.on("socket", (socket) => {
-      if (!pool.encrypted || !socket.connecting) return;
-      socket.once("connect", () => shakingHands = true);
-      socket.once("secureConnect", () => shakingHands = false);
+    request.once("socket", async (socket) => {
+      // Deno repeats a request whose kept connection closes, even a destroyed request, and would send
+      // it to a server that is not verified yet.
+      reused = request.reusedSocket;
+      request.reusedSocket = false;
+      if (pool.verify === undefined) return;
+      if (socket.connecting) {
+        socket.once("connect", () => shakingHands = true);
+        socket.once("secureConnect", () => shakingHands = false);
+      }
+      const problem = await pool.verify(socket as TLSSocket);
+      if (problem === null) return void request.end(body);
+      reject(new HandshakeError(problem));
+      request.destroy();
     });
     request.once("response", resolve).on("error", (cause: Error & { readonly code?: string }) => {
       // A reset during the handshake means a dying peer, not a wrong certificate.
       if (shakingHands && cause.code !== "ECONNRESET") {
         reject(new HandshakeError(cause.message, { cause }));
       } else if (cause.code?.startsWith("HPE_")) reject(new NotHttpError(cause.message, { cause }));
-      else if (request.reusedSocket) resolve(null);
+      else if (reused || request.reusedSocket) resolve(null);
       else reject(cause);
     });
-    request.end(body);
+    if (pool.verify === undefined) request.end(body);
   });
 }
 

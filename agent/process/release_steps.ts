@@ -114,10 +114,11 @@ async function clusterAccounts(
 }
 
 async function canReplicate(
-  { secrets }: StepParts,
+  { config, secrets }: StepParts,
   { source, user }: Pick<ReleasePlan, "source" | "user">,
 ): Promise<boolean> {
-  const login = { ...source, user, password: secrets.replicationPassword.reveal() };
+  const { transport } = config.replication;
+  const login = { ...source, user, transport, password: secrets.replicationPassword.reveal() };
   try {
     await using connection = await Connection.connect({ ...login, connectMs: loginMs });
     const rows = await connection.query("SHOW GRANTS", { deadlineMs: loginMs });

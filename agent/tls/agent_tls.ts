@@ -67,7 +67,7 @@ export class AgentTls {
     try {
       const texts = await readTls(tls, host);
       if (!isSame(texts, before)) {
-        const next = checkTls(texts, tls, host);
+        const next = await checkTls(texts, tls, host);
         await this.#requireCompatible(next);
         // A reload may have finished meanwhile.
         if (this.#files === before) this.#use(next);

@@ -20,6 +20,8 @@ export interface IssueOptions {
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const dayMs = 86_400_000;
+/** macOS and iOS refuse a server certificate with a longer validity. */
+const appleDaysMax = 825;
 const { digitalSignature, keyCertSign, cRLSign } = x509.KeyUsageFlags;
 
 export async function createAuthority(days: number): Promise<KeyPair> {
@@ -90,7 +92,12 @@ function newKeys(): Promise<CryptoKeyPair> {
 
 /** Starts a day early, to tolerate hosts whose clocks are behind. */
 function validity(from: number, days: number) {
-  return { notBefore: new Date(from - dayMs), notAfter: new Date(from + days * dayMs) };
+  // The early day must not take a certificate over the limit, which counts its last second too.
+  const lifetimeMs = Math.min(
+    (days + 1) * dayMs,
+    days > appleDaysMax ? Infinity : appleDaysMax * dayMs - 1_000,
+  );
+  return { notBefore: new Date(from - dayMs), notAfter: new Date(from - dayMs + lifetimeMs) };
 }
 
 async function toPem(cert: x509.X509Certificate, keys: CryptoKeyPair): Promise<KeyPair> {

@@ -4,6 +4,13 @@ import { isIP } from "node:net";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Config } from "../config/config_shape.ts";
 import { decodeFileText } from "../config/file_text.ts";
+import {
+  authoritiesOf,
+  unsupportedAlgorithm,
+  unsupportedKey,
+  validityProblem,
+} from "../../lib/certificate_chain.ts";
+import { pemCertificates } from "../../lib/trust_store.ts";
 
 /** PEM texts. */
 export interface TlsTexts {
@@ -23,7 +30,6 @@ export interface TlsFiles extends TlsTexts {
 
 type TlsConfig = Config["tls"];
 
-const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 /** DER object identifiers. In Deno, `X509Certificate.keyUsage` omits the extended key usage. */
 const identifiers = {
   extendedKeyUsage: "0603551d25",
@@ -61,14 +67,27 @@ export async function readTls(config: TlsConfig, host: string | null): Promise<T
   };
 }
 
-export function checkTls(texts: TlsTexts, config: TlsConfig, host: string | null): TlsFiles {
+export async function checkTls(
+  texts: TlsTexts,
+  config: TlsConfig,
+  host: string | null,
+): Promise<TlsFiles> {
   const authorities = certificatesIn(texts.ca, "ca-file", config.caFile);
   const chain = certificatesIn(texts.cert, "cert-file", config.certFile);
   const [leaf] = chain;
   const problem = leafProblem(leaf, host) ?? chain.map(validityProblem).find(Boolean);
   if (problem) throw unusable("cert-file", config.certFile, `${problem}: ${reissue(host)}`);
-  const issuer = authorities.filter((ca) => chain.some((one) => isSignedBy(one, ca)))
+  // The signature of a root certificate is never verified.
+  const unsupported = chain.filter((one) =>
+    one === leaf || !authorities.some((ca) => ca.subject === one.subject)
+  )
+    .map(unsupportedAlgorithm).find(Boolean);
+  if (unsupported) throw unusable("cert-file", config.certFile, unsupported);
+  const issuer = (await authoritiesOf(chain, authorities))
     .toSorted((a, b) => expiry(b) - expiry(a))[0];
+  const named = issuer ?? authorities.find((ca) => chain.some((one) => one.issuer === ca.subject));
+  const unsupportedCa = named && unsupportedKey(named);
+  if (unsupportedCa) throw unusable("ca-file", config.caFile, unsupportedCa);
   if (issuer === undefined) {
     const because = `no CA in ${config.caFile} signed it: correct tls.ca-file, or append the ` +
       "intermediate certificates";
@@ -84,7 +103,7 @@ export function checkTls(texts: TlsTexts, config: TlsConfig, host: string | null
 
 function certificatesIn(text: string, key: string, path: string) {
   try {
-    const [first = "", ...rest] = text.match(certificatePattern) ?? [];
+    const [first = "", ...rest] = pemCertificates(text);
     return [new X509Certificate(first), ...rest.map((pem) => new X509Certificate(pem))] as const;
   } catch {
     throw unusable(key, path, "it does not contain valid PEM certificates");
@@ -106,23 +125,12 @@ function leafProblem(leaf: X509Certificate, host: string | null): string | null 
   return matches ? null : `its subject alternative names (${names || "none"}) lack ${host}`;
 }
 
-function validityProblem(certificate: X509Certificate): string | null {
-  const [from, until] = [Date.parse(certificate.validFrom), expiry(certificate)];
-  if (until < Date.now()) return `it expired at ${new Date(until).toISOString()}`;
-  if (from <= Date.now()) return null;
-  return `it is not valid before ${new Date(from).toISOString()} (check this host's clock)`;
-}
-
 function keyProblem(pem: string, leaf: X509Certificate): string | null {
   try {
     return leaf.checkPrivateKey(createPrivateKey(pem)) ? null : "it does not match tls.cert-file";
   } catch {
     return "it is not an unencrypted PEM private key";
   }
-}
-
-function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
-  return certificate.issuer === ca.subject && certificate.verify(ca.publicKey);
 }
 
 function expiry({ validTo }: X509Certificate): number {

@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
 import { createAuthority, issueCertificate } from "./authority.ts";
 import { checkTls } from "./files.ts";
+import { X509Certificate } from "node:crypto";
 
 const config = { mode: "require", caFile: "/ca", certFile: "/cert", keyFile: "/key" } as const;
 const [ca, other] = [await createAuthority(100), await createAuthority(100)];
 const names = ["10.0.0.1", "db1.example", "fd00::1"];
 const node = await issueCertificate(ca, { names, days: 10 });
 
-Deno.test("a certificate is valid for each of its names, also in a bundle of CAs", () => {
+Deno.test("a certificate is valid for each of its names, also in a bundle of CAs", async () => {
   const texts = { ...node, ca: `# comment\r\n${other.cert}${ca.cert}` };
   for (const host of [...names, null]) {
-    const { expiresAt, caExpiresAt } = checkTls(texts, config, host);
+    const { expiresAt, caExpiresAt } = await checkTls(texts, config, host);
     assert.equal(Math.round((caExpiresAt - expiresAt) / 86_400_000), 90);
   }
 });
@@ -30,8 +31,17 @@ Deno.test("each mistake in the files is named with its key", async () => {
     [await issueCertificate(ca, { names: ["db2"], days: 1 }), /\(DNS:db2\) lack 10.0.0.1/],
   ] as const;
   for (const [change, message] of cases) {
-    assert.throws(() => checkTls({ ...node, ca: ca.cert, ...change }, config, "10.0.0.1"), message);
+    await assert.rejects(
+      checkTls({ ...node, ca: ca.cert, ...change }, config, "10.0.0.1"),
+      message,
+    );
   }
   const mixed = { cert: ca.cert, key: other.key };
   await assert.rejects(issueCertificate(mixed, { names, days: 1 }), /does not belong/);
+});
+
+Deno.test("a certificate for 825 days stays within Apple's limit", async () => {
+  const { cert } = await issueCertificate(ca, { names, days: 825 });
+  const { validFrom, validTo } = new X509Certificate(cert);
+  assert.equal(Date.parse(validTo) - Date.parse(validFrom), 825 * 86_400_000 - 1_000);
 });

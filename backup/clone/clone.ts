@@ -153,11 +153,18 @@ async function ensureAccount(options: CloneOptions, request: CopyRequest): Promi
 }
 
 /** False if the account is missing or lacks BACKUP_ADMIN. Other failures throw. */
-async function mayClone({ account }: CloneOptions, { donor }: CopyRequest): Promise<boolean> {
+async function mayClone(
+  { account, transport }: CloneOptions,
+  { donor }: CopyRequest,
+): Promise<boolean> {
   try {
     await using connection = await Connection.connect({
       ...account,
       ...donor.mysql,
+      // CLONE verifies the donor's CA, but not its name.
+      transport: transport.mode === "VERIFY_IDENTITY"
+        ? { ...transport, mode: "VERIFY_CA" }
+        : transport,
       connectMs,
       programName: "xenon-job",
     });

@@ -164,6 +164,7 @@ export class Sending {
       user,
       password: this.#settings.password(),
       ...socket === null ? { host, port } : { socketPath: socket },
+      transport: this.#settings.transport,
       connectMs: askMs,
       programName: "xenon-job",
     });

@@ -22,12 +22,13 @@ import type { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
 import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
+import type { Endpoint } from "../client/client.ts";
 
 export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
   readonly statementMs: () => number;
   /** The replication credentials. */
-  readonly replication: { readonly user: string; readonly password: string };
+  readonly replication: Pick<Endpoint, "user" | "password" | "transport">;
   /** Runs in the change queue, with facts read inside it. */
   readonly changed: <T>(
     name: string,
@@ -114,8 +115,8 @@ export class TemporaryAccounts {
     { host, port, user }: ProbedServer,
     deadlineMs: number,
   ): Promise<LoginProbeResult> {
-    const { password } = this.#parts.replication;
-    return await probeLogin({ host, port, user, password, deadlineMs });
+    const { password, transport } = this.#parts.replication;
+    return await probeLogin({ host, port, user, password, transport, deadlineMs });
   }
 
   /** The address on which this server listens. */

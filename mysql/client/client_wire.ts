@@ -4,7 +4,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { connect as connectSocket, isIP, type Socket } from "node:net";
+import { connect as connectSocket, type Socket } from "node:net";
 import type { Connection as WireConnection } from "mysql2";
 import { cannotConnect, DatabaseError, tlsFailed } from "./client_error.ts";
 import {
@@ -15,8 +15,10 @@ import {
   offersTls,
   preferTls,
   type Transport,
+  type TransportSettings,
 } from "./transport.ts";
 import { formatAddress } from "../../lib/format_address.ts";
+import { loadTransport, verifyBeforeLogin } from "./verify_server.ts";
 
 export interface Endpoint {
   readonly user: string;
@@ -28,7 +30,7 @@ export interface Endpoint {
   /** Fallback addresses of the same server. */
   readonly elsewhere?: readonly TcpAddress[];
   /** By default, TLS is used if the server offers it. */
-  readonly transport?: Transport;
+  readonly transport?: Transport | TransportSettings | undefined;
 }
 
 export interface ConnectOptions extends Endpoint {
@@ -68,7 +70,9 @@ const withoutTls = new Set<string>();
 
 /** The driver is loaded at the first connection, so that commands without one start quickly. */
 export async function openWire(options: ConnectOptions): Promise<Wire> {
-  const attempt = new ConnectAttempt(options);
+  const { transport = preferTls } = options;
+  const loaded = "caFile" in transport ? await loadTransport(transport) : transport;
+  const attempt = new ConnectAttempt(options, loaded);
   try {
     return await attempt.open();
   } finally {
@@ -86,8 +90,8 @@ class ConnectAttempt {
   #socket: Socket | null = null;
   #address: Address;
 
-  constructor(options: ConnectOptions) {
-    const { connectMs, transport = preferTls } = options;
+  constructor(options: ConnectOptions, transport: Transport) {
+    const { connectMs } = options;
     this.#options = options;
     this.#transport = transport;
     [this.#address] = addressesOf(options);
@@ -200,8 +204,7 @@ class ConnectAttempt {
       multipleStatements: this.#options.batches === true,
       // This code owns the socket, because destroying it is the only reliable way to abort.
       stream: socket,
-      // The driver uses these only to judge transport security and to verify the certificate's
-      // name.
+      // The driver uses these only to judge transport security and for SNI.
       ...("path" in this.#address
         ? { socketPath: this.#address.path }
         : { host: this.#address.host }),
@@ -217,6 +220,11 @@ class ConnectAttempt {
       flags: ["-LOCAL_FILES"],
       connectAttributes: { program_name: programName },
     });
+    verifyBeforeLogin(
+      wire,
+      this.#transport,
+      "path" in this.#address ? "localhost" : this.#address.host,
+    );
     // Stays for the life of the connection: an unhandled error event would end the process.
     wire.on("error", (error: unknown) => reject(cannotConnect(this.#target, error)));
     wire.once("connect", () => resolve());
@@ -248,8 +256,5 @@ function addressesOf(endpoint: Endpoint): readonly [Address, ...Address[]] {
 
 function openSocket(address: Address): Socket {
   if ("path" in address) return connectSocket(address);
-  const socket = connectSocket(address).setNoDelay(true);
-  // Certificate verification reads the expected host from the socket, which stores only DNS names.
-  if (isIP(address.host) !== 0) Object.assign(socket, { _host: address.host });
-  return socket;
+  return connectSocket(address).setNoDelay(true);
 }

@@ -16,7 +16,7 @@ export interface LoginsParts {
   readonly sessions: Sessions;
   /** How the agent reaches its own server. */
   readonly endpoint: Endpoint;
-  readonly replication: { readonly user: string; readonly password: string };
+  readonly replication: Pick<Endpoint, "user" | "password" | "transport">;
   readonly statementMs: () => number;
   /** Monotonic milliseconds. */
   readonly now: () => number;
@@ -85,7 +85,8 @@ export class Logins {
   async replica({ source, replica, user }: ReplicaLogin): Promise<LoginProbeResult> {
     const { endpoint, replication } = this.#parts;
     const name = user ?? replicationAccount(replication.user, replica);
-    const target = { ...(source ?? endpoint), user: name, password: replication.password };
+    const server = source === null ? endpoint : { ...source, transport: replication.transport };
+    const target = { ...server, user: name, password: replication.password };
     const key = source === null ? "replica" : `${source.host}:${source.port}`;
     // Accounts are replicated, so a change on the primary is visible locally.
     return await this.#login(key, target, `User = ${quoteString(name)}`);

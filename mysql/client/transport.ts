@@ -15,17 +15,27 @@ export type SslMode = typeof sslModes[number];
 
 export interface Transport {
   readonly mode: SslMode;
-  /** Trusted CA certificates as PEM; null for the system's. */
+  /** Trusted CA certificates as PEM, for the modes that verify. */
   readonly ca: string | null;
+}
+
+/** A transport as it is configured. */
+export interface TransportSettings {
+  readonly mode: SslMode;
+  /** The CA certificate file on this host. */
+  readonly caFile: string | null;
+}
+
+export function verifiesServer(mode: SslMode): boolean {
+  return mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
 }
 
 /** Uses TLS if the server supports it, without verifying the certificate. */
 export const preferTls: Transport = { mode: "PREFERRED", ca: null };
 
-/** The driver's TLS options. */
+/** The driver's TLS options. `verify_server.ts` checks the host name. */
 export interface DriverTls {
   readonly rejectUnauthorized: boolean;
-  readonly verifyIdentity: boolean;
   readonly ca?: string;
 }
 
@@ -38,9 +48,7 @@ export function driverTls(transport: Transport): DriverTls {
   const known = drivers.get(transport);
   if (known !== undefined) return known;
   const { mode, ca } = transport;
-  const verifyIdentity = mode === "VERIFY_IDENTITY";
-  const rejectUnauthorized = verifyIdentity || mode === "VERIFY_CA";
-  const made = { rejectUnauthorized, verifyIdentity, ...(ca === null ? {} : { ca }) };
+  const made = { rejectUnauthorized: verifiesServer(mode), ...(ca === null ? {} : { ca }) };
   drivers.set(transport, made);
   return made;
 }

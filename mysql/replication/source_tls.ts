@@ -6,13 +6,9 @@
 
 import type { SourceAddress } from "../sql/dialect.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import type { SslMode } from "../client/transport.ts";
+import type { TransportSettings } from "../client/transport.ts";
 
-export interface SourceTransport {
-  readonly mode: SslMode;
-  /** The CA certificate file on this host, which mysqld reads. */
-  readonly caFile: string | null;
-}
+export type SourceTransport = TransportSettings;
 
 type Source = Pick<SourceAddress, "host" | "port">;
 
