@@ -1,6 +1,6 @@
 /**
- * The health checks that take parameters: `/primary?drain&wait=`, `/replica?max-lag=` and `/reader`.
- * Like the plain ones in `status/endpoints.ts`, they never wait for MySQL or for another node.
+ * The health checks `/primary?drain&wait=`, `/replica?max-lag=`, `/reader` and `/drained`. Like the
+ * plain ones in `status/endpoints.ts`, they never wait for MySQL or for another node.
  */
 import type { Clock } from "../../lib/clock.ts";
 import { HttpError, type HttpReply, type HttpRequest, jsonReply } from "../http/route.ts";
@@ -40,7 +40,8 @@ export class HealthChecks {
   }
 
   serves({ pathname, search }: URL): boolean {
-    return pathname === "/reader" || (search !== "" && ["/primary", "/replica"].includes(pathname));
+    return ["/reader", "/drained"].includes(pathname) ||
+      (search !== "" && ["/primary", "/replica"].includes(pathname));
   }
 
   async serve(request: CheckRequest): Promise<HttpReply> {
@@ -51,6 +52,11 @@ export class HealthChecks {
   #whyNot(request: CheckRequest): Promise<string | null> | string | null {
     const { url } = request;
     if (url.pathname === "/primary") return this.#primary(request);
+    if (url.pathname === "/drained") {
+      return this.#options.traffic.phase === "readOnly"
+        ? null
+        : "no switchover has drained this node";
+    }
     const lagMax = secondsOf(url, "max-lag") ?? Infinity;
     if (url.pathname === "/replica" || !this.#options.node.open()) {
       return whyNoReplica(this.#ownStatus(), lagMax);

@@ -82,3 +82,11 @@ Deno.test("a drain waits until each load balancer is told, within its limit", as
   await stage.clock.advance(500);
   assert.equal(drained, 2);
 });
+
+Deno.test("a node counts as drained from the end of its writes until it is promoted", async () => {
+  const stage = new Stage();
+  for (const [phase, status] of [["draining", 503], ["readOnly", 200], ["serving", 503]] as const) {
+    stage.traffic.enter(phase);
+    assert.equal(await stage.get("/drained"), status);
+  }
+});

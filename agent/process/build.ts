@@ -5,7 +5,8 @@ import { Node } from "../node/node.ts";
 import type { NodeOptions, NodeSettings } from "../node/options.ts";
 import { gtidPositions } from "../positions.ts";
 import { VipLease } from "../vip/lease.ts";
-import { VipWatchdog } from "../vip/watchdog.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import { serve } from "../rpc/serve.ts";
 import type { RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../host/files.ts";
 import { runPublishCommand } from "../publish/command.ts";
@@ -69,9 +70,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
   const store = await Store.open(
     { read, writeDurably },
     `${config.raft.stateDirectory}/state.json`,
-    {
-      member: crypto.randomUUID(),
-    },
+    { member: crypto.randomUUID() },
   );
   const peers = security.createPeers({
     clusterId: () => store.current.durable.membership?.cluster ?? null,
@@ -96,8 +95,9 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
   const sender = resources.use(await createSender({ ...parts, log: logger, place }));
   const history = await openHistory({ ...parts, log: logger, peers });
   resources.defer(() => history.close());
-  const vip = await openVip(parts, store, resources);
+  const { vip, vipMethods } = await openVip({ ...parts, peers }, store, resources);
   const methods = {
+    ...vipMethods,
     ...copyMethods(parts, database, peers),
     ...history.methods,
     ...backups.methods(),
@@ -137,11 +137,13 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
 
 /** Removes a stale virtual IP now, and releases it when the agent stops. */
 async function openVip(
-  parts: Parts,
+  parts: Parts & { readonly peers: Peers },
   store: Store,
   resources: AsyncDisposableStack,
-): Promise<VirtualIp> {
-  const vip = createVip(parts);
+): Promise<{ readonly vip: VirtualIp; readonly vipMethods: RpcMethods }> {
+  const lease = createVipLease(parts, parts.peers);
+  const tracker = resources.use(lease?.tracker);
+  const vip = lease ?? noVirtualIp;
   const { durable } = store.current;
   await vip.removeAtBoot(
     !isManaged(durable) || mayResume(parts.config.server.id as NodeId, durable, Date.now()),
@@ -151,7 +153,13 @@ async function openVip(
     const state = parts.node()?.state;
     return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
   });
-  return vip;
+  const vipMethods = serve({
+    "node.vipConnections": ({ connections }) => {
+      tracker?.receive(connections);
+      return {};
+    },
+  });
+  return { vip, vipMethods };
 }
 
 function nodeSettings({ config, version, traits }: Parts, backups: BackupService): NodeSettings {
@@ -210,11 +218,17 @@ function hooksOf(config: FileConfig): NodeOptions["hooks"] {
   }));
 }
 
-function createVip({ config, clock, logger, node }: Parts): VirtualIp {
-  if (config.vip === null || config.raft.witness) return noVirtualIp;
+function createVipLease({ config, clock, logger, node }: Parts, peers: Peers): VipLease | null {
+  if (config.vip === null || config.raft.witness) return null;
   return new VipLease({
     vip: config.vip,
-    will: new VipWatchdog(config.vip),
+    share: (connections) => {
+      const call = { params: { connections }, deadlineMs: config.raft.electionMs };
+      for (const { id } of node()?.state.durable.membership?.members ?? []) {
+        if (id === config.server.id) continue;
+        void callPeer(peers, id, { method: "node.vipConnections", ...call });
+      }
+    },
     clock,
     log: logger,
     leadershipMs: config.raft.leaseMs,

@@ -19,6 +19,7 @@ import * as auth from "../auth/wire_auth.ts";
 import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as tls from "../tls/wire_tls.ts";
+import { connectionsParams } from "../vip/connections.ts";
 import { isRecord } from "./json.ts";
 import * as cluster from "./wire_cluster.ts";
 import * as jobs from "./wire_jobs.ts";
@@ -81,6 +82,7 @@ export const methods = {
   "node.takenBack": read(none, node.rewindsSchema),
   "node.samples": read(none, v.object({ samples: v.array(sampleSchema) })),
   "node.vip": read(none, v.object({ held: v.boolean() })),
+  "node.vipConnections": internal(connectionsParams, none),
   "node.variables": read(none, v.record(v.string(), v.string())),
   "node.checkup": read(none, checkupSchema),
   "node.replication": read(none, nodeReplicationSchema),

@@ -18,7 +18,6 @@ import {
 } from "./client_reset_commands.ts";
 import type { Command, ListedAddress } from "./vip_commands.ts";
 import { wait } from "../../lib/clock.ts";
-import type { VipWatchdog } from "./watchdog.ts";
 import { whyFailed } from "./announcer.ts";
 
 export interface ClientResetOptions {
@@ -26,7 +25,6 @@ export interface ClientResetOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly runCommand: typeof run;
-  readonly will: Pick<VipWatchdog, "renew" | "revoke">;
 }
 
 /** nft(8) normally takes a few milliseconds. */
@@ -60,19 +58,9 @@ export class ClientReset {
     this.#place = { address, interface: name, ...hardware === undefined ? {} : { hardware } };
   }
 
-  /**
-   * The lease was renewed. During a pause the watchdog is off, because a restarted agent keeps the
-   * address.
-   */
-  renewed(paused: boolean): void {
-    const { will } = this.#options;
-    if (paused) void will.revoke();
-    else if (will.renew(this.#place) || this.#leftOver) void this.#admit();
-  }
-
-  /** Stops the watchdog: this agent, or its next process, takes care of the address. */
-  settled(): Promise<void> {
-    return this.#options.will.revoke();
+  /** The lease was renewed. Repeats a removal of the reject rule that has timed out. */
+  renewed(): void {
+    if (this.#leftOver) void this.#admit();
   }
 
   /** Resolves when the reject rule is active or has failed. */

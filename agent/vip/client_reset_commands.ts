@@ -71,6 +71,11 @@ export function connectedCommand(place: Place): Command {
   return socketsCommand(place, ["state", "established"]);
 }
 
+/** Lists the connections that a client may still consider open. */
+export function unclosedCommand(place: Place): Command {
+  return socketsCommand(place, ["state", "established", "state", "fin-wait-1"]);
+}
+
 /** Lists the connections that this host has closed, and whose client has not acknowledged that. */
 export function closingCommand(place: Place): Command {
   return socketsCommand(place, ["state", "fin-wait-1", "state", "closing"]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
-import { type Place, refusalMs } from "./client_reset_commands.ts";
+import { refusalMs } from "./client_reset_commands.ts";
 import { FakeKernel } from "../../tests/fakes/kernel.ts";
 import { ClientReset } from "./client_reset.ts";
 
@@ -11,17 +11,8 @@ function createStage() {
   const kernel = new FakeKernel(clock, vip);
   const said: string[] = [];
   const log = { write: (_: string, sentence: string) => void said.push(sentence) };
-  const wills: string[] = [];
-  const will = {
-    late: false,
-    renew(place: Place) {
-      wills.push(`on ${place.interface}`);
-      return this.late;
-    },
-    revoke: () => Promise.resolve(void wills.push("revoked")),
-  };
-  const moved = new ClientReset({ vip, clock, log, will, runCommand: kernel.run });
-  return { clock, kernel, said, will, wills, moved };
+  const moved = new ClientReset({ vip, clock, log, runCommand: kernel.run });
+  return { clock, kernel, said, moved };
 }
 
 Deno.test("one reject rule is added for the interface when the address leaves", async () => {
@@ -82,42 +73,22 @@ Deno.test("existing connections are reset after new ones are rejected", async ()
   assert.equal(second, "ss --no-header --numeric --tcp --kill src 192.0.2.9");
 });
 
-Deno.test("clients are accepted again if the watchdog fired and the leader continues", async () => {
-  const { kernel, moved, will } = createStage();
-  moved.renewed(false);
-  assert.equal(kernel.commands.length, 0);
-  will.late = true;
-  moved.renewed(false);
-  await settle();
-  assert.equal(kernel.count("nft delete table"), 1);
-});
-
 Deno.test("a removal of the reject rule that timed out is repeated with the next renewal", async () => {
-  const { clock, kernel, will } = createStage();
+  const { clock, kernel } = createStage();
   const ends = [{ how: "timeout", afterMs: 500, forced: true } as const];
   const moved = new ClientReset({
     vip,
     clock,
     log: { write() {} },
-    will,
     runCommand: async (command, options) => {
       const result = await kernel.run(command, options);
       return { ...result, ended: ends.shift() ?? result.ended };
     },
   });
-  for (const late of [true, false, false]) {
-    will.late = late;
-    moved.renewed(false);
+  await moved.begin();
+  for (let renewals = 0; renewals < 3; renewals++) {
+    moved.renewed();
     await settle();
   }
   assert.equal(kernel.count("nft delete table"), 2);
-});
-
-Deno.test("the watchdog runs while the address is held, except during a pause", async () => {
-  const { moved, wills } = createStage();
-  moved.renewed(false);
-  moved.renewed(true);
-  moved.renewed(false);
-  await moved.settled();
-  assert.deepEqual(wills, ["on eth0:1", "revoked", "on eth0:1", "revoked"]);
 });

@@ -23,7 +23,8 @@ import {
 } from "./vip.ts";
 import { atMost, waitUnless } from "../../lib/clock.ts";
 import { KernelAddress } from "./kernel_address.ts";
-import { ClientReset, type ClientResetOptions } from "./client_reset.ts";
+import { ClientReset } from "./client_reset.ts";
+import { ClientTracker, type ClientTrackerOptions } from "./client_tracker.ts";
 import { VipAnnouncer, whyFailed } from "./announcer.ts";
 import {
   type Kernel,
@@ -34,7 +35,7 @@ import {
 } from "./conflict_probe.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
-export interface VipLeaseOptions {
+export interface VipLeaseOptions extends Pick<ClientTrackerOptions, "share" | "tickle"> {
   readonly vip: VipConfig;
   /** A clock that keeps running while the host is suspended. */
   readonly clock: Clock;
@@ -49,7 +50,6 @@ export interface VipLeaseOptions {
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
   readonly dismissMs?: number;
-  readonly will: ClientResetOptions["will"];
 }
 
 /** The probe is repeated, because the previous holder may be about to lose the address. */
@@ -67,6 +67,7 @@ const addingEndMs = 100;
 const dismissMsDefault = 300;
 
 export class VipLease implements VirtualIp {
+  readonly tracker: ClientTracker;
   readonly #options: VipLeaseOptions;
   readonly #run: typeof run;
   readonly #kernel: KernelAddress;
@@ -75,10 +76,12 @@ export class VipLease implements VirtualIp {
   /** Incremented by each take and drop, so that a late one can detect that it was superseded. */
   #generation = 0;
   #wanted = false;
+  /** Whether connections may exist. At startup, they may be from the previous agent process. */
+  #mayHaveClients = true;
   #expiresAt = -Infinity;
   /** The running add or renew command. */
   #adding: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
-  #renewal: Promise<void> = Promise.resolve();
+  #renewal: Promise<void> | null = null;
   /** True while the address is being made permanent. */
   #keeping = false;
   #renewedFor = -Infinity;
@@ -97,6 +100,8 @@ export class VipLease implements VirtualIp {
     this.#kernel = new KernelAddress(options.vip, this.#run);
     this.#announcer = new VipAnnouncer({ ...options, runCommand: this.#run });
     this.#clients = new ClientReset({ ...options, runCommand: this.#run });
+    const holds = () => this.holds();
+    this.tracker = new ClientTracker({ ...options, runCommand: this.#run, holds });
   }
 
   get address(): string {
@@ -123,18 +128,24 @@ export class VipLease implements VirtualIp {
   async leadOn(signal: AbortSignal): Promise<void> {
     const generation = ++this.#generation;
     const { clock } = this.#options;
+    this.tracker.start();
+    this.#mayHaveClients = true;
     // If the lookup fails, treat the address as absent; it is renewed either way.
     const left = await this.#kernel.find().catch(() => null);
-    // The lease expired meanwhile, and another node may have taken the address.
-    if (left === null) await this.#proveFree(signal);
     if (generation !== this.#generation) return;
-    if (left?.validSeconds === Infinity) {
-      // An adopted primary has a permanent address. Add the lease first, so that there is no gap.
+    if (left === null) {
+      // The lease expired meanwhile, and another node may have taken the address.
       await this.#waitUntilFresh(signal);
+      await this.#proveFree(signal);
+    }
+    if (left === null || left.validSeconds === Infinity) {
+      await this.#waitUntilFresh(signal);
+      // An adopted primary has a permanent address. Add the lease first, so that there is no gap.
       return await this.#add(generation, signal, () => this.#kernel.removePermanent());
     }
+    this.#clients.found(left);
     this.#wanted = true;
-    this.#lifeMs = 1000 * (left?.validSeconds ?? 0);
+    this.#lifeMs = 1000 * left.validSeconds;
     this.#expiresAt = clock.now() + this.#lifeMs;
     this.announce();
   }
@@ -168,12 +179,12 @@ export class VipLease implements VirtualIp {
     const renewals = {
       renewedFor: this.#renewedFor,
       renewedAt: this.#renewedAt,
-      underWay: this.#adding !== null,
+      underWay: this.#adding !== null || this.#renewal !== null,
       // Use the shorter lifetime when a pause begins or ends.
       addressMs: Math.min(this.#lifeMs, this.#nextLifeMs()),
     };
     if (!this.#wanted || this.#keeping || !renewalDue(renewals, leadership, now)) return;
-    this.#renewal = this.#renewOnce();
+    this.#renewal = this.#renewOnce().finally(() => this.#renewal = null);
   }
 
   part(): void {
@@ -196,23 +207,18 @@ export class VipLease implements VirtualIp {
     const { vip, log, clock } = this.#options;
     this.#generation++;
     const had = this.holds();
-    const dismissed = this.#dismiss(release);
-    this.#wanted = false;
-    this.#expiresAt = -Infinity;
-    this.#announcer.stop();
+    const dismissed = this.#release(release);
     const adding = this.#adding;
     adding?.abort.abort(new Error("the address is being released"));
     if (adding !== null) await atMost(addingEndMs, clock, adding.ended);
     await dismissed;
     await this.#kernel.remove();
-    void this.#clients.settled();
     if (had) log.write("info", `Released the virtual IP ${vip.address}`, {});
   }
 
   async leave(): Promise<void> {
-    // If the pause has just begun, the short lease would expire before the agent is back.
+    // The next process gets a whole lease to start in, and the longer one if a pause has just begun.
     if (this.holds() && this.#freshness() === "fresh") await this.#addOnce();
-    await this.#clients.settled();
   }
 
   async keep(): Promise<void> {
@@ -227,7 +233,7 @@ export class VipLease implements VirtualIp {
       await this.#kernel.addPermanent();
       this.#wanted = false;
       this.#announcer.stop();
-      await this.#clients.settled();
+      this.tracker.stop();
     } finally {
       this.#keeping = false;
     }
@@ -238,6 +244,7 @@ export class VipLease implements VirtualIp {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    this.tracker[Symbol.dispose]();
     return this.drop();
   }
 
@@ -279,9 +286,6 @@ export class VipLease implements VirtualIp {
    */
   async #waitUntilFresh(signal: AbortSignal): Promise<void> {
     while (this.#freshness() !== "fresh") {
-      if (this.#freshness() === "over") {
-        throw this.#kernel.cannot("take", "this node is no longer the leader");
-      }
       await waitUnless(signal, this.#options.clock, freshEveryMs);
     }
     signal.throwIfAborted();
@@ -293,21 +297,22 @@ export class VipLease implements VirtualIp {
     await this.#clients.admit();
     if (generation !== this.#generation) throw givenUp();
     const startedAt = clock.now();
-    this.#wanted = true;
+    this.#wanted = this.#mayHaveClients = true;
     const result = await this.#addOnce(signal);
     if (generation !== this.#generation) {
       await this.#removeUnwanted();
       throw givenUp();
     }
     if (!succeeded(result)) throw this.#kernel.cannot("take", whyFailed(result));
-    if (this.#freshness() === "over") {
-      throw this.#kernel.cannot("take", "this node is no longer the leader");
+    if (this.#verdict() !== "keep") {
+      throw this.#kernel.cannot("take", "a quorum no longer confirms this leader");
     }
     this.#expiresAt = startedAt + this.#lifeMs;
     this.announce();
+    this.tracker.start();
     await added?.();
     await this.#verify();
-    this.#clients.renewed(this.#options.paused());
+    this.#clients.renewed();
     this.#options.log.write("info", `Added the virtual IP ${vip.address} on ${vip.interface}`, {});
   }
 
@@ -327,18 +332,17 @@ export class VipLease implements VirtualIp {
   async #renewOnce(): Promise<void> {
     const { vip, log, clock } = this.#options;
     const startedAt = clock.now();
-    const lapsed = !this.holds();
     const result = await this.#addOnce();
-    const verdict = afterCommand({ wanted: this.#wanted, standing: this.#freshness() });
-    if (verdict === "remove") {
+    if (this.#verdict() !== "keep") {
       const message = `Removing ${vip.address} again: its renewal came too late`;
       // A drop during the command is normal and needs no warning.
       if (this.#wanted) log.write("warning", message, {});
       await this.#removeUnwanted();
     } else if (succeeded(result)) {
+      const lapsed = !this.holds();
       this.#expiresAt = startedAt + this.#lifeMs;
       this.#lastError = "";
-      this.#clients.renewed(this.#options.paused());
+      this.#clients.renewed();
       if (lapsed) this.#lapsed();
     } else if (this.#lastError !== whyFailed(result)) {
       this.#lastError = whyFailed(result);
@@ -359,24 +363,31 @@ export class VipLease implements VirtualIp {
 
   /** Undoes a late command, unless a later take owns the address by now. */
   async #removeUnwanted(): Promise<void> {
-    if (this.#wanted && this.#freshness() !== "over") return;
-    const dismissed = this.#dismiss();
-    this.#wanted = false;
-    this.#expiresAt = -Infinity;
-    this.#announcer.stop();
-    await dismissed;
+    const verdict = this.#verdict();
+    if (verdict === "keep") return;
+    if (verdict === "remove") await this.#release();
+    else this.#expiresAt = -Infinity;
     await this.#kernel.remove().catch(this.#logError);
   }
 
   /**
-   * Resolves when the clients have been reset. If the leadership ends during a renewal, two callers
-   * remove the address and both must wait for this. After the lease has expired there are no
-   * clients to reset.
+   * Stops managing the address, and resolves when the clients have been reset. If the leadership
+   * ends during a renewal, two callers remove the address and both must wait for this.
    */
-  #dismiss(release?: VipRelease): Promise<void> {
+  #release(release?: VipRelease): Promise<void> {
     const { clock, dismissMs = dismissMsDefault } = this.#options;
     if (this.holds()) this.#dismissed = this.#clients.dismiss(release?.serverDied ? dismissMs : 0);
+    else if (this.#mayHaveClients) this.#dismissed = this.#dismissAfterExpiry();
+    this.#wanted = this.#mayHaveClients = false;
+    this.#expiresAt = -Infinity;
+    this.#announcer.stop();
+    this.tracker.stop();
     return atMost(dismissMs, clock, this.#dismissed);
+  }
+
+  /** Without the address, resets may not leave this host, so the clients are also tickled. */
+  async #dismissAfterExpiry(): Promise<void> {
+    if (await this.tracker.tickleRemaining() && !this.#wanted) await this.#clients.dismiss(0);
   }
 
   /** Adds the address or renews its lease. `drop` can abort the command. */
@@ -401,6 +412,10 @@ export class VipLease implements VirtualIp {
 
   #nextLifeMs(): number {
     return addressLifeMs(this.#options.vip.leaseMs, this.#options.paused());
+  }
+
+  #verdict(): ReturnType<typeof afterCommand> {
+    return afterCommand({ wanted: this.#wanted, standing: this.#freshness() });
   }
 
   #freshness(): LeaseFreshness {

@@ -161,6 +161,26 @@ Deno.test("a renewal delayed by a host freeze does not bring the address back", 
   await settle();
   assert.ok(!stage.kernel.present && !stage.address.holds());
   assert.match(stage.warnings.join("\n"), /renewal came too late/);
+  await stage.lead(100);
+  assert.ok(stage.kernel.present, "it returns with the quorum");
+  assert.equal(stage.kernel.count("--kill") + stage.kernel.count("reject"), 0);
+});
+
+Deno.test("a resumed leader neither adds nor renews the address before a quorum replies", async () => {
+  for (const leftMs of [0, 1_000]) {
+    const stage = new VipTestHost();
+    const { address, kernel, clock } = stage;
+    Object.assign(kernel, { expiresAt: clock.now() + leftMs, connectedUntil: Infinity });
+    stage.confirmedAt = -Infinity;
+    await address.removeAtBoot(true);
+    const seen = watch(address.leadOn(stage.leadership.signal));
+    await clock.advance(5_000);
+    address.renew();
+    assert.equal(kernel.count("replace"), 0);
+    await stage.lead(400);
+    assert.deepEqual([seen.state, kernel.present], ["done", true]);
+    assert.equal(kernel.count("--kill") + kernel.count("reject"), 0);
+  }
 });
 
 Deno.test("a renewal that returns after the address was dropped is undone", async () => {

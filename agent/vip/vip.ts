@@ -4,6 +4,9 @@
  * The kernel removes the address unless it is renewed, so a dead or frozen leader loses it
  * automatically. This works under two conditions: a leader renews only after a fresh quorum
  * confirmation, and a new leader waits until the old lease must have expired.
+ *
+ * An address that expires while its host is still the leader returns with the next confirmation.
+ * Its connections stall meanwhile, and are reset only when the leadership ends.
  */
 import { waitUnless } from "../../lib/clock.ts";
 
@@ -18,7 +21,10 @@ export interface VirtualIp {
    * `stays` it is kept, because this host may continue to lead or is not in a cluster.
    */
   removeAtBoot(stays?: boolean): Promise<void>;
-  /** Resumes renewing the address of a primary that stayed writable. */
+  /**
+   * Resumes renewing the address of a primary that stayed writable, once a quorum has confirmed it.
+   * Rejects if another host has the address, or if `signal` aborts the wait.
+   */
   leadOn(signal: AbortSignal): Promise<void>;
   /**
    * During the promotion, waits for the old leader's lease and probes for a conflict. Adds the
@@ -38,7 +44,7 @@ export interface VirtualIp {
   stay(): void;
   /** Removes the address and verifies that it is gone. Idempotent, and safe at any time. */
   drop(parting?: VipRelease): Promise<void>;
-  /** The agent stops during a pause and leaves the address for its next process. */
+  /** The agent stops and leaves the address for its next process. */
   leave(): Promise<void>;
   /** Makes the address permanent on this host, and stops managing it. Idempotent. */
   keep(): Promise<void>;
@@ -133,8 +139,11 @@ export function untilFree(
   return waitUnless(claim.signal, clock, waitMs);
 }
 
-/** How recently a quorum confirmed this leadership. */
-export type LeaseFreshness = "fresh" | "aging" | "over";
+/**
+ * How recently a quorum confirmed this leadership. "expired": the node is still the leader, but
+ * another may have been elected. "over": it is not the leader.
+ */
+export type LeaseFreshness = "fresh" | "aging" | "expired" | "over";
 
 export interface Leadership {
   /**
@@ -142,7 +151,7 @@ export interface Leadership {
    * leader.
    */
   readonly confirmedAt: number;
-  /** The leadership ends if no quorum has answered for this long. */
+  /** Another leader can be elected if no quorum has answered for this long. */
   readonly leaseMs: number;
   /** During a pause the leadership does not expire. */
   readonly paused: boolean;
@@ -154,8 +163,8 @@ export function leaseFreshness(
   now: number,
 ): LeaseFreshness {
   const ageMs = now - confirmedAt;
-  if (ageMs >= leaseMs) return paused ? "aging" : "over";
-  return ageMs <= confirmationAgeMsMax ? "fresh" : "aging";
+  if (ageMs >= leaseMs && !paused) return ageMs === Infinity ? "over" : "expired";
+  return ageMs < leaseMs && ageMs <= confirmationAgeMsMax ? "fresh" : "aging";
 }
 
 /**
@@ -191,13 +200,14 @@ export function renewalDue(renewals: Renewals, leadership: Leadership, now: numb
 
 /**
  * Decides what to do after an add or renew command. The command recreates an absent address, and a
- * host freeze may have delayed it until after the leadership ended. The address must then be
- * removed again.
+ * host freeze may have delayed it until after the leader's lease ended. The address must then be
+ * removed again: for good, or with "suspend" until the next confirmation.
  */
 export function afterCommand(
   seen: { readonly wanted: boolean; readonly standing: LeaseFreshness },
-): "keep" | "remove" {
-  return seen.wanted && seen.standing !== "over" ? "keep" : "remove";
+): "keep" | "suspend" | "remove" {
+  if (!seen.wanted || seen.standing === "over") return "remove";
+  return seen.standing === "expired" ? "suspend" : "keep";
 }
 
 /** Announcement times after taking the address. A switch or a lossy link may miss the first. */

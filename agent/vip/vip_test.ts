@@ -47,12 +47,12 @@ Deno.test("waitBeforeAddMs() allows for the longer lease of a pause", () => {
   }
 });
 
-Deno.test("leaseFreshness() is fresh, then aging, then over", () => {
+Deno.test("leaseFreshness() is fresh, then aging, then expired", () => {
   assert.equal(leaseFreshness(leadership, 10_000), "fresh");
   assert.equal(leaseFreshness(leadership, 10_000 + confirmationAgeMsMax), "fresh");
   assert.equal(leaseFreshness(leadership, 10_001 + confirmationAgeMsMax), "aging");
   assert.equal(leaseFreshness(leadership, 11_499), "aging");
-  assert.equal(leaseFreshness(leadership, 11_500), "over");
+  assert.equal(leaseFreshness(leadership, 11_500), "expired");
   assert.equal(
     leaseFreshness({ confirmedAt: -Infinity, leaseMs: 1_500, paused: false }, 0),
     "over",
@@ -60,7 +60,7 @@ Deno.test("leaseFreshness() is fresh, then aging, then over", () => {
 });
 
 Deno.test("leaseFreshness() ends a lease that is shorter than the freshness limit in time", () => {
-  assert.equal(leaseFreshness({ confirmedAt: 0, leaseMs: 200, paused: false }, 200), "over");
+  assert.equal(leaseFreshness({ confirmedAt: 0, leaseMs: 200, paused: false }, 200), "expired");
 });
 
 Deno.test("leaseFreshness() is never over during a pause", () => {
@@ -96,6 +96,7 @@ Deno.test("a lease outlasts a new leader's wait by at most the age of its confir
 Deno.test("afterCommand() removes what a late command brought back", () => {
   assert.equal(afterCommand({ wanted: true, standing: "fresh" }), "keep");
   assert.equal(afterCommand({ wanted: true, standing: "aging" }), "keep");
+  assert.equal(afterCommand({ wanted: true, standing: "expired" }), "suspend");
   assert.equal(afterCommand({ wanted: true, standing: "over" }), "remove");
   assert.equal(afterCommand({ wanted: false, standing: "fresh" }), "remove");
 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "./clock.ts";
 import type { Claim } from "../../agent/vip/vip.ts";
+import type { ClientConnection } from "../../agent/vip/connections.ts";
 import { VipLease } from "../../agent/vip/lease.ts";
 import { FakeKernel } from "./kernel.ts";
 
@@ -14,12 +15,15 @@ export class VipTestHost {
   readonly kernel = new FakeKernel(this.clock, vip);
   readonly warnings: string[] = [];
   readonly news: string[] = [];
+  readonly shared: ClientConnection[][] = [];
+  readonly tickled: ClientConnection[] = [];
   readonly leadership = new AbortController();
   confirmedAt = this.clock.now();
   paused = false;
   readonly address = new VipLease({
     vip,
-    will: { renew: () => false, revoke: () => Promise.resolve() },
+    share: (connections) => this.shared.push(connections),
+    tickle: (_, connections) => this.tickled.push(...connections),
     clock: this.clock,
     log: {
       write: (level, sentence) => {

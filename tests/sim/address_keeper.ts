@@ -119,7 +119,7 @@ export class AddressKeeper {
     if (turn !== this.#turn) return;
     const sure = leaseFreshness(this.#leadership(), this.#agent.now());
     if (sure === "over") return;
-    if (sure === "aging") {
+    if (sure !== "fresh") {
       return this.#agent.later(freshEveryMs, () => this.#addWhenSure(turn));
     }
     this.#wanted = true;
@@ -139,7 +139,7 @@ export class AddressKeeper {
         const sure = leaseFreshness(this.#leadership(), now());
         const verdict = afterCommand({ wanted: this.#wanted, standing: sure });
         if (verdict === "keep" || flaws.addressBroughtBack) return;
-        this.#wanted = false;
+        if (verdict === "remove") this.#wanted = false;
         host.remove();
       });
     });

@@ -1,24 +1,22 @@
 /**
  * Holds a virtual IP as an agent does, for the tests that freeze or kill the holder:
  *
- *     deno run -A address_holder.ts ADDRESS PREFIX INTERFACE LEASE_MS LEADERSHIP_MS [mute]
+ *     deno run -A address_holder.ts ADDRESS PREFIX INTERFACE LEASE_MS LEADERSHIP_MS [CONNECTIONS]
  *
- * With "mute" it has no watchdog. It prints "taken", and "given up" if its leadership expired while
- * it was frozen.
+ * CONNECTIONS is the list that its predecessor shared. It prints "taken", each list that it shares,
+ * and "given up" if its leadership expired while it was frozen.
  */
 import { raisePriority } from "../../../agent/host/priority.ts";
 import { createClock } from "../../../lib/real_clock.ts";
 import { VipLease } from "../../../agent/vip/lease.ts";
-import { VipWatchdog } from "../../../agent/vip/watchdog.ts";
 
-export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
 /** The heartbeat interval of a simulated quorum that always responds. */
 const askEveryMs = 100;
 
 if (import.meta.main) await hold(Deno.args);
 
 async function hold(words: readonly string[]): Promise<void> {
-  const [address = "", prefix, name = "", leaseMs, leadership, mute] = words;
+  const [address = "", prefix, name = "", leaseMs, leadership, received = "[]"] = words;
   const leadershipMs = Number(leadership);
   raisePriority();
   const clock = createClock();
@@ -26,13 +24,14 @@ async function hold(words: readonly string[]): Promise<void> {
   const vip = { address, prefix: Number(prefix), interface: name, leaseMs: Number(leaseMs) };
   const virtual = new VipLease({
     vip,
-    will: mute === "mute" ? noWill : new VipWatchdog(vip),
+    share: (connections) => report(JSON.stringify(connections)),
     clock,
     log: { write: (_level, sentence) => report(sentence) },
     leadershipMs,
     confirmedAt: () => confirmedAt,
     paused: () => false,
   });
+  virtual.tracker.receive(JSON.parse(received));
   const timer = setInterval(async () => {
     if (clock.now() - confirmedAt < leadershipMs) {
       confirmedAt = clock.now();

@@ -9,7 +9,6 @@ import {
 } from "../../../agent/vip/client_reset_commands.ts";
 import type { Claim } from "../../../agent/vip/vip.ts";
 import { run, startDetached, succeeded } from "../../../lib/process.ts";
-import { noWill } from "./address_holder.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "../support/hosts.ts";
 import { must } from "../support/hosts_sweep.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -42,8 +41,9 @@ class Holder implements AsyncDisposable {
     this.host = host;
     this.address = new VipLease({
       vip: { address, prefix: address.includes(":") ? 64 : 24, interface: name, leaseMs },
-      // The watchdog would run outside the host.
-      will: noWill,
+      share: () => {},
+      // They would be sent from outside the host.
+      tickle: () => {},
       clock,
       log: {
         write: (level, sentence) => {
@@ -86,7 +86,7 @@ class Holder implements AsyncDisposable {
     clearInterval(this.#timer);
     this.delay = null;
     this.prefix = [];
-    await this.address.drop();
+    await this.address[Symbol.asyncDispose]();
   }
 }
 
@@ -294,67 +294,94 @@ await testWithHosts("an IPv6 address is not the source of the host's own connect
   assert.match(await must(route), new RegExp(`src ${host.address6} `));
 });
 
-for (const mute of [[], ["mute"]]) {
-  const how = mute.length === 0 ? "and its clients are reset" : "by the kernel alone";
-  await testWithHosts(`a frozen or killed holder loses the address, ${how}`, async () => {
-    using directory = new TemporaryDirectory();
-    await using network = await HostNetwork.open(1);
-    const [host, address] = [network.host(1), network.virtual.four];
-    const outputFile = `${directory.path}/holder`;
-    const program = new URL("./address_holder.ts", import.meta.url).pathname;
-    const settings = [address, "24", hostInterface, String(leaseMs), String(leadershipMs), ...mute];
-    const start = () => {
-      const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings];
-      return startDetached(host.command(command), { outputFile });
-    };
-    const said = (word: string) => Deno.readTextFileSync(outputFile).includes(word);
-
-    for (const signal of ["SIGSTOP", "SIGKILL"] as const) {
-      Deno.writeTextFileSync(outputFile, "");
-      const pid = await start();
-      await until("it is taken", () => said("taken"));
-      await pause(2 * leaseMs);
-      assert.ok(await host.has(address), "it is renewed");
-      const client = mute.length > 0 ? null : await waitBehind(host, network.client, address);
+/** Starts a process that holds the address on this host; see address_holder.ts. */
+async function startHolder(host: Host, address: string, more: readonly string[]) {
+  const directory = new TemporaryDirectory();
+  const outputFile = `${directory.path}/holder`;
+  const program = new URL("address_holder.ts", import.meta.url).pathname;
+  const settings = [address, address.includes(":") ? "64" : "24", hostInterface, `${leaseMs}`];
+  const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings, ...more];
+  const pid = await startDetached(host.command(command), { outputFile });
+  const printed = async (pattern: RegExp) => {
+    const find = () => pattern.exec(Deno.readTextFileSync(outputFile))?.[0] ?? "";
+    await until(`the holder prints ${pattern}`, () => find() !== "");
+    return find();
+  };
+  await printed(/taken/);
+  return {
+    printed,
+    resume: () => Deno.kill(pid, "SIGCONT"),
+    async expireBy(signal: Deno.Signal) {
       Deno.kill(pid, signal);
-      const isGone = async () => !await host.has(address);
-      const goneMs = await until(`it is gone after ${signal}`, isGone);
+      const goneMs = await until("the address expires", async () => !await host.has(address));
       assert.ok(goneMs < leaseMs + lateMs, `${signal}: gone after ${goneMs} ms`);
-      if (client !== null) assert.match(await client.told, /reset by peer/);
-      if (signal === "SIGKILL") continue;
-      Deno.kill(pid, "SIGCONT");
-      await until("it notices", () => said("given up"));
-      assert.ok(!await host.has(address), "it does not come back");
-      await host.signalAll("SIGKILL");
-    }
-  });
+    },
+    [Symbol.dispose]: () => directory[Symbol.dispose](),
+  };
 }
 
-await testWithHosts(
-  "an agent that renews late serves clients again immediately",
-  async () => {
-    using directory = new TemporaryDirectory();
-    await using network = await HostNetwork.open(1);
-    const [host, address] = [network.host(1), network.virtual.four];
-    const program = new URL("./address_holder.ts", import.meta.url).pathname;
-    // Its leadership outlives the address, as with a long election timeout.
-    const settings = [address, "24", hostInterface, "1000", "60000"];
-    const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings];
-    const pid = await startDetached(host.command(command), {
-      outputFile: `${directory.path}/holder`,
-    });
-    const isGone = async () => !await host.has(address);
-    await until("it is taken", () => host.has(address));
-    await pause(1_000);
-    Deno.kill(pid, "SIGSTOP");
-    await until("it is gone", isGone);
-    Deno.kill(pid, "SIGCONT");
-    await until("it is back", () => host.has(address));
-    const tables = () => must(host.command(["nft", "list", "tables"]));
-    const admittedMs = await until("clients are admitted", async () => await tables() === "");
-    assert.ok(admittedMs < refusalMs / 2, `clients were refused for ${admittedMs} ms more`);
-  },
-);
+/** Two hosts that forward packets, as with Docker, and the usual stateful firewall everywhere. */
+async function openFirewalledNetwork(): Promise<HostNetwork> {
+  const network = await HostNetwork.open(2);
+  const rules = `table inet firewall { chain input { type filter hook input priority 0
+    meta l4proto != tcp accept
+    ct state established,related accept
+    ct state new tcp dport 3306 accept
+    drop
+  }; }\n`;
+  const forwarding = ["net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"];
+  for (const host of network.hosts) await must(host.command(["sysctl", "-qw", ...forwarding]));
+  for (const host of [...network.hosts, network.client]) {
+    await must(host.command(["nft", "-f", "-"]), rules);
+  }
+  return network;
+}
+
+for (const [family, version] of [["four", "IPv4"], ["six", "IPv6"]] as const) {
+  await testWithHosts(`an ${version} connection survives 10 s without the address`, async () => {
+    await using network = await openFirewalledNetwork();
+    const [host, address] = [network.host(1), network.virtual[family]];
+    using holder = await startHolder(host, address, [`${patienceMs}`]);
+    const echo = `const socket = await Deno.listen({ hostname: "::", port: 3306 }).accept();
+      await socket.readable.pipeTo(socket.writable)`;
+    await startDetached(host.command([Deno.execPath(), "eval", echo]), { outputFile: "/dev/null" });
+    await until("it listens", async () => await must(host.command(["ss", "-Htl"])) !== "");
+    // Succeeds after the first reply that was held up by the lapse.
+    const script = `set -e; exec 3<>/dev/tcp/${address}/3306
+      until ((SECONDS > 5)); do sleep 0.1; SECONDS=0; echo >&3; read -u 3; done`;
+    const client = network.client.run(["bash", "-c", script], { deadlineMs: patienceMs });
+    await holder.printed(/3306/);
+    await holder.expireBy("SIGSTOP");
+    await pause(10_000);
+    holder.resume();
+    assert.ok(succeeded(await client), (await client).stderrTail);
+  });
+
+  await testWithHosts(`the next holder resets the ${version} clients of a dead host`, async () => {
+    await using network = await openFirewalledNetwork();
+    const [host, address] = [network.host(1), network.virtual[family]];
+    using holder = await startHolder(host, address, [`${patienceMs}`]);
+    const client = await waitBehind(host, network.client, address);
+    const shared = await holder.printed(/^\[\[.*/m);
+    await holder.expireBy("SIGKILL");
+    await host.powerOff();
+    using _next = await startHolder(network.host(2), address, [`${patienceMs}`, shared]);
+    assert.match(await client.told, /reset by peer/);
+  });
+
+  await testWithHosts(`a resumed host resets ${version} clients that no list had`, async () => {
+    await using network = await openFirewalledNetwork();
+    const [host, address] = [network.host(1), network.virtual[family]];
+    using holder = await startHolder(host, address, [`${leaseMs - 500}`]);
+    const client = await waitBehind(host, network.client, address);
+    await holder.expireBy("SIGSTOP");
+    using _next = await startHolder(network.host(2), address, [`${patienceMs}`]);
+    holder.resume();
+    await holder.printed(/given up/);
+    assert.match(await client.told, /reset by peer/);
+    assert.ok(!await host.has(address), "the address does not come back");
+  });
+}
 
 await testWithHosts("a delayed renewal does not bring the address back", async () => {
   await using network = await HostNetwork.open(1);
