@@ -69,7 +69,7 @@ type Query = (sql: string) => Promise<readonly Row[]>;
 const names = replayVariables.map((name) => `'${name}'`).join(", ");
 
 /** `earlier` is a result from the same server process, whose start time and system time zone cannot have changed. */
-export async function readServerSettings(
+export async function observeSettings(
   query: Query,
   earlier?: ObservedSettings,
 ): Promise<ObservedSettings> {

@@ -7,7 +7,7 @@ import type { RestoreHost } from "../backup/recovery/run_restore.ts";
 import { uploadBackup } from "../backup/repository/backups.ts";
 import { type Damage, noDamage } from "../backup/repository/catalog.ts";
 import type { Repository } from "../backup/repository/repository.ts";
-import { type ObservedSettings, readServerSettings } from "../backup/server_settings.ts";
+import { type ObservedSettings, observeSettings } from "../backup/server_settings.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { Connection, type Row } from "../mysql/client/client.ts";
 import { readVariables } from "../mysql/server/server_location.ts";
@@ -86,7 +86,7 @@ export class ArchivedServer implements AsyncDisposable {
 
   async #observe(): Promise<ObservedSettings> {
     await using connection = await connectAsRoot(this.sandbox, limits.deadlineMs);
-    return this.#observed = await readServerSettings(
+    return this.#observed = await observeSettings(
       (sql) => connection.query(sql, limits),
       this.#observed,
     );

@@ -7,7 +7,7 @@ import {
 import { count, ms, path, text } from "../config/config_key.ts";
 import type { RuleFinding, RuleInput } from "../config/config_rules.ts";
 import type { Config } from "../config/config_shape.ts";
-import { scheduleProblem } from "./schedule.ts";
+import { scheduleProblem, scheduleWarning } from "./schedule.ts";
 
 const cron = 'a cron expression such as "0 2 * * *", or "" for never';
 
@@ -69,6 +69,8 @@ export function* repositoryRules({ config: { repository } }: RuleInput): Iterabl
   ) {
     const reason = scheduleProblem({ cron: value, timeZone });
     if (reason !== null) yield problem(name, `must be ${cron}: ${reason}`);
+    const warning = reason === null ? scheduleWarning({ cron: value, timeZone }) : null;
+    if (warning !== null) yield { ...problem(name, warning), severity: "warning" };
   }
 }
 

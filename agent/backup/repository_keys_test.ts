@@ -40,3 +40,12 @@ Deno.test("each mistake names its key", () => {
     assert.match(JSON.stringify(result.problems), new RegExp(`repository\\.${key} `));
   }
 });
+
+Deno.test("a schedule with six fields is accepted with a warning that says how it is read", () => {
+  const result = read('url = "/backup"\nschedule = "0 2 * * * *"');
+  assert.ok(result.kind !== "wrong");
+  assert.match(
+    JSON.stringify(result.warnings),
+    /schedule has 6 fields.*second 0, minute 2, hour \*/,
+  );
+});

@@ -19,6 +19,15 @@ export function scheduleProblem(schedule: Schedule): string | null {
   }
 }
 
+/** The library reads the first of six fields as seconds, while other schedulers add the year at the end. */
+export function scheduleWarning({ cron }: Schedule): string | null {
+  const fields = cron.trim().split(/\s+/);
+  if (fields.length <= 5) return null;
+  const [second, minute, hour] = fields;
+  return `has ${fields.length} fields, so it runs at second ${second}, minute ${minute}, hour ${hour}: ` +
+    "use five fields (minute, hour, day, month, weekday)";
+}
+
 export function nextRun({ cron, timeZone }: Schedule, after: number): number | null {
   if (cron === "") return null;
   return new Cron(cron, { timezone: timeZone }).nextRun(new Date(after))?.getTime() ?? null;

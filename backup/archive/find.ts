@@ -5,13 +5,7 @@ import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { gtidOf, holds, type LogFile } from "./log_file.ts";
 import { openPieces, piecesOf, type StoredPiece } from "./pieces.ts";
-import {
-  type Statement,
-  statementsOf,
-  summarize,
-  touchesTable,
-  unreadablePayload,
-} from "./statements.ts";
+import { type Statement, statementsOf, summarize, touchesTable } from "./statements.ts";
 
 export interface Search {
   readonly table: string | null;
@@ -55,7 +49,7 @@ export async function findTransactions(
       const unseen = subtract(segment.gtids, seen);
       const pieces = await Array.fromAsync(piecesOf(repository, [segment], unseen));
       for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
-        matches = [...matchesIn(opened, segment.history, search), ...matches];
+        matches = [...await matchesIn(opened, segment.history, search), ...matches];
         if (matches.length >= search.limit) {
           return { matches: matches.slice(-search.limit), damage };
         }
@@ -69,16 +63,16 @@ export async function findTransactions(
   return { matches, damage };
 }
 
-function matchesIn(
+async function matchesIn(
   { piece, file }: { readonly piece: StoredPiece; readonly file: LogFile },
   history: number,
   search: Search,
-): readonly Match[] {
+): Promise<readonly Match[]> {
   const found: Match[] = [];
   for (const transaction of file.transactions()) {
     const { at } = transaction;
     if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
-    const statements = matching(statementsOf(file, transaction), search);
+    const statements = matching(await statementsOf(file, transaction), search);
     if (statements === null) continue;
     found.push({ gtid: gtidOf(transaction), at, history, statement: summarize(statements) });
     if (found.length > search.limit) found.shift();
@@ -88,7 +82,6 @@ function matchesIn(
 
 /** The statements to show; null if the transaction does not match. */
 function matching(all: readonly Statement[], { table, text }: Search): readonly Statement[] | null {
-  if (all.some((statement) => statement.text === unreadablePayload)) return all;
   const ofTable = table === null ? all : all.filter((statement) => touchesTable(statement, table));
   if (text === null) return table !== null && ofTable.length === 0 ? null : ofTable;
   const normal = (sql: string) => sql.replaceAll("`", "").replace(/\s+/g, " ").toLowerCase();

@@ -1,5 +1,7 @@
 /** Extracts the statements and changed tables of a transaction, for searching and for showing it. */
-import { zstdDecompressSync } from "node:zlib";
+import { Buffer } from "node:buffer";
+import { pipeline } from "node:stream/promises";
+import { createZstdDecompress, zstdDecompressSync } from "node:zlib";
 import { eventType, headerBytes, readHeader } from "../../mysql/binary_log/events.ts";
 import type { LogFile, Transaction } from "./log_file.ts";
 
@@ -26,20 +28,31 @@ const rowVerbs: Readonly<Record<number, string>> = {
 };
 const textBytesMax = 2 ** 16;
 const statementsMax = 1_000;
-const payloadBytesMax = 64 * 2 ** 20;
+/** A larger payload is decompressed as a stream, which costs more for each transaction. */
+const smallPayloadBytes = 2 ** 20;
 const checksumBytes = 4;
 const utf8 = new TextDecoder();
 
-export function statementsOf(file: LogFile, { start, end }: Transaction): readonly Statement[] {
+export async function statementsOf(
+  file: LogFile,
+  { start, end }: Transaction,
+): Promise<readonly Statement[]> {
   const collector = new Collector();
   const trailer = file.hasChecksums ? checksumBytes : 0;
   for (const event of file.events(start, end)) {
     const length = event.end - event.start - headerBytes - trailer;
-    if (event.type === eventType.payload) {
-      collector.addCompressed(file.body(event, Math.min(length, payloadBytesMax)));
-    } else {
-      collector.add(event.type, file.body(event, Math.min(length, textBytesMax)));
+    const body = file.body(event, Math.min(length, textBytesMax));
+    if (event.type !== eventType.payload) {
+      collector.add(event.type, body);
+      continue;
     }
+    // With binlog_transaction_compression, one event holds the others as a zstd frame without checksums.
+    const { offset, compressed, bytes } = readPayloadHeader(body);
+    const frame = file.copy(event.start + headerBytes + offset, event.end - trailer);
+    if (!compressed) await collector.addEvents(frame);
+    else if (bytes <= smallPayloadBytes) {
+      await collector.addEvents([zstdDecompressSync(Buffer.concat([...frame]))]);
+    } else await pipeline(frame, createZstdDecompress(), (chunks) => collector.addEvents(chunks));
   }
   return collector.statements;
 }
@@ -74,20 +87,21 @@ class Collector {
     }
   }
 
-  /** With binlog_transaction_compression, one event holds the others as a zstd frame without checksums. */
-  addCompressed(body: Uint8Array): void {
-    let events: Uint8Array;
-    try {
-      events = zstdDecompressSync(body.subarray(payloadStart(body)), {
-        maxOutputLength: payloadBytesMax,
-      });
-    } catch {
-      return this.#keep({ text: unreadablePayload, table: null, database: "" });
-    }
-    for (let start = 0; start + headerBytes <= events.length;) {
-      const { type, bytes } = readHeader(events.subarray(start));
-      this.add(type, events.subarray(start + headerBytes, start + Math.min(bytes, textBytesMax)));
-      start += Math.max(headerBytes, bytes);
+  /** Keeps only the start of one event in memory. */
+  async addEvents(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+    let pending: Uint8Array = new Uint8Array();
+    let skip = 0;
+    for await (const chunk of chunks) {
+      pending = Buffer.concat([pending, chunk.subarray(skip)]);
+      skip = Math.max(0, skip - chunk.length);
+      while (pending.length >= headerBytes) {
+        const { type, bytes } = readHeader(pending);
+        const needed = Math.min(bytes, textBytesMax);
+        if (pending.length < needed) break;
+        this.add(type, pending.subarray(headerBytes, needed));
+        skip = Math.max(0, bytes - pending.length);
+        pending = pending.subarray(Math.max(headerBytes, bytes));
+      }
     }
   }
 
@@ -98,14 +112,24 @@ class Collector {
   }
 }
 
-/** Matches every search, because its tables are unknown. */
-export const unreadablePayload = "(a compressed transaction that is too large to inspect)";
+const payloadFields = { end: 0, compression: 2, uncompressedSize: 3 } as const;
+const zstd = 0;
 
-/** The payload follows a list of type, length and value, which ends with the type 0. */
-function payloadStart(body: Uint8Array): number {
+/** A list of type, length and value. A value of several bytes starts with a byte that repeats its length. */
+function readPayloadHeader(body: Uint8Array) {
+  const fields = new Map<number, number>();
   let offset = 0;
-  while (offset < body.length && body[offset] !== 0) offset += 2 + body[offset + 1]!;
-  return offset + 1;
+  while (offset < body.length && body[offset] !== payloadFields.end) {
+    const end = offset + 2 + body[offset + 1]!;
+    const value = body.subarray(Math.min(offset + 3, end - 1), end);
+    fields.set(body[offset]!, value.reduceRight((sum, byte) => sum * 256 + byte, 0));
+    offset = end;
+  }
+  return {
+    offset: offset + 1,
+    compressed: fields.get(payloadFields.compression) === zstd,
+    bytes: fields.get(payloadFields.uncompressedSize) ?? Infinity,
+  };
 }
 
 function tableId(body: Uint8Array): string {

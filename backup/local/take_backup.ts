@@ -321,6 +321,12 @@ async function removeExpired(
     if (await directories.realPath(manifest) !== null) names.push(name);
   }
   const old = expiredBackups({ names, made }, retention, now().getTime());
+  if (old.length > 0 && old.length === names.length - 1 && retention.keepCount !== 1) {
+    task.report(
+      `Warning: keep-days = ${retention.keepDays} deletes every older backup. In [backup], ` +
+        "keep-count does not protect a backup from keep-days: raise keep-days or set it to 0",
+    );
+  }
   for (const name of old) {
     // Rename first, so that a partly removed backup does not look valid.
     const part = `${request.to}/${partName(name)}`;

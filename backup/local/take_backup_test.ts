@@ -189,6 +189,19 @@ Deno.test("retention by count applies once the new backup is complete", async ()
   assert.deepEqual(place.names(), ["2025-01-02T00-00-00Z", "2026-01-02T03-04-05Z"]);
 });
 
+Deno.test("a run that deletes all older backups because of their age warns", async () => {
+  for (const [older, warns] of [["2025-01-01", true], ["2026-01-01", false]] as const) {
+    using directory = new Place();
+    for (const date of ["2024-01-01", older]) directory.keep(`${date}T00-00-00Z`);
+    const lines: string[] = [];
+    await takeBackup(
+      options(directory, { retention: { keepCount: 5, keepDays: 7 } }),
+      task(directory, { report: (line) => lines.push(line) }).job,
+    );
+    assert.equal(/deletes every older backup/.test(lines.join()), warns);
+  }
+});
+
 Deno.test("a backup interrupted by an agent restart is removed", async () => {
   using place = new Place();
   const { job, memos } = task(place, { agentEnds: () => true });

@@ -290,7 +290,11 @@ async function show(
         if (found !== null && which === "first") break;
       }
       if (found === null) return null;
-      return { gtid: gtidOf(found), at: found.at, statement: summarize(statementsOf(file, found)) };
+      return {
+        gtid: gtidOf(found),
+        at: found.at,
+        statement: summarize(await statementsOf(file, found)),
+      };
     }
   } catch (error) {
     // The restore may not need this piece. If it does, the replay reports it.

@@ -9,21 +9,58 @@ export type Target =
   | { readonly kind: "before"; readonly gtid: string };
 
 const timePattern =
-  /^(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?|[A-Za-z_]+\/[\w/+-]+)$/;
+  /^(\d{4}[-/]\d\d[-/]\d\d)(?: +|T)(\d\d?:\d\d)(?::(\d\d)(?:[.,](\d{1,6})\d*)?)? *([a-z+-][\w/:+-]*)$/i;
 
-/** Null unless the text is a real date and time with a zone: an offset, Z, UTC or a name like Europe/Berlin. */
+/**
+ * Abbreviations with one meaning, unlike CST, IST, BST or PST. Each is accepted only while its region uses it,
+ * because "CET" in July may mean either offset.
+ */
+const abbreviations: Readonly<Record<string, string>> = {
+  Z: "+00:00[UTC]",
+  UTC: "+00:00[UTC]",
+  GMT: "+00:00[UTC]",
+  WET: "+00:00[Europe/Lisbon]",
+  WEST: "+01:00[Europe/Lisbon]",
+  CET: "+01:00[Europe/Berlin]",
+  CEST: "+02:00[Europe/Berlin]",
+  EET: "+02:00[Europe/Athens]",
+  EEST: "+03:00[Europe/Athens]",
+  MSK: "+03:00[Europe/Moscow]",
+  HKT: "+08:00[Asia/Hong_Kong]",
+  SGT: "+08:00[Asia/Singapore]",
+  JST: "+09:00[Asia/Tokyo]",
+  KST: "+09:00[Asia/Seoul]",
+  AEST: "+10:00[Australia/Sydney]",
+  AEDT: "+11:00[Australia/Sydney]",
+  EST: "-05:00[America/New_York]",
+  EDT: "-04:00[America/New_York]",
+  MDT: "-06:00[America/Denver]",
+  PDT: "-07:00[America/Los_Angeles]",
+};
+
+/** Null unless the text is a real date and time with a zone: an offset, an abbreviation or a name like Europe/Berlin. */
 export function parseZonedTime(text: string): number | null {
-  const [, date, minutes, seconds = "00", fraction = "", zone = ""] =
+  const [, date, minutes = "", seconds = "00", fraction = "", zone = ""] =
     timePattern.exec(text.trim()) ?? [];
-  if (date === undefined) return null;
+  const suffix = zoneSuffix(zone);
+  if (date === undefined || suffix === undefined) return null;
   try {
     // A local time that a clock change skips or repeats is rejected.
-    const { epochMilliseconds } = Temporal.PlainDateTime.from(`${date}T${minutes}:${seconds}`)
-      .toZonedDateTime(zone === "Z" ? "UTC" : zone, { disambiguation: "reject" });
+    const { epochMilliseconds } = Temporal.ZonedDateTime.from(
+      `${date.replaceAll("/", "-")}T${minutes.padStart(5, "0")}:${seconds}${suffix}`,
+      { disambiguation: "reject", offset: "reject" },
+    );
     return (epochMilliseconds * 1_000 + Number(fraction.padEnd(6, "0"))) / 1_000;
   } catch {
     return null;
   }
+}
+
+function zoneSuffix(zone: string): string | undefined {
+  const [, sign, hours, minutes = "00"] = /^(?:UTC|GMT)?([+-])(\d\d?)(?::?(\d\d))?$/i.exec(zone) ??
+    [];
+  if (hours !== undefined) return `[${sign}${hours.padStart(2, "0")}:${minutes}]`;
+  return zone.includes("/") ? `[${zone}]` : abbreviations[zone.toUpperCase()];
 }
 
 /** UTC with all significant digits, so that `parseZonedTime` returns the same value. */

@@ -11,10 +11,19 @@ Deno.test("every form of a zone gives the same time", () => {
       "10:58:00-0500",
       "17:58 Europe/Berlin",
       "17:58+02",
+      "15:58 utc",
+      "15:58 GMT",
+      "17:58 cest",
+      "23:58 UTC+8",
+      "8:58 PDT",
+      "15:58:00,000000000z",
     ]
   ) {
     assert.equal(parseZonedTime(`2026-07-31 ${time}`), Date.UTC(2026, 6, 31, 15, 58), time);
   }
+  assert.equal(parseZonedTime("2026/01/31 16:58 CET"), Date.UTC(2026, 0, 31, 15, 58));
+  // The abbreviation decides in the hour that repeats.
+  assert.equal(parseZonedTime("2026-10-25 02:30 CET"), Date.UTC(2026, 9, 25, 1, 30));
 });
 
 Deno.test("a time that has no zone, does not exist or is ambiguous is refused", () => {
@@ -23,6 +32,8 @@ Deno.test("a time that has no zone, does not exist or is ambiguous is refused", 
     "2026-02-30 10:00Z",
     "2026-07-31 10:00 Mars/Olympus",
     "2026-07-31 10:00 CET",
+    "2026-01-31 10:00 CST",
+    "01/02/2026 10:00Z",
     "2026-03-29 02:30 Europe/Berlin",
     "2026-10-25 02:30 Europe/Berlin",
   ];

@@ -1,4 +1,6 @@
 /** Builds binary log files for tests, with only the events that xenon parses. */
+import { Buffer } from "node:buffer";
+import { zstdCompressSync } from "node:zlib";
 import { eventType, headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
 import { LogScan } from "../../mysql/binary_log/scan.ts";
 import { type LogEnd, TailReader } from "../../mysql/binary_log/tail.ts";
@@ -11,9 +13,15 @@ export interface FakeTransaction {
    * or a truncated transaction.
    */
   readonly ends: "innodb" | "firm" | "empty" | "ddl" | "firmDdl" | "torn";
+  /** The commit time in milliseconds, which MySQL 5.7 does not log. */
+  readonly at?: number;
+  /** The events between BEGIN and the end. */
+  readonly events?: readonly Uint8Array[];
 }
 
 const checksumBytes = 4;
+const crc32Algorithm = 1;
+const tableMapEvent = 19;
 const rowsEvent = 30;
 
 /** The bytes of one file. */
@@ -31,7 +39,8 @@ export function fakeBinaryLog(
   const format = event(eventType.formatDescription, [
     ...bytesOf(4, 2),
     ...text(version, 50),
-    ...bytesOf(0, 40),
+    ...bytesOf(0, 39),
+    crc32Algorithm,
   ]);
   format[headerBytes - 2] = Number(inUse);
   const parts = [
@@ -57,10 +66,16 @@ export function endOfLog(bytes: Uint8Array, transactions = Infinity): LogEnd {
   return { last: reader.last, closed: scan.closed };
 }
 
-function eventsOf({ gtid, ends }: FakeTransaction): readonly Uint8Array[] {
+function eventsOf({ gtid, ends, at, events = [] }: FakeTransaction): readonly Uint8Array[] {
   const [uuid = "", number = ""] = gtid.split(":");
-  const named = event(eventType.gtid, [0, ...uuidBytes(uuid), ...bytesOf(Number(number), 8)]);
-  const begun = [named, query("BEGIN", false)];
+  const time = at === undefined ? [] : [...bytesOf(0, 17), ...bytesOf(at * 1_000, 7)];
+  const named = event(eventType.gtid, [
+    0,
+    ...uuidBytes(uuid),
+    ...bytesOf(Number(number), 8),
+    ...time,
+  ]);
+  const begun = [named, query("BEGIN", false), ...events];
   switch (ends) {
     case "innodb":
       return [...begun, event(eventType.xid, bytesOf(7, 8))];
@@ -76,7 +91,23 @@ function eventsOf({ gtid, ends }: FakeTransaction): readonly Uint8Array[] {
   }
 }
 
-function query(sql: string, undoable: boolean): Uint8Array {
+/** The events of an INSERT. */
+export function insertEvents(schema: string, table: string, rowBytes = 0): readonly Uint8Array[] {
+  const names = [schema, table].flatMap((name) => [name.length, ...text(name, name.length + 1)]);
+  return [
+    event(tableMapEvent, [...bytesOf(1, 8), ...names]),
+    event(rowsEvent, [...bytesOf(1, 8), ...Array(rowBytes).fill(0)]),
+  ];
+}
+
+/** What binlog_transaction_compression makes of these events. */
+export function payloadEvent(events: readonly Uint8Array[]): Uint8Array {
+  const content = Buffer.concat(events);
+  const fields = [2, 1, 0, 3, 9, 0xfe, ...bytesOf(content.length, 8), 0];
+  return event(eventType.payload, [...fields, ...zstdCompressSync(content)]);
+}
+
+export function query(sql: string, undoable: boolean): Uint8Array {
   const status = [0, ...bytesOf(0, 4), ...(undoable ? [17, ...bytesOf(9, 8)] : [])];
   const fixed = [...bytesOf(0, 8), 0, ...bytesOf(0, 2), ...bytesOf(status.length, 2)];
   return event(eventType.query, [...fixed, ...status, 0, ...text(sql, sql.length)]);
