@@ -1,7 +1,8 @@
 /** Streaming steps with bounded memory: zstd, external programs, fixed-size parts and read-ahead. */
 import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import type { Transform } from "node:stream";
-import { pipeline } from "node:stream/promises";
+import { finished } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 import type { Bytes } from "./store.ts";
 
@@ -18,12 +19,31 @@ export function decompress(input: Chunks): Chunks {
   return transform(createZstdDecompress({ chunkSize }), input);
 }
 
+/**
+ * The output of zstd can end before its input side has finished. The default iterator would destroy the stream at
+ * that point, and `pipeline` of node:stream would report an abort.
+ */
 async function* transform(stream: Transform, input: Chunks): Chunks {
-  const fed = pipeline(input, stream);
-  // A failure destroys the stream, so the loop below reports it.
-  fed.catch(() => {});
-  yield* stream;
-  await fed;
+  const closed = new AbortController();
+  const write = async () => {
+    for await (const chunk of input) {
+      if (stream.destroyed) return;
+      // The reader below reports the errors of the stream.
+      if (!stream.write(chunk)) await once(stream, "drain", closed).catch(() => {});
+    }
+    stream.end();
+  };
+  const written = write().catch((error) => void stream.destroy(error));
+  const ended = finished(stream);
+  ended.catch(() => {});
+  try {
+    yield* stream.iterator({ destroyOnReturn: false });
+    await ended;
+  } finally {
+    stream.destroy();
+    closed.abort();
+    await written;
+  }
 }
 
 export type Command = readonly string[];
@@ -46,13 +66,13 @@ export async function* throughPrograms(commands: readonly Command[], input?: Chu
   const errors = new Response(child.stderr).text();
   const fed = input === undefined ? Promise.resolve() : feed(child, input);
   fed.catch(() => {});
-  let finished = false;
+  let complete = false;
   try {
     yield* child.stdout;
-    finished = true;
+    complete = true;
   } finally {
-    if (!finished) stop(child);
-    await Promise.all([child.status, errors]);
+    if (!complete) stop(child);
+    await Promise.allSettled([child.status, errors, fed]);
   }
   // A failed input also fails the program, and is the better explanation.
   await fed;
