@@ -13,7 +13,7 @@ function answered(id: string, endpoint: string): NodeAnswer & { readonly status:
 }
 
 Deno.test("every member with a server is listed, also one that does not respond", () => {
-  const first = answered("[fd00::1]:8801", "[fd00::1]:3310");
+  const first = answered("[fd00::1]:8801", "[fd01::1]:3310");
   const nodes = [
     first,
     answered("db2:8802", "db2:3306"),
@@ -21,10 +21,10 @@ Deno.test("every member with a server is listed, also one that does not respond"
     answered("w:8801", "w:3306"),
   ];
   const { stdout, stderr } = printHaproxy({ nodes, view: first.status }, options);
-  assert.deepEqual(stdout.match(/server \S+ \S+ check port \d+/g)?.slice(0, 3), [
-    "server fd00_1_8801 [fd00::1]:3310 check port 8801",
-    "server db2_8802 db2:3306 check port 8802",
-    "server 10.0.0.3_8801 10.0.0.3:3310 check port 8801",
+  assert.deepEqual(stdout.match(/server \S+ \S+ tcp-ut 15s check .+/g), [
+    "server fd00_1_8801 [fd01::1]:3310 tcp-ut 15s check addr [fd00::1]:8801 port 8801",
+    "server db2_8802 db2:3306 tcp-ut 15s check port 8802",
+    "server 10.0.0.3_8801 10.0.0.3:3310 tcp-ut 15s check port 8801",
   ]);
   assert.doesNotMatch(stdout, /w:3306/);
   assert.match(stderr, /10.0.0.3:8801 did not respond/);
