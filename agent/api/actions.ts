@@ -133,7 +133,7 @@ function usableRepository({ repository }: BackupStatus, kind: RepositoryJobKind)
     });
   }
   const { location, overview, error, running } = repository;
-  const next = "check xenon backup status";
+  const next = "run xenon doctor";
   if (error !== null) throw new Refusal(error, { next });
   if (overview === null) throw new Refusal("No primary has opened the repository yet", { next });
   if (running !== null) {

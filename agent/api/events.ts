@@ -1,16 +1,27 @@
 /** GET /events: the cluster document as server-sent events. */
 import type { Feed, Snapshot } from "./feed.ts";
+import { withoutRowValues } from "./row_values.ts";
 
 export interface Subscriber {
   readonly signal: AbortSignal;
   /** Resolves to false once the client's token is revoked or expired. */
   readonly isAuthorized: () => Promise<boolean>;
+  readonly seesRowValues: boolean;
+}
+
+/** All viewers share one text for each snapshot. */
+const viewerTexts = new WeakMap<Snapshot, string>();
+
+function viewerText(snapshot: Snapshot): string {
+  const text = viewerTexts.get(snapshot) ?? JSON.stringify(withoutRowValues(snapshot.document));
+  viewerTexts.set(snapshot, text);
+  return text;
 }
 
 /** A slow client skips documents; none are queued for it. */
 export async function* streamEvents(
   feed: Pick<Feed, "subscribe">,
-  { signal, isAuthorized }: Subscriber,
+  { signal, isAuthorized, seesRowValues }: Subscriber,
 ): AsyncGenerator<string> {
   const state = { next: null as Snapshot | null, authorized: true, wake() {} };
   const unsubscribe = feed.subscribe((snapshot) => {
@@ -35,7 +46,7 @@ export async function* streamEvents(
       if (snapshot === null) continue;
       // Not awaited: without a quorum the check takes a second, and documents matter most then.
       isAuthorized().then((valid) => state.authorized &&= valid, () => state.authorized = false);
-      yield `event: cluster\ndata: ${snapshot.text}\n\n`;
+      yield `event: cluster\ndata: ${seesRowValues ? snapshot.text : viewerText(snapshot)}\n\n`;
     }
   } finally {
     signal.removeEventListener("abort", end);

@@ -23,6 +23,7 @@ import { type Match, matchRoute, readInput } from "./input.ts";
 import { reads } from "./reads.ts";
 import { describeNeededRole, hasRole, relayDenial } from "./relay.ts";
 import { apiPrefix, type RouteParams } from "./routes.ts";
+import { withoutRowValues } from "./row_values.ts";
 
 export interface ApiOptions {
   readonly cluster: Cluster;
@@ -52,15 +53,16 @@ export function createApi(options: ApiOptions): Route {
   return {
     prefix: apiPrefix,
     async handle(request) {
-      try {
-        return await handle(options, request);
-      } catch (error) {
-        if (error instanceof HttpError) return jsonReply(error.status, { because: error.message });
-        if (!(error instanceof Refusal)) throw error;
-        return jsonReply(409, { because: error.message, next: error.next, details: error.details });
-      }
+      return await handle(options, request).catch((error) => jsonReply(...failureOf(error)));
     },
   };
+}
+
+/** The status and body for an expected error. Throws any other. */
+function failureOf(error: unknown): readonly [status: number, body: unknown] {
+  if (error instanceof HttpError) return [error.status, { because: error.message }];
+  if (!(error instanceof Refusal)) throw error;
+  return [409, { because: error.message, next: error.next, details: error.details }];
 }
 
 async function handle(options: ApiOptions, request: HttpRequest): Promise<HttpReply> {
@@ -89,7 +91,7 @@ async function handle(options: ApiOptions, request: HttpRequest): Promise<HttpRe
 }
 
 async function serveRoute(call: Call, match: Match): Promise<HttpReply> {
-  const { options, request, principal } = call;
+  const { request, principal } = call;
   const { name, route } = match;
   const action = `${route.method} ${apiPrefix}${route.path}`;
   if (!hasRole(principal, route.role)) {
@@ -97,16 +99,30 @@ async function serveRoute(call: Call, match: Match): Promise<HttpReply> {
   }
   const params = await readInput(request, match);
   if (name === "events") return eventsReply(call);
-  if (name === "rpc") return jsonReply(200, await relay(call, params as RouteParams<"rpc">));
-  const handler = handlers[name] as (context: ApiContext, params: unknown) => unknown;
-  const run = async () => await handler({ ...options, principal }, params);
-  if (!route.changes || params.dryRun === true) return jsonReply(200, await run());
-  const { dryRun: _dryRun, ...shown } = params;
-  const details = Object.keys(shown).length === 0 ? "" : JSON.stringify(shown);
-  return jsonReply(200, await audited(call, { action, details, run }));
+  const [status, body] = await runRoute(call, { ...match, action }, params)
+    .then((result) => [200, result] as const, failureOf);
+  return jsonReply(status, hasRole(principal, "operator") ? body : withoutRowValues(body));
 }
 
-function eventsReply({ options: { feed, authenticate }, request }: Call): HttpReply {
+async function runRoute(
+  call: Call,
+  { name, route, action }: Match & { readonly action: string },
+  params: Readonly<Record<string, unknown>>,
+): Promise<unknown> {
+  const { options, principal } = call;
+  if (name === "rpc") return await relay(call, params as RouteParams<"rpc">);
+  const handler = handlers[name as keyof Handlers] as (
+    context: ApiContext,
+    params: unknown,
+  ) => unknown;
+  const run = async () => await handler({ ...options, principal }, params);
+  if (!route.changes || params.dryRun === true) return await run();
+  const { dryRun: _dryRun, ...shown } = params;
+  const details = Object.keys(shown).length === 0 ? "" : JSON.stringify(shown);
+  return await audited(call, { action, details, run });
+}
+
+function eventsReply({ options: { feed, authenticate }, request, principal }: Call): HttpReply {
   const isAuthorized = async () => !("denied" in await authenticate(request));
   return {
     status: 200,
@@ -116,7 +132,11 @@ function eventsReply({ options: { feed, authenticate }, request }: Call): HttpRe
       "cache-control": "no-store",
       "x-accel-buffering": "no",
     },
-    body: streamEvents(feed, { signal: request.signal, isAuthorized }),
+    body: streamEvents(feed, {
+      signal: request.signal,
+      isAuthorized,
+      seesRowValues: hasRole(principal, "operator"),
+    }),
   };
 }
 

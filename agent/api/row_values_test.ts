@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { withoutRowValues } from "./row_values.ts";
+
+const quoting = [
+  "Could not execute Write_rows event on table a.t; Duplicate entry 'it's 4711' for key 'PRIMARY'",
+  "Error 'Incorrect integer value: '4711'' on query. Default database: 'a'. Query: 'DO 4711'",
+  "Worker 1 failed executing transaction 'u:5' at source log b.1, end_log_pos 9; no partition for 4711",
+  "the applier stopped (1526: Table has no partition for value 4711): fix that error",
+  "Query caused different errors on master and slave. Actual message='4711'",
+  'the last lines of its error log "/e" are:\n0: len 4; asc 4711;',
+  "Query (7f3a): SELECT 4711",
+];
+
+Deno.test("values in MySQL's errors are removed, wherever the text was truncated", () => {
+  for (const text of quoting) {
+    for (let length = 0; length <= text.length; length++) {
+      const reply = { lines: [{ line: `Cannot promote: ${text.slice(0, length)}` }] };
+      assert.doesNotMatch(JSON.stringify(withoutRowValues(reply)), /47/);
+    }
+  }
+});
+
+Deno.test("SQL is reduced to its verb, and other texts stay", () => {
+  const statement = "INSERT rows of a.t; insert into t values (4711)";
+  assert.deepEqual(withoutRowValues({ statement }), { statement: "INSERT (redacted)" });
+  const harmless = {
+    statement: "INSERT rows of a.t; DELETE rows of a.u",
+    lastError: "Error connecting to source 'repl@db1:3306'",
+    others: [1, null, true],
+  };
+  assert.deepEqual(withoutRowValues(harmless), harmless);
+});
