@@ -2,10 +2,13 @@
 import type { NodeStatus } from "../status/wire_status.ts";
 import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
 import { oneLine } from "./text.ts";
+import { contains, parse } from "../../mysql/gtid.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
 
 const noPrimary = "there is no primary";
+/** A busy replica is often a few seconds behind. */
+const lagSecondsMax = 5;
 
 function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
   // A partitioned former leader may still report itself as the leader.
@@ -30,7 +33,41 @@ export function primaryIsWritable(gathered: Gathered): string | null {
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
-  return primaryIsWritable(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered);
+  return primaryIsWritable(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
+    lagging(gathered);
+}
+
+/**
+ * Like `clusterIsHealthy`, and every voter has applied what the primary had at the first check.
+ * MySQL reports no lag while a receiver is still fetching a backlog.
+ */
+export function healthyAndCaughtUp(): Condition {
+  let first: NodeStatus | undefined;
+  return (gathered) => {
+    const problem = clusterIsHealthy(gathered);
+    if (problem !== null) return problem;
+    const leader = leaderOf(gathered);
+    if (first?.term !== leader?.term) first = leader;
+    const target = parse(first?.mysql.executed ?? "");
+    const behind = votingReplicas(gathered).find(({ mysql }) =>
+      !contains(parse(mysql.executed), target)
+    );
+    return behind === undefined ? null : `${behind.id} has not caught up with the primary yet`;
+  };
+}
+
+function lagging(gathered: Gathered): string | null {
+  const behind = votingReplicas(gathered).find(({ mysql }) =>
+    Number(mysql.secondsBehind) > lagSecondsMax
+  );
+  return behind === undefined ? null : `${behind.id} is ${behind.mysql.secondsBehind} s behind`;
+}
+
+/** Without those that are delayed on purpose. */
+function votingReplicas({ nodes }: Gathered): readonly NodeStatus[] {
+  return statusesOf(nodes).filter(({ role, unfit }) =>
+    role === "FOLLOWER" && !unfit?.reasons.some(({ name }) => name === "replica_delayed")
+  );
 }
 
 /** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import {
   clusterIsHealthy,
+  healthyAndCaughtUp,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
@@ -64,4 +65,18 @@ Deno.test("a membership change is complete once the leader's status shows it", (
   assert.equal(nodesAreIdle([second])(idle), null);
   assert.equal(nodesAreGone([second])(gathered()), `${second} is still a member`);
   assert.equal(nodesAreGone(["10.0.0.9:8801"])(gathered()), null);
+});
+
+Deno.test("healthyAndCaughtUp() waits for lag, also for lag that MySQL does not report", () => {
+  const condition = healthyAndCaughtUp();
+  const check = (primary: number, replicas: number, secondsBehind = "0") =>
+    condition(gathered(Object.fromEntries(guideNodes.map((id) => {
+      const executed = `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-${
+        id === leader ? primary : replicas
+      }`;
+      return [id, { mysql: { ...statusOf(id).mysql, executed, secondsBehind } }];
+    }))));
+  assert.equal(check(100, 10, "108"), `${first} is 108 s behind`);
+  assert.equal(check(200, 20), `${first} has not caught up with the primary yet`);
+  assert.equal(check(210, 200, "1"), null);
 });

@@ -7,6 +7,7 @@ import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from 
 import { type Loss, nextLosses, unavailableVoters } from "./next_loss.ts";
 import { describeChange, type Line, oneLine, type Section, sentenceOf, timeOf } from "./text.ts";
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
+import { zoneAdvice, zoneLines, zoneLosses } from "./zones.ts";
 
 /** With fewer voters, the loss of a host stops writes or replication is asynchronous. */
 const recommendedVoters = 3;
@@ -24,6 +25,7 @@ export function clusterAdvice(seen: ClusterView, verdict: Verdict): readonly Adv
     ...seen.nodes.flatMap(adviceFor),
     ...lostQuorum(seen, verdict),
     ...tooFewVoters(seen),
+    ...zoneAdvice(seen),
     ...failedSwitchover(seen),
   ];
 }
@@ -43,12 +45,14 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
   };
   const remedies = { title: "What to do", lines: remedyLines(advice, verdict) };
   const changed = { title: "Last change of primary", lines: lastChangeLines(last) };
+  const zones = zoneLosses(seen);
   const common = {
     verdict,
     pause: pauseOf(nodes),
     cooldown: view?.cooldown ?? null,
     switchover: view?.switchover ?? null,
     advice,
+    ...zones.length > 0 && { zones },
     nodes: nodes.map(nodeJson),
     lastChange: last,
   };
@@ -68,6 +72,7 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
       changed,
       { title, lines: outlookLines(next) },
       { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, unavailable)) },
+      { title: "Zones", lines: zoneLines(seen).map((sentence) => ({ node: "", sentence })) },
       remedies,
     ],
     value: { ...common, leader: leads ? view.id : null, term: view.term, next, losses },

@@ -1,5 +1,5 @@
 /** Predicts, for each reachable voter, how its failure would affect writes. */
-import type { Gathered, NodeAnswer } from "./gather.ts";
+import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
 import { primaryIsWritable } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 
@@ -12,26 +12,31 @@ export interface Loss {
   readonly doubt?: string;
 }
 
+export function hasWritablePrimary(gathered: Gathered): boolean {
+  return gathered.view.role === "LEADER" && primaryIsWritable(gathered) === null;
+}
+
 /** Empty if writes are down already. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
+  if (!hasWritablePrimary(gathered)) return [];
+  return statusesOf(gathered.nodes).filter(({ id }) => gathered.view.voters.includes(id))
+    .map(({ id }) => ({ node: id, ...effectOfLosing(gathered, [id]) }));
+}
+
+/** What happens if these nodes fail together. */
+export function effectOfLosing(gathered: Gathered, lost: readonly string[]): Omit<Loss, "node"> {
   const { nodes, view } = gathered;
-  if (view.role !== "LEADER" || primaryIsWritable(gathered) !== null) return [];
-  const acknowledging = nodes.filter((node) => acknowledges(node, view.id)).map(({ id }) => id);
-  return nodes.filter((node) => node.kind === "answered" && view.voters.includes(node.id))
-    .map(({ id }): Loss => {
-      if (id === view.id) {
-        const { winner: successor } = nextLeader(gathered, [id]);
-        if (successor === null) return { node: id, then: "writes_down", successor };
-        const [doubt] = nodes.flatMap((node) =>
-          node.kind === "answered" && node.id === successor ? node.status.troubles : []
-        );
-        const loss = { node: id, then: "another_leads", successor } as const;
-        return doubt === undefined ? loss : { ...loss, doubt: doubt.name };
-      }
-      const left = acknowledging.filter((other) => other !== id).length;
-      const then = left >= view.quorum.k ? "writes_go_on" : "writes_wait";
-      return { node: id, then, successor: null };
-    });
+  const canCommit = (primary: string) =>
+    nodes.filter((node) => acknowledges(node, view.id) && ![primary, ...lost].includes(node.id))
+      .length >= view.quorum.k;
+  if (!lost.includes(view.id)) {
+    return { then: canCommit(view.id) ? "writes_go_on" : "writes_wait", successor: null };
+  }
+  const { winner: successor } = nextLeader(gathered, lost);
+  if (successor === null) return { then: "writes_down", successor };
+  if (!canCommit(successor)) return { then: "writes_wait", successor };
+  const warning = statusesOf(nodes).find(({ id }) => id === successor)?.troubles[0];
+  return { then: "another_leads", successor, ...warning && { doubt: warning.name } };
 }
 
 /** The number of voters that cannot vote now. */

@@ -47,14 +47,17 @@ export function whyNoPrimary(node: Pick<ShownNode, "open">): string | null {
 
 /** Null for a replica whose threads are both running, and that is within the lag. */
 export function whyNoReplica(
-  { role, mysql, unfit }: NodeStatus,
+  { id, idle, role, mysql, unfit }: NodeStatus,
   lagSecondsMax = Infinity,
 ): string | null {
   const stale = unfit?.reasons.some(({ name }) =>
     name === "replica_delayed" || name === "replication_held"
   );
   if (stale === true) return "this replica is delayed or held, so its data is stale";
-  const healthy = role === "FOLLOWER" && mysql.state === "ALIVE" && mysql.receiverRunning &&
+  // A node that an operator disabled is IDLE too, and stays out of the load balancer.
+  const disabled = unfit?.reasons.some(({ name }) => name === "disabled");
+  const serves = role === "FOLLOWER" || role === "IDLE" && idle.includes(id) && !disabled;
+  const healthy = serves && mysql.state === "ALIVE" && mysql.receiverRunning &&
     mysql.applierRunning;
   if (!healthy) return `this node is ${role} and not a healthy replica`;
   const lag = mysql.secondsBehind === "" ? Infinity : Number(mysql.secondsBehind);

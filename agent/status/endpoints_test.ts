@@ -22,6 +22,9 @@ Deno.test("each endpoint returns a status code for load balancers and a reason f
     [{}, "/replica", 200, { ok: true }],
     [{ status: () => stopped }, "/replica", 503, noReplica("FOLLOWER")],
     [{ status: () => ({ ...followed, role: "IDLE" }) }, "/replica", 503, noReplica("IDLE")],
+    [{ status: () => ({ ...followed, role: "IDLE", idle: [followed.id] }) }, "/replica", 200, {
+      ok: true,
+    }],
     [{ status: () => stopped }, "/health", 200, { ok: true }],
   ];
   for (const [node, path, status, body] of cases) {

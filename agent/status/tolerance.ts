@@ -13,7 +13,7 @@ import {
 } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Member, type NodeId } from "../../raft/types.ts";
-import { lastChoices } from "../checks/registry.ts";
+import { type Finding, lastChoices } from "../checks/registry.ts";
 import { looseSemiSync } from "./notes.ts";
 import type { NodeStatus } from "./wire_status.ts";
 
@@ -23,10 +23,12 @@ export interface ToleranceContext {
   readonly config: Config;
   readonly state: State;
   readonly facts: ServerFacts | null;
+  /** This node's health warnings. */
+  readonly troubles?: readonly Pick<Finding, "name">[];
 }
 
 /** Only the leader knows which voters respond. */
-export function failureTolerance({ config, state, facts }: ToleranceContext): Margin {
+export function failureTolerance({ config, state, facts, troubles }: ToleranceContext): Margin {
   const { membership } = state.durable;
   if (membership === null) return none("no cluster yet");
   const { n, k } = quorum(membership);
@@ -37,6 +39,10 @@ export function failureTolerance({ config, state, facts }: ToleranceContext): Ma
   }
   const loose = looseSemiSync(state, facts);
   if (loose !== null) return none(loose, "semi_sync_loose");
+  if (troubles?.some(({ name }) => name === "outsider_acknowledges")) {
+    const message = "An unmanaged replica acknowledges commits; a failover could lose them";
+    return none(message, "outsider_acknowledges");
+  }
   const present = answering(config, state);
   const others = voters(membership).filter(({ id }) => id !== config.id);
   const unable = others.flatMap((voter) => {

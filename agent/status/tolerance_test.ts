@@ -18,7 +18,10 @@ type Answer = {
 const config = { id: "a", source: { host: "a", port: 3306 }, heartbeatMs: 50, leaseMs: 700 };
 
 /** The failure tolerance of leader `a` with these other members. */
-function marginWith(others: Readonly<Record<string, Answer>>, { unsettled = false } = {}) {
+function marginWith(
+  others: Readonly<Record<string, Answer>>,
+  { unsettled = false, unmanaged = false } = {},
+) {
   const members = ["a", ...Object.keys(others)].map((id) => {
     return { id, member: id, kind: others[id]?.witness ? "witness" : "voter" };
   });
@@ -49,7 +52,8 @@ function marginWith(others: Readonly<Record<string, Answer>>, { unsettled = fals
     ),
     replies: Object.fromEntries(replies),
   } as unknown as Leader;
-  return failureTolerance({ config: config as unknown as Config, state, facts: null });
+  const troubles = unmanaged ? [{ name: "outsider_acknowledges" } as const] : [];
+  return failureTolerance({ config: config as unknown as Config, state, facts: null, troubles });
 }
 
 const dead = { unfit: "the server is not running", from: null };
@@ -156,4 +160,9 @@ Deno.test("the failure tolerance counts the extra vote while any voter has an un
   assert.equal(marginWith({ b: { unsettled: true }, c: {}, d: {}, e: {} }).losses, 1);
   const even = marginWith({ b: { unsettled: true }, c: {}, d: {} });
   assert.deepEqual([even.losses, even.reasons], [1, []]);
+});
+
+Deno.test("no failure is tolerated while an unmanaged replica acknowledges", () => {
+  const { losses, reasons } = marginWith({ b: {}, c: {} }, { unmanaged: true });
+  assert.deepEqual([losses, reasons], [0, [{ name: "outsider_acknowledges", node: null }]]);
 });

@@ -7,6 +7,7 @@ import { oneLine, sentenceOf } from "../../agent/cluster/text.ts";
 import { secondsBehind } from "./node_tables.ts";
 import { verdictOf } from "../../agent/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
+import { zoneLines } from "../../agent/cluster/zones.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;
@@ -19,7 +20,11 @@ const jobLabels: Readonly<Record<string, string>> = {
 };
 
 export function statusBrief(gathered: Gathered, columns: number): string {
-  const below = [...gathered.nodes.flatMap(readerLines), ...repositoryLines(gathered.view)].flatMap(
+  const below = [
+    ...zoneLines(gathered),
+    ...gathered.nodes.flatMap(readerLines),
+    ...repositoryLines(gathered.view),
+  ].flatMap(
     (line) => wrap(line, columns),
   );
   return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...below]

@@ -17,6 +17,7 @@ import {
 import type { Cluster } from "../ports.ts";
 import { askObserved, withObserved } from "./observed.ts";
 import { pauseOf, verdictOf } from "../../agent/cluster/verdict.ts";
+import { zoneLines, zoneLosses } from "../../agent/cluster/zones.ts";
 
 /** `cluster status`: the table, the quorum, and one status message per node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
@@ -30,6 +31,7 @@ export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promi
 export function statusFacts(gathered: Gathered): Facts {
   const { nodes, view: { cluster, quorum, margin, away } } = gathered;
   const pause = pauseOf(nodes);
+  const zones = zoneLosses(gathered);
   return {
     ...tables(statusColumns, nodes),
     above: pause === null ? "" : `${verdictOf(gathered)}\n`,
@@ -41,6 +43,7 @@ export function statusFacts(gathered: Gathered): Facts {
       cluster,
       quorum,
       margin,
+      ...zones.length > 0 && { zones },
       away,
       pause,
       cooldown: gathered.view.cooldown ?? null,
@@ -119,6 +122,7 @@ function summary({ nodes, view }: Gathered): string {
       ? []
       : [verdictOf({ nodes, view })]),
     `n=${n} q=${q} k=${k}${seen}${margin}`,
+    ...zoneLines({ nodes, view }),
     ...(view.away === null
       ? []
       : [`Expected write downtime if ${view.id} fails now: ${oneLine(view.away.sentence)}`]),

@@ -8,7 +8,7 @@ import {
   statusFacts,
 } from "./facts.ts";
 import type { LogRequest } from "./log.ts";
-import { clusterIsHealthy, primaryIsWritable } from "../../agent/cluster/conditions.ts";
+import { healthyAndCaughtUp, primaryIsWritable } from "../../agent/cluster/conditions.ts";
 import { type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { watch } from "../output/watch.ts";
@@ -101,7 +101,7 @@ async function waitForStatus(
   world: World,
 ): Promise<Outcome> {
   const { gathered, failed } = await waitUntil(cluster, {
-    condition: wait === "leader" ? primaryIsWritable : clusterIsHealthy,
+    condition: wait === "leader" ? primaryIsWritable : healthyAndCaughtUp(),
     wanted: wait === "leader" ? "a writable primary" : "a healthy cluster",
     limitMs: waitMs(common),
     deadlineMs: roundDeadlineMs,
