@@ -35,6 +35,7 @@ export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
     term: ADOPTED_TERM,
     votedFor: config.id,
     founding: null,
+    resumable: { term: ADOPTED_TERM, attempts: 0 },
     promised: held,
     lastLeader: self,
     checked: checkedBy(config, state.durable, { leader: { ...self, origin }, held }),

@@ -26,7 +26,7 @@ import { pauseField, pauseRefusal } from "./pause.ts";
 import { policyField } from "./priority.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { electionTimer, retryTimer } from "./timing.ts";
+import { electionTimer, retryTimer, staggerMs } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
 import { isFrozen } from "./restart.ts";
 import { isNewer } from "./list_version.ts";
@@ -72,7 +72,8 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     afterRestart: hasRestarted(state),
     votes: how.votes ?? {},
     consented: how.consented ?? false,
-    giveUpAt: how.at + config.electionMs / 2,
+    giveUpAt: how.at +
+      Math.min(config.electionMs / 2, Math.max(staggerMs(config) / 2, config.requestMs)),
     askedAt: how.at,
     released: how.released ?? false,
     why: null,
@@ -80,18 +81,39 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
   if (!how.ask || votesNeeded(membership) === 1) {
     return freeze(config, candidate, { at: how.at, until: how.until ?? EMPTY_POSITION });
   }
-  const message = {
+  return [candidate, requestPreVotes(config, candidate, how.at)];
+}
+
+function requestPreVotes(config: Config, state: Candidate, at: Millis): readonly Effect[] {
+  const { term, unapplied, server, durable: { membership, checked } } = state;
+  if (membership === null) return [];
+  return toAll(otherVoters(membership, config.id), {
     kind: "preVote",
-    term: candidate.term,
+    term,
     membership,
-    held: state.server.held,
-    ...errantField(state.server),
-    unapplied: candidate.unapplied,
-    checked: state.durable.checked,
+    held: server.held,
+    ...errantField(server),
+    unapplied,
+    checked,
     ...policyField(config),
-    ...pauseField(state, how.at),
-  } as const;
-  return [candidate, toAll(otherVoters(membership, config.id), message)];
+    ...pauseField(state, at),
+  });
+}
+
+/**
+ * Asks again if a voter that had still heard the leader is now a rival. Otherwise each would have
+ * refused the other, and both would wait for their timeouts.
+ */
+export function onRivalRefused(
+  config: Config,
+  state: Candidate,
+  { from, at }: { readonly from: NodeId; readonly at: Millis },
+): Step {
+  const { phase, why } = state;
+  const outdated = why?.name === "vote_refused" && why.node === from &&
+    why.reason === "leader_alive";
+  if (phase !== "asking" || !outdated) return [state, []];
+  return [{ ...state, why: null }, requestPreVotes(config, state, at)];
 }
 
 /** Handles a pre-vote reply, and continues the election once a majority is willing to vote. */
@@ -122,10 +144,28 @@ export function preVoteAnswered(
     why: voteRefused(from, reply) ?? state.why,
   };
   if (!hasPreVoteQuorum(asked)) return [asked, []];
+  const waiting = awaitLeader(config, asked, at);
+  if (waiting !== null) return waiting;
   if (recordsAwaited(config, asked).length === 0) {
     return freeze(config, asked, { at, until: EMPTY_POSITION });
   }
   return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
+}
+
+/**
+ * When a network outage or a suspension ends, voters may hear each other before they hear the leader,
+ * which no node could replace meanwhile. The first pre-vote quorum therefore starts a wait for one
+ * heartbeat. Null if the election may proceed.
+ */
+function awaitLeader(config: Config, state: Candidate, at: Millis): Step | null {
+  const { lastLeader } = state.durable;
+  if (lastLeader === null || lastLeader.id === config.id) return null;
+  if (at >= state.awaitsLeaderUntil || state.pendingRequest?.kind === "stand") return null;
+  // The leader's pending heartbeats must time out before it sends a new one.
+  const until = Math.min(state.awaitsLeaderUntil, at + config.requestMs + config.heartbeatMs);
+  const [seed, electionAt] = retryTimer(config, state, until);
+  const waiting = { ...state, seed, awaitsLeaderUntil: until };
+  return [toFollower(config, waiting, { at, electionAt, why: { name: "leader_awaited" } }), []];
 }
 
 /**
@@ -277,7 +317,12 @@ export function candidateTick(config: Config, state: Candidate, at: Millis): Ste
   if (state.phase === "asking" && hasPreVoteQuorum(state)) {
     return freeze(config, state, { at, until: EMPTY_POSITION });
   }
-  return lose(config, state, { at, why: state.why ?? missingVotesReason(config, state) });
+  const isolated = state.phase === "asking" &&
+    !hasPreVoteQuorum({ ...state, willing: state.answered });
+  // Only once for each leader, because slow or lossy links would otherwise prevent every election.
+  const first = isolated && state.awaitsLeaderUntil === -Infinity;
+  const lost = first ? { ...state, awaitsLeaderUntil: Infinity } : state;
+  return lose(config, lost, { at, why: state.why ?? missingVotesReason(config, state) });
 }
 
 function missingVotesReason(

@@ -19,6 +19,11 @@ export function persisting(durable: Durable): Effect {
   return { kind: "persist", durable };
 }
 
+/** For a change on which no message depends, so that a slow disk delays no heartbeat or fence. */
+export function persistingInBackground(durable: Durable): Effect {
+  return { kind: "persist", durable, background: true };
+}
+
 /** Sets the reason shown in the status message. */
 export function withWhy<S extends State>(state: S, why: Reason): S {
   return { ...state, why };
@@ -56,6 +61,7 @@ export function commonOf(state: State): Common {
     dateAhead: state.dateAhead,
     paused: state.paused,
     second: state.second,
+    awaitsLeaderUntil: state.awaitsLeaderUntil,
   };
 }
 

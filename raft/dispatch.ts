@@ -12,7 +12,13 @@ import type {
 } from "./message.ts";
 import type { Candidate, State } from "./state.ts";
 import type { Config } from "./types.ts";
-import { hasPreVoteQuorum, preVoteAnswered, voteAnswered, yieldToRival } from "./candidate.ts";
+import {
+  hasPreVoteQuorum,
+  onRivalRefused,
+  preVoteAnswered,
+  voteAnswered,
+  yieldToRival,
+} from "./candidate.ts";
 import { committedField } from "./committed.ts";
 import { finishRequest, refuseVote, type Step, verdict } from "./common.ts";
 import { onLeaderResigned, onTransferGrant } from "./follower.ts";
@@ -29,6 +35,7 @@ import type { Reason } from "./reason.ts";
 import { reportedRefusal } from "./reason_messages.ts";
 import { asVoter, isDiverged } from "./diverged.ts";
 import { resignAnswered } from "./succession.ts";
+import { leaseEnd } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
 import { answerPreVote, campaignSoonIfAhead, followerVote } from "./voting.ts";
 import { isNewer } from "./list_version.ts";
@@ -181,6 +188,10 @@ function preVote(
     ...pauseField(state, event.at),
   });
   if (refused === null) return [asked, [...answers, ...replied]];
+  if (state.role === "candidate") {
+    const [next, requests] = onRivalRefused(config, state, { from, at });
+    return [next, [...replied, ...requests]];
+  }
   return [campaignSoonIfAhead(config, state, { held: message.held, at }), replied];
 }
 
@@ -252,8 +263,15 @@ function vote(
       });
       return [next, [...answers, ...effects]];
     }
-    case "leader":
-      return [state, [refuse({ name: "leading", term: state.durable.term })]];
+    case "leader": {
+      const refusal = refuse({ name: "leading", term: state.durable.term });
+      if (message.term <= state.durable.term || at < leaseEnd(config, state)) {
+        return [state, [refusal]];
+      }
+      const why = { name: "later_term", node: envelope.from, term: message.term } as const;
+      const [next, effects] = fenceServer(state, why);
+      return [next, [...effects, refusal]];
+    }
     case "fencing":
       return [state, [refuse({ name: "server_closing" })]];
   }

@@ -73,8 +73,10 @@ export type OperatorRequest =
     readonly kind: "leave";
     readonly at: Millis;
     readonly request: number;
-    /** MySQL keeps running, so during a pause it can stay writable until the agent is back. */
+    /** MySQL keeps running, so it can stay writable until the agent is back. */
     readonly serverStays: boolean;
+    /** The service manager starts the agent again at once. */
+    readonly restarts: boolean;
   }
   | {
     readonly kind: "pause";

@@ -9,21 +9,31 @@ import { ineligibleReason } from "./eligibility.ts";
 import { policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
-import { retryTimer, successionMaxMs } from "./timing.ts";
+import { electionTimer, retryTimer, successionMaxMs } from "./timing.ts";
+import { primaryStillRuns } from "./vote.ts";
 
 /** Starts an election when the election timer has expired. */
 export function followerTick(config: Config, state: Follower, at: Millis): Step {
   if (at < state.electionAt || state.ballot !== null) return [state, []];
+  // A late timer means that this process was suspended, and has not read the latest heartbeats.
+  const suspended = state.leader !== null && at - state.electionAt > config.requestMs;
+  const awaitsLeaderUntil = suspended ? Infinity : state.awaitsLeaderUntil;
   // Forget the leader, even if this node cannot campaign.
-  return campaign(config, { ...state, leader: null }, { at, ask: true });
+  return campaign(config, { ...state, leader: null, awaitsLeaderUntil }, { at, ask: true });
 }
 
 /**
- * The leader's port refuses connections. No heartbeat will come, so the election timer is
- * shortened.
+ * The leader's port refuses connections. If its server still replicates, the agent is probably being
+ * restarted and gets more time. Otherwise no heartbeat will come, so the election timer is shortened.
  */
 export function onLeaderGone(config: Config, state: Follower, at: Millis): Step {
-  if (state.leader === null || silence(state, at) < config.heartbeatMs) return [state, []];
+  const silentMs = silence(state, at);
+  if (state.leader === null || silentMs < config.heartbeatMs) return [state, []];
+  if (primaryStillRuns(state.leader, state.server)) {
+    if (silentMs > config.restartMs) return [state, []];
+    const [seed, electionAt] = electionTimer(config, state, at);
+    return [{ ...state, seed, electionAt }, []];
+  }
   const [seed, soon] = retryTimer(config, state, at);
   const electionAt = Math.min(state.electionAt, at + (soon - at) / 2);
   return [{ ...state, seed, electionAt }, []];

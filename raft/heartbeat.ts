@@ -54,6 +54,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     electionAt,
     durable,
     leaderHeardAt: at,
+    awaitsLeaderUntil: -Infinity,
     second: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
     leader: {
       id: from,

@@ -18,6 +18,7 @@ import {
   failureOf,
   finishRequest,
   persisting,
+  persistingInBackground,
   type Step,
   toAll,
   verdict,
@@ -34,7 +35,7 @@ import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 import { looseSeen } from "./restart.ts";
 import { checkedBy } from "./diverged.ts";
-import { leaseEnd, successionMs } from "./timing.ts";
+import { fenceDeadline, gracePeriodMs, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
 import { checkReplicasConnected } from "./no_replicas.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
@@ -160,14 +161,12 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
 }
 
 /**
- * Checks the lease before every event, because the process may have been suspended. Null while the
- * lease is valid. It is also null during a pause, when all agents may restart at once: if the
- * others elect a leader anyway, voting stops their receivers, so this primary cannot commit.
+ * Why the lack of a quorum ends this leadership, or null. It is checked before every event, because
+ * the process may have been suspended.
  */
 export function leaseLost(config: Config, state: Leader, at: Millis): Reason | null {
-  if (state.paused) return null;
-  if (at < leaseEnd(config, state.durable.membership, state.acks)) return null;
-  return { name: "quorum_silent", ms: config.leaseMs };
+  if (at < fenceDeadline(config, state)) return null;
+  return { name: "quorum_silent", ms: config.leaseMs + gracePeriodMs(config, state) };
 }
 
 /** Sends heartbeats when due, and handles the timeouts of a switchover. */
@@ -338,8 +337,13 @@ function staysLeaderInPause({ paused, stage, handover, pendingRequest }: Leader)
 export function fenceServer(state: State, why: Reason): Step {
   const op = state.op + 1;
   const pending = state.role === "leader" ? pendingRequests(state, why) : [];
+  // The next agent process must finish this fence. A resignation is on disk already, and has that effect.
+  const { resumable, ...rest } = state.durable;
+  const revokes = resumable?.term === rest.term && rest.resigned < rest.term;
+  const written = revokes ? [persistingInBackground(rest)] : [];
   const next: Fencing = {
     ...commonOf(state),
+    durable: revokes ? rest : state.durable,
     op,
     frozen: null,
     following: null,
@@ -353,7 +357,7 @@ export function fenceServer(state: State, why: Reason): Step {
   // Do not log a retry for the same reason.
   const again = state.role === "fencing" && reasonMessage(state.because) === reasonMessage(why);
   const logged = { kind: "log", sentence: `fencing MySQL: ${reasonMessage(why)}` } as const;
-  return [next, [{ kind: "fence", op, why }, ...(again ? [] : [logged]), ...pending]];
+  return [next, [{ kind: "fence", op, why }, ...(again ? [] : [logged]), ...pending, ...written]];
 }
 
 /** Refuses the requests that are waiting for this leader. */
@@ -391,12 +395,18 @@ function promoted(config: Config, promoting: Leader, at: Millis): Step {
 
 function opened(config: Config, state: Leader, at: Millis): Step {
   const server = { ...state.server, open: true, writable: true };
-  const next: Leader = { ...state, stage: "leading", server };
+  const durable = { ...state.durable, resumable: { term: state.durable.term, attempts: 0 } };
+  const next: Leader = { ...state, stage: "leading", server, durable };
   const tookMs = Math.round(at - state.since);
   const sentence = `leading term ${state.durable.term}, writable ${tookMs} ms after the election`;
   const [answered, standAnswers] = finishRequest(next, { kind: "stand", refused: null });
   const refused = { name: "elected_again" } as const;
   const [after, more] = finishRequest(answered, { kind: "disable", refused });
   const answers = [...standAnswers, ...more];
-  return [after, [...heartbeats(config, next, at), { kind: "log", sentence }, ...answers]];
+  return [after, [
+    ...heartbeats(config, next, at),
+    { kind: "log", sentence },
+    ...answers,
+    persistingInBackground(durable),
+  ]];
 }

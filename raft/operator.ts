@@ -10,7 +10,7 @@ import { onPauseRequest } from "./pause.ts";
 import { divergedBy } from "./errant.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
-import { keepsLeading } from "./resume.ts";
+import { keepsLeading, leaveWritable } from "./resume.ts";
 
 /** Handles a request. Each is answered exactly once, immediately or when its outcome is known. */
 export function onOperatorRequest(config: Config, state: State, event: OperatorRequest): Step {
@@ -125,14 +125,13 @@ function stand(config: Config, state: State, event: OperatorRequest): Step {
 }
 
 /**
- * The agent is stopping. A leader switches over first, except during a pause, when it resumes after
- * the restart.
+ * The agent is stopping. A leader switches over first, except for a restart or during a pause,
+ * when its next process resumes.
  */
 function leave(config: Config, state: State, event: OperatorRequest & { kind: "leave" }): Step {
   const { request, at } = event;
-  if (event.serverStays && keepsLeading(state)) {
-    return [state, [{ kind: "answer", request, refused: null }]];
-  }
+  const resumes = event.serverStays && (event.restarts || state.paused);
+  if (resumes && keepsLeading(state)) return leaveWritable(state, request);
   const pendingRequest = { kind: "leave", request, giveUpAt: at + config.transferMs } as const;
   const refused = { name: "agent_stopping" } as const;
   const [free, cancelled] = state.pendingRequest === null

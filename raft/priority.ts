@@ -73,6 +73,6 @@ export function policyField({ priority, superIdle, zone }: Config): Policy {
 }
 
 /** How long a node delays its campaign in favor of higher priorities. 0 at the highest priority. */
-export function priorityWaitMs({ priority, electionMs }: Config): Millis {
-  return (PRIORITY_MAX - priority) / PRIORITY_MAX * electionMs / 2;
+export function priorityWaitMs({ priority }: Config, longestMs: Millis): Millis {
+  return (PRIORITY_MAX - priority) / PRIORITY_MAX * longestMs;
 }

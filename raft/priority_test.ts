@@ -34,6 +34,6 @@ Deno.test("at equal priority the last leader's zone is preferred, and an empty z
 });
 
 Deno.test("a low priority delays the campaign, and the highest does not", () => {
-  const wait = (priority: number) => priorityWaitMs({ priority, electionMs: 1_000 } as Config);
+  const wait = (priority: number) => priorityWaitMs({ priority } as Config, 500);
   assert.deepEqual([100, 50, 1].map(wait), [0, 250, 495]);
 });

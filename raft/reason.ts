@@ -36,8 +36,9 @@ export const fixedMessages = {
   vote_interrupted: "the state of MySQL changed during the election",
   replicas_unconnected: "too few voters can replicate from the primary",
   server_closing: "MySQL is still being fenced",
-  agent_returns:
-    "the agent started while failovers are paused and is checking whether MySQL is still the primary",
+  leader_awaited:
+    "contact with the other voters has just returned, so the leader may still be running",
+  agent_returns: "the agent has restarted and is checking whether MySQL is still the primary",
   // The node's membership and configuration.
   disabled: "the node is disabled by an operator",
   witness: "a witness cannot be elected",

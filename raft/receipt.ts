@@ -4,7 +4,7 @@
  * continuous relay log does prove it. If the relay log is renamed, reset or unreadable, the node is
  * an uncertain voter until it has caught up with a promoted leader.
  */
-import { persisting } from "./common.ts";
+import { persisting, persistingInBackground } from "./common.ts";
 import type { Effect } from "./effect.ts";
 import type { State } from "./state.ts";
 import type { Config, Durable, Position, RelayLog, ServerView } from "./types.ts";
@@ -51,9 +51,7 @@ export function persistingPoll(before: Durable, after: Durable): readonly Effect
   const rotated = was !== null && now?.name === was.name && now.file > was.file;
   const keys = Object.keys(after) as (keyof Durable)[];
   const nothingElse = keys.every((key) => key === "relayLog" || after[key] === before[key]);
-  return rotated && nothingElse
-    ? [{ kind: "persist", durable: after, background: true }]
-    : [persisting(after)];
+  return rotated && nothingElse ? [persistingInBackground(after)] : [persisting(after)];
 }
 
 /**

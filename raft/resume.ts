@@ -1,26 +1,34 @@
 /**
- * Resumes a leadership after the agent restarts during a pause. Either no other leader was elected,
+ * Resumes a leadership after the agent has crashed or restarted. Either no other leader was elected,
  * or the first heartbeat replies reveal one. The node therefore continues its term, and MySQL stays
  * writable, which an election would not allow.
  */
 import type { Event } from "./event.ts";
 import type { Fencing, Leader, State } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, ServerView } from "./types.ts";
-import { commonOf, type Step } from "./common.ts";
+import { commonOf, persisting, persistingInBackground, type Step } from "./common.ts";
 import { beginning, fenceServer, heartbeats } from "./leader.ts";
+import { readOnlyPolicy } from "./priority.ts";
 import { sameRun } from "./restart.ts";
 
 /** If no poll succeeds within this time, the server is fenced as after a normal start. */
 const firstPollMs = 5_000;
+
+/** An agent that keeps failing right after it resumes must not prevent a failover. */
+const attemptsMax = 5;
 
 /**
  * Whether this node was the leader when its agent stopped, and may continue. `date` is wall-clock
  * time. An unsettled list prevents it, because earlier lists can still elect and are not persisted.
  */
 export function mayResume(id: NodeId, durable: Durable, date: Millis): boolean {
-  const { pause, lastLeader, term, votedFor, resigned, disabled, membership } = durable;
+  const { pause, lastLeader, term, votedFor, resigned, disabled, membership, resumable } = durable;
   const settled = membership !== null && membership.unsettled !== true;
-  return pause !== null && date < pause.until && settled && !disabled &&
+  // A writable server is not enough: the wait for the virtual IP or leader-start-command may remain.
+  const promoted = resumable?.term === term && resumable.attempts < attemptsMax;
+  // Versions up to 0.3.0 do not record the promotion, and rely on a resume during a pause.
+  const paused = pause !== null && date < pause.until;
+  return (promoted || paused) && settled && !disabled &&
     lastLeader?.id === id && lastLeader.term === term && votedFor === id && resigned < term;
 }
 
@@ -47,13 +55,19 @@ export function onResumed(
   state: Fencing,
   { view, at }: Event & { readonly kind: "server" },
 ): Step {
-  if (view.health === "unknown") return [state, []];
-  const may = mayResume(config.id, state.durable, at + state.dateAhead);
+  // The first poll can finish before the process has been identified.
+  if (view.health === "unknown" || view.writable && view.incarnation === null) return [state, []];
+  // The restart may have been for a configuration that keeps this node read-only.
+  const may = mayResume(config.id, state.durable, at + state.dateAhead) &&
+    readOnlyPolicy(config) === null;
   if (!may || !isStillWritable(state.durable, view)) {
     return onResumeFailed({ ...state, server: view });
   }
+  const durable = withAttempts(state.durable, (state.durable.resumable?.attempts ?? 0) + 1);
   const leader: Leader = {
     ...commonOf(state),
+    durable,
+    resumed: true,
     server: view,
     leaderHeardAt: at,
     ...beginning(config, at),
@@ -68,9 +82,30 @@ export function onResumed(
   const sentence = `resumed leading term ${term}: MySQL stayed writable`;
   return [leader, [
     { kind: "leadOn", term },
+    // First, so that an agent that cannot write its state does not delay the election.
+    persisting(durable),
     ...heartbeats(config, leader, at),
     { kind: "log", sentence },
   ]];
+}
+
+/** A resume has succeeded once the agent has led for an election timeout. */
+export function withResumeSucceeded(config: Config, [state, effects]: Step, at: Millis): Step {
+  const pending = state.role === "leader" && state.resumed &&
+    state.durable.resumable?.attempts !== 0;
+  if (!pending || at < state.since + config.electionMs) return [state, effects];
+  const durable = withAttempts(state.durable, 0);
+  return [{ ...state, durable }, [...effects, persistingInBackground(durable)]];
+}
+
+/** Lets the agent stop while MySQL stays writable. An orderly stop is not a failed resume. */
+export function leaveWritable(state: State, request: number): Step {
+  const durable = withAttempts(state.durable, 0);
+  return [{ ...state, durable }, [persisting(durable), { kind: "answer", request, refused: null }]];
+}
+
+function withAttempts(durable: Durable, attempts: number): Durable {
+  return { ...durable, resumable: { term: durable.term, attempts } };
 }
 
 /** Fences the server, as after a normal start. */
@@ -78,11 +113,11 @@ export function onResumeFailed(state: Fencing): Step {
   return fenceServer(state, { name: "agent_started", witness: false });
 }
 
-/** Whether MySQL stays writable if the agent stops now, so that the next agent can resume. */
+/** Whether the next agent process can resume if this one stops now. */
 export function keepsLeading(state: State): boolean {
   if (state.role === "fencing") return state.lookBy !== null;
-  return state.role === "leader" && state.paused && state.stage === "leading" &&
-    state.handover === null;
+  return state.role === "leader" && state.stage === "leading" &&
+    state.handover === null && state.durable.membership?.unsettled !== true;
 }
 
 function isStillWritable({ incarnation }: Durable, view: ServerView): boolean {

@@ -56,6 +56,11 @@ export interface Common {
   readonly paused: boolean;
   /** The last leader asked other nodes to campaign before this one. */
   readonly second: boolean;
+  /**
+   * Until this time a pre-vote quorum starts no election, because the leader may only now have become
+   * reachable. Infinity while the node is out of contact. See `awaitLeader` in candidate.ts.
+   */
+  readonly awaitsLeaderUntil: Millis;
 }
 
 export interface Follower extends Common {
@@ -138,6 +143,8 @@ export interface Leader extends Common {
   /** interim: the promotion is complete, but the server stays read-only; see interim.ts. */
   readonly stage: "promoting" | "interim" | "leading";
   readonly since: Millis;
+  /** An earlier agent process was elected, and this one continues its term; see resume.ts. */
+  readonly resumed?: true;
   /** The votes that elected this leader, for the history. */
   readonly votes: Candidate["votes"];
   /** Number of the running promotion. */

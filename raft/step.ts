@@ -20,7 +20,13 @@ import { onOperatorRequest, onTransferFailed } from "./operator.ts";
 import { pauseWatched } from "./pause.ts";
 import { persistingPoll, receiptSeen } from "./receipt.ts";
 import { onMessage } from "./dispatch.ts";
-import { beginResume, mayResume, onResumed, onResumeFailed } from "./resume.ts";
+import {
+  beginResume,
+  mayResume,
+  onResumed,
+  onResumeFailed,
+  withResumeSucceeded,
+} from "./resume.ts";
 import { afterRewind, runSeen, sameRun } from "./restart.ts";
 import { successionReady, successionTick } from "./succession.ts";
 
@@ -28,7 +34,7 @@ export { nextDeadline } from "./timing.ts";
 
 /**
  * The initial state of an agent. A member's server may be writable, so it is fenced before anything
- * is sent.
+ * is sent, unless the node can resume its leadership.
  */
 export function start(
   config: Config,
@@ -55,6 +61,7 @@ export function start(
     dateAhead: begin.date - begin.at,
     paused: durable.pause !== null && begin.date < durable.pause.until,
     second: false,
+    awaitsLeaderUntil: -Infinity,
     role: "follower",
     leader: null,
     invalid: null,
@@ -151,7 +158,7 @@ function roleTick(config: Config, state: State, at: Millis): Step {
     case "candidate":
       return candidateTick(config, state, at);
     case "leader":
-      return leaderTick(config, state, at);
+      return withResumeSucceeded(config, leaderTick(config, state, at), at);
     case "fencing":
       return state.lookBy !== null && at >= state.lookBy ? onResumeFailed(state) : [state, []];
   }

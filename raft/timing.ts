@@ -1,6 +1,6 @@
 /** Timers and deadlines. The agent's loop sleeps until the earliest deadline or the next event. */
-import type { Common, State } from "./state.ts";
-import type { Config, Membership, Millis, NodeId } from "./types.ts";
+import type { Common, Leader, State } from "./state.ts";
+import type { Config, Millis } from "./types.ts";
 import { priorityWaitMs, readOnlyPolicy } from "./priority.ts";
 import { spread } from "./prng.ts";
 import { othersCanElect, quorum, voters } from "./quorum.ts";
@@ -55,10 +55,7 @@ function roleDeadline(config: Config, state: State): Millis {
     case "candidate":
       return state.giveUpAt;
     case "leader": {
-      const lease = state.paused
-        ? Infinity
-        : leaseEnd(config, state.durable.membership, state.acks);
-      const next = Math.min(state.heartbeatAt, lease);
+      const next = Math.min(state.heartbeatAt, fenceDeadline(config, state));
       // No tick ends a demotion, so its transfer's deadline could stay in the past.
       return state.handover?.stage === "pointing" ? Math.min(next, state.handover.giveUpAt) : next;
     }
@@ -71,11 +68,19 @@ function roleDeadline(config: Config, state: State): Millis {
 const applyMs = 0.1;
 
 /**
- * One election timeout plus a random delay of up to a quarter of it. The spread can be small
- * because the pre-vote resolves simultaneous campaigns.
+ * The scale of the delays that order candidates. They must exceed the duration of an election, which
+ * depends on the network. They need not grow with a timeout that only tolerates longer disturbances.
+ */
+export function staggerMs({ electionMs, heartbeatMs }: Config): Millis {
+  return Math.min(electionMs, Math.max(1_200, 6 * heartbeatMs));
+}
+
+/**
+ * One election timeout plus a random delay. The spread can be small because the pre-vote resolves
+ * simultaneous campaigns.
  */
 export function electionTimer(config: Config, state: Common, at: Millis): [number, Millis] {
-  const [seed, wait] = spread(state.seed, config.electionMs, config.electionMs / 4);
+  const [seed, wait] = spread(state.seed, config.electionMs, staggerMs(config) / 4);
   return [seed, at + wait + deferenceMs(config, state)];
 }
 
@@ -84,7 +89,7 @@ export function electionTimer(config: Config, state: Common, at: Millis): [numbe
  * spread exceeds the duration of an election, so that two candidates do not collide again.
  */
 export function retryTimer(config: Config, state: Common, at: Millis): [number, Millis] {
-  const [seed, wait] = spread(state.seed, config.electionMs / 8, config.electionMs / 4);
+  const [seed, wait] = spread(state.seed, staggerMs(config) / 8, staggerMs(config) / 4);
   return [seed, at + wait + deferenceMs(config, state)];
 }
 
@@ -99,23 +104,46 @@ function deferenceMs(config: Config, { durable, server, second }: Common): Milli
   if ((divergedBy(config, server) ?? readOnlyPolicy(config)) !== null) return config.electionMs;
   // The backlog must be applied before a promotion. Waiting costs nothing, because the applier
   // keeps running.
-  const applyingMs = Math.min(server.unapplied * applyMs, config.electionMs / 2);
-  return Math.max(applyingMs, priorityWaitMs(config), second ? config.electionMs / 2 : 0);
+  const longestMs = staggerMs(config) / 2;
+  const applyingMs = Math.min(
+    Math.max(server.unapplied * applyMs, server.unappliedMs ?? 0),
+    longestMs,
+  );
+  return Math.max(applyingMs, priorityWaitMs(config, longestMs), second ? longestMs : 0);
 }
 
 /**
  * The end of the leader's lease: `leaseMs` after the sending of the last heartbeat that a quorum
  * answered, counting the leader itself. Infinity if no lease is needed.
  */
-export function leaseEnd(
-  config: Config,
-  membership: Membership | null,
-  acks: Readonly<Record<NodeId, Millis>>,
-): Millis {
+export function leaseEnd(config: Config, state: Leader): Millis {
+  const { durable: { membership }, acks, resumed, paused } = state;
   if (membership === null) return Infinity;
-  if (!othersCanElect(membership)) return Infinity;
   const { q } = quorum(membership);
+  if (q === 1) return Infinity;
   const others = voters(membership).filter((voter) => voter.id !== config.id);
   const newestFirst = others.map((voter) => acks[voter.id] ?? -Infinity).sort((a, b) => b - a);
-  return (newestFirst[q - 2] ?? -Infinity) + config.leaseMs;
+  const confirmedAt = newestFirst[q - 2] ?? -Infinity;
+  // An operator may have forced a failover while the agent was down.
+  const unconfirmed = resumed === true && !paused && confirmedAt === -Infinity;
+  return othersCanElect(membership) || unconfirmed ? confirmedAt + config.leaseMs : Infinity;
+}
+
+/**
+ * When a leader without a quorum fences its server. Voting stops the receivers, so a primary that
+ * waits for k acknowledgements cannot commit after another election. It therefore keeps its
+ * connections for a grace period, or for the whole of a pause, in case the quorum returns.
+ */
+export function fenceDeadline(config: Config, state: Leader): Millis {
+  if (state.paused) return Infinity;
+  const firstLeaseEnd = state.resumed ? state.since + config.leaseMs : -Infinity;
+  return Math.max(leaseEnd(config, state), firstLeaseEnd) + gracePeriodMs(config, state);
+}
+
+/** 0 while the wait count or the set of acknowledging replicas is wrong or may be changing. */
+export function gracePeriodMs(config: Config, state: Leader): Millis {
+  const { stage, handover, change, server, durable: { membership } } = state;
+  if (stage !== "leading" || handover !== null || change !== null) return 0;
+  if (membership === null || membership.unsettled || server.unmanagedAcknowledger) return 0;
+  return (server.waitsFor ?? 0) >= quorum(membership).k ? config.graceMs : 0;
 }

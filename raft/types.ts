@@ -125,11 +125,14 @@ export interface Config {
   readonly heartbeatMs: Millis;
   /** The base election timeout; `timing.ts` adds a random spread and any deliberate delay. */
   readonly electionMs: Millis;
-  /**
-   * A leader fences its server if no quorum has answered for this long. leaseMs < electionMs -
-   * fenceMs.
-   */
+  /** A leader's lease ends if no quorum has answered for this long. leaseMs < electionMs - fenceMs. */
   readonly leaseMs: Millis;
+  /** How long after the end of the lease the fence may be postponed; see `fenceDeadline`. */
+  readonly graceMs: Millis;
+  /** Added to the election timeout while only the leader's agent is down; see `onLeaderGone`. */
+  readonly restartMs: Millis;
+  /** The timeout of a heartbeat or a pre-vote. */
+  readonly requestMs: Millis;
   /** A switchover that takes longer is aborted, and the old leader continues. */
   readonly transferMs: Millis;
   /** A switchover is refused if the target needs longer than this to apply its backlog. */
@@ -187,6 +190,8 @@ export interface ServerView {
   readonly writable: boolean;
   /** Acknowledgements that every commit waits for, according to the verified semi-sync settings. */
   readonly waitsFor?: number;
+  /** A replica outside the cluster acknowledges commits, and an election would not stop it. */
+  readonly unmanagedAcknowledger?: boolean;
   /** Why this server cannot become the primary now, or null. */
   readonly unfit: Cause | null;
   /** `host:port` of the running receiver's source, or null. */
@@ -277,6 +282,11 @@ export interface Durable {
   readonly checked: readonly Leadership[];
   /** The last term from which this node resigned. */
   readonly resigned: number;
+  /**
+   * The term whose promotion this node completed, until a fence begins. `attempts` counts the agent
+   * processes in a row that resumed it and then failed. See resume.ts.
+   */
+  readonly resumable?: { readonly term: number; readonly attempts: number };
   /** Disabled by an operator: the node neither votes nor acknowledges. */
   readonly disabled: boolean;
   /** The latest pause or resume command; null before the first. */

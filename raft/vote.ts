@@ -1,7 +1,8 @@
 /** The rules for granting a vote. */
 import type { Vote } from "./message.ts";
-import type { Common, Follower } from "./state.ts";
-import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
+import type { Common, Follower, KnownLeader } from "./state.ts";
+import type { Config, Durable, Millis, NodeId, Position, ServerView } from "./types.ts";
+import { addressOf } from "./types.ts";
 import { canVote, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { isNewer, type ListVersion } from "./list_version.ts";
@@ -58,17 +59,23 @@ export function candidateRefusal(
 }
 
 /**
- * Refuses an election while a leader was heard within the timeout and has not refused a connection
- * since.
+ * Refuses an election while a leader was heard within the timeout. If its port has refused a
+ * connection since, that depends on its server, as in `onLeaderGone`.
  */
 export function liveLeader(config: Config, state: Common, at: Millis): Reason | null {
   const leader = (state as Partial<Follower>).leader;
   if (!leader || state.leaderHeardAt === null) return null;
   const silentMs = at - state.leaderHeardAt;
-  if (silentMs >= config.electionMs) return null;
-  const goneAt = state.gone[leader.id];
-  if (goneAt !== undefined && goneAt > state.leaderHeardAt) return null;
+  const refusedForMs = (state.gone[leader.id] ?? -Infinity) - state.leaderHeardAt;
+  if (refusedForMs > 0 && !primaryStillRuns(leader, state.server)) return null;
+  const extraMs = Math.min(Math.max(0, refusedForMs), config.restartMs);
+  if (silentMs >= config.electionMs + extraMs) return null;
   return { name: "leader_alive", node: leader.id, ms: Math.round(silentMs) };
+}
+
+/** Whether the leader's server was writable, and this node's receiver is still connected to it. */
+export function primaryStillRuns({ opened, source }: KnownLeader, server: ServerView): boolean {
+  return opened && server.receivingFrom === addressOf(source);
 }
 
 /**

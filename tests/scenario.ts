@@ -125,6 +125,9 @@ function begin(config: Config, words: Words): readonly [State, readonly Effect[]
       : null,
     uncertain: words.given.has("uncertain") ? "relay_log_recovery is ON" : null,
     lastLeader,
+    ...words.given.has("attempts")
+      ? { resumable: { term: number(words, "term", 0), attempts: number(words, "attempts", 0) } }
+      : {},
     ...lastLeader === null || words.given.has("unchecked")
       ? {}
       : { checked: [{ ...lastLeader, origin: lastLeader.id }] },

@@ -65,7 +65,13 @@ export function toEvent(words: Words, state: State): Event {
       return { kind: name, at, request: number(words, "request", 1) };
     case "leave": {
       const serverStays = words.given.has("serverStays");
-      return { kind: name, at, request: number(words, "request", 1), serverStays };
+      return {
+        kind: name,
+        at,
+        request: number(words, "request", 1),
+        serverStays,
+        restarts: words.given.has("restarts"),
+      };
     }
     case "pause": {
       const word = {
@@ -164,6 +170,7 @@ function view(words: Words, state: State): ServerView {
     unfit: words.given.has("delayed")
       ? { name: "replica_delayed", seconds: 3600 }
       : words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+    unmanagedAcknowledger: words.given.has("unmanaged"),
     waitsFor: number(words, "waitsFor", 0),
     ...words.given.has("acknowledged") ? { acknowledged: position(words, "acknowledged") } : {},
     receivingFrom: from === undefined ? null : `${from}:3306`,
@@ -320,7 +327,8 @@ function listOf(words: Words): Membership | null {
 
 function recordOf(words: Words) {
   const committed = words.given.has("committed") ? { committed: position(words, "committed") } : {};
-  return { membership: listOf(words), ...committed };
+  const refusedName = words.given.get("refusedName");
+  return { membership: listOf(words), ...committed, ...refusedName && { refusedName } };
 }
 
 function toAnswer(

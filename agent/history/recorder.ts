@@ -120,7 +120,7 @@ export class Recorder {
   }
 
   #onLeader(former: State, state: Leader, at: Millis): void {
-    // A leadership that resumes during a pause is not a change.
+    // A leadership that resumes after a restart is not a change.
     if (former.role === "fencing" && former.lookBy !== null) return;
     if (former.role !== "leader") this.#elected(former, state, at);
     if (state.handover?.stage === "closing") {

@@ -12,8 +12,8 @@ export interface ServiceManager {
   readonly patienceMs: number | null;
 }
 
-/** The timeout for systemctl, which delays a switchover. */
-const systemctlMs = 1_000;
+/** The timeout for systemctl, during which the agent keeps leading. */
+const systemctlMs = 5_000;
 const unixSocket = 1;
 const datagramClosedOnExec = 0o2000002;
 /** MSG_DONTWAIT and MSG_NOSIGNAL, so that the agent never blocks on the socket. */
@@ -37,16 +37,38 @@ export function findServiceManager(): ServiceManager | null {
   };
 }
 
-/**
- * Whether the host is shutting down, so that systemd stops MySQL next. A timeout counts as a
- * shutdown.
- */
-export async function isHostStopping(): Promise<boolean> {
-  const result = await run(["systemctl", "is-system-running"], {
-    deadlineMs: systemctlMs,
-    termMs: 0,
-  });
-  return result.ended.how === "timeout" || result.stdoutTail.trim() === "stopping";
+/** What systemd does after it has stopped the agent. */
+export interface StopPlan {
+  readonly serverStays: boolean;
+  readonly restarts: boolean;
+}
+
+/** Reads systemd's job queue. A timeout counts as a shutdown of the host. */
+export async function readStopPlan(serverUnit: string | null): Promise<StopPlan> {
+  const systemctl = (...args: string[]) =>
+    run(["systemctl", ...args], { deadlineMs: systemctlMs, termMs: 0 });
+  const [system, jobs, cgroups] = await Promise.all([
+    systemctl("is-system-running"),
+    systemctl("list-jobs", "--no-legend", "--full"),
+    Deno.readTextFile("/proc/self/cgroup").catch(() => ""),
+  ]);
+  const hostStops = system.ended.how === "timeout" || system.stdoutTail.trim() === "stopping";
+  if (hostStops) return { serverStays: false, restarts: false };
+  return stopPlanOf(jobs.stdoutTail, { cgroups, serverUnit });
+}
+
+/** Each line of `jobs` has an ID, a unit, a type and a state. `cgroups` names the agent's unit. */
+export function stopPlanOf(
+  jobs: string,
+  { cgroups, serverUnit }: { readonly cgroups: string; readonly serverUnit: string | null },
+): StopPlan {
+  const rows = jobs.split("\n").map((line) => line.trim().split(/\s+/));
+  const jobOf = (unit = "") => rows.find((row) => row[1] === unit)?.[2];
+  const serverJob = jobOf(serverUnit?.replace(/(\.service)?$/, ".service"));
+  return {
+    serverStays: serverJob !== "stop" && serverJob !== "restart",
+    restarts: jobOf(/[^/\n]+\.service$/m.exec(cgroups)?.[0]) === "restart",
+  };
 }
 
 /** Uses libc, because Deno supports Unix datagram sockets only behind an unstable flag. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { findServiceManager } from "./service_manager.ts";
+import { findServiceManager, stopPlanOf } from "./service_manager.ts";
 
 /** A Unix datagram socket like systemd's. Deno has none, and every Debian host has perl. */
 const listener = `use IO::Socket::UNIX; use Socket; $| = 1;
@@ -51,4 +51,17 @@ Deno.test("a notification without a listener is lost without an error", () => {
   assert.equal(manager?.tell("READY=1"), false);
   assert.equal(manager?.patienceMs, null);
   assert.equal(findServiceManager(), null);
+});
+
+Deno.test("systemd's jobs show whether the agent restarts and whether MySQL keeps running", () => {
+  const plan = (...jobs: string[]) => {
+    const lines = jobs.map((job, id) => ` ${id} ${job}  waiting\n`).join("");
+    const cgroups = "1:cpu:/\n0::/system.slice/xenon.service\n";
+    const { restarts, serverStays } = stopPlanOf(lines, { cgroups, serverUnit: "mysql" });
+    return [restarts, serverStays];
+  };
+  assert.deepEqual(plan(), [false, true]);
+  assert.deepEqual(plan("xenon.service restart"), [true, true]);
+  assert.deepEqual(plan("xenon.service stop", "cron.service restart"), [false, true]);
+  assert.deepEqual(plan("xenon.service restart", "mysql.service restart"), [true, false]);
 });

@@ -67,6 +67,7 @@ export interface InterpreterOptions {
 const unfitElections = 5;
 /** How long a killed server gets to exit before the virtual IP is removed. */
 const killedMs = 100;
+const addressRetryMs = 1_000;
 
 export class Interpreter {
   readonly #options: InterpreterOptions;
@@ -130,7 +131,7 @@ export class Interpreter {
       case "promote":
         return this.#operate(effect.op, () => this.#promote(effect.op, effect.promotion));
       case "leadOn":
-        return this.#leadOn(effect.term);
+        return void this.#leadOn(effect.term);
       case "fence":
         this.#following = undefined;
         return this.#operate(effect.op, () => this.#fence(effect.op, effect.why));
@@ -247,12 +248,22 @@ export class Interpreter {
 
   /**
    * The previous agent process left the virtual IP in place, and leader-start-command has already
-   * run.
+   * run. A failure is retried, because another primary would probably meet the same conflict.
    */
-  #leadOn(term: number): void {
-    const { vip, log } = this.#options;
+  async #leadOn(term: number): Promise<void> {
+    const { vip, log, clock } = this.#options;
     this.#beginLeadership(term);
-    vip.leadOn(this.#leadership.signal).catch((error) => log.write("error", messageOf(error), {}));
+    const { signal } = this.#leadership;
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      try {
+        return await vip.leadOn(signal);
+      } catch (error) {
+        if (attempt === 1 && !signal.aborted) {
+          log.write("error", `${messageOf(error)}; retrying`, {});
+        }
+        await wait(clock, addressRetryMs);
+      }
+    }
   }
 
   /**

@@ -76,7 +76,7 @@ export class Node {
     const { clock, config } = this.#options;
     const { state } = this;
     if (state.role !== "leader") return -Infinity;
-    const endAt = leaseEnd(config, state.durable.membership, state.acks);
+    const endAt = leaseEnd(config, state);
     return confirmedAt({ endAt, leaseMs: config.leaseMs }, clock.now());
   }
 
@@ -97,12 +97,12 @@ export class Node {
   }
 
   /**
-   * Prepares the agent to stop. A leader switches over first, unless failovers are paused and MySQL
-   * keeps running. Returns null on success, or the reason why MySQL was fenced instead.
+   * Prepares the agent to stop. A leader switches over first, unless its next process can resume.
+   * Returns null on success, or the reason why MySQL was fenced instead.
    */
-  async leave(serverStays = false): Promise<string | null> {
+  async leave(stop = { serverStays: false, restarts: false }): Promise<string | null> {
     const { refused } = await this.#parts.exchanges.operator((request, at) => {
-      return { kind: "leave", at, request, serverStays };
+      return { kind: "leave", at, request, ...stop };
     });
     return refused;
   }
@@ -160,9 +160,15 @@ export class Node {
       : { leader: id, mysql: formatEndpoint(source), term: store.current.durable.term };
   }
 
-  /** Whether this node is the writable primary. During a switchover it is, until writes stop. */
+  /**
+   * Whether this node is the writable primary. During a switchover it is, until writes stop. Without
+   * a lease it is not, because another may have been elected; a pause rules that out.
+   */
   open(): boolean {
-    return acceptsWrites(this.state) && this.traffic.phase !== "readOnly";
+    const { clock, config } = this.#options;
+    const { state } = this;
+    if (!acceptsWrites(state) || this.traffic.phase === "readOnly") return false;
+    return state.paused || clock.now() < leaseEnd(config, state);
   }
 
   get traffic(): Traffic {
@@ -226,6 +232,7 @@ export class Node {
         ...errants.tracker.view(),
         trouble: health.heartbeatWarning,
         unappliedMs,
+        unmanagedAcknowledger: health.troubles.some(({ name }) => name === "outsider_acknowledges"),
       },
     });
     if (facts === null) return;

@@ -39,6 +39,10 @@ import type { BackupService } from "../backup/service.ts";
 
 /** A switchover that is not ready after this time is aborted. */
 const transferMs = 5_000;
+/** Long enough for a switch to restart, and short enough not to delay a forced failover. */
+const graceMs = 10_000;
+/** An agent starts in about a second on a busy host. */
+const restartMs = 2_000;
 
 export interface Parts {
   readonly config: FileConfig;
@@ -249,6 +253,14 @@ function protocolConfig(config: FileConfig): Config {
     heartbeatMs,
     electionMs,
     leaseMs,
+    // An address that a hook added never expires, so the hook must remove it before an election.
+    get graceMs() {
+      return config.raft.leaderStopCommand === null ? graceMs : 0;
+    },
+    restartMs,
+    get requestMs() {
+      return config.rpc.requestMs;
+    },
     transferMs,
     get lagMsMax() {
       return config.raft.lagMsMax;

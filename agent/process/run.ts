@@ -1,5 +1,11 @@
 /** Starts the agent process and runs it until it receives a stop signal. */
-import { describeConfigMessage, type DetailedConfig, type FoundConfig } from "../config/config.ts";
+import {
+  describeConfigMessage,
+  type DetailedConfig,
+  type FoundConfig,
+  parseConfig,
+} from "../config/config.ts";
+import { decodeFileText } from "../config/file_text.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import type { Log } from "../ports.ts";
 import { Node } from "../node/node.ts";
@@ -10,7 +16,7 @@ import { PasswordCache } from "../credentials/password_cache.ts";
 import { lockProgram, notLockedMessage } from "../host/lock_program.ts";
 import { raisePriority } from "../host/priority.ts";
 import { checkConfigMode, loadSecrets, secretWarnings } from "../credentials/secrets.ts";
-import { findServiceManager } from "../host/service_manager.ts";
+import { findServiceManager, readStopPlan, type StopPlan } from "../host/service_manager.ts";
 import { jobMethods } from "../jobs/job_calls.ts";
 import { endpointsOf } from "../status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -50,8 +56,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
   if (commands.problems.length > 0) throw new Error(commands.problems.join("; "));
   const clock = createClock();
-  using lock = await lockDirectory(config.raft.stateDirectory);
-  void lock;
+  using _lock = await lockDirectory(config.raft.stateDirectory);
   let node: Node | null = null;
   const ring = await openRing(config);
   using logger = openLog(config, { node: () => node, ring });
@@ -105,13 +110,21 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     jobs.resume();
     resources.use(backups).start();
     resources.defer(startRejoin(built.jobParts, jobs));
-    return await runUntilSignal(node, { logger, manager, reload });
+    const stopPlan = () => planStop(found.path, built.jobParts.place.service);
+    return await runUntilSignal(node, { logger, manager, reload, stopPlan });
   } catch (error) {
     logger.write("error", messageOf(error), {});
     throw error;
   } finally {
     await logger.flush(flushMs);
   }
+}
+
+/** With an invalid configuration file the next process would not start, so that is no restart. */
+async function planStop(configPath: string, serverUnit: string | null): Promise<StopPlan> {
+  const plan = await readStopPlan(serverUnit);
+  const text = await Deno.readFile(configPath).then(decodeFileText).catch(() => "");
+  return { ...plan, restarts: plan.restarts && parseConfig(text).kind === "config" };
 }
 
 function logWarnings(config: RunningConfig, log: Log, warnings: readonly string[]): void {

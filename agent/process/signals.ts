@@ -1,7 +1,7 @@
 /** Handles SIGHUP, SIGTERM and SIGINT while the node runs. */
 import { Node } from "../node/node.ts";
 import type { Logger } from "../log/logger.ts";
-import { isHostStopping, type ServiceManager } from "../host/service_manager.ts";
+import { type ServiceManager, type StopPlan } from "../host/service_manager.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { Reload } from "./reload.ts";
 import { reportTo } from "./systemd_notify.ts";
@@ -9,10 +9,11 @@ import { reportTo } from "./systemd_notify.ts";
 /** How long a stopping leader waits for its successor. */
 const leaveMsMax = 15_000;
 
-/** Runs until SIGTERM or SIGINT; a leader switches over first. Rejects if the node fails. */
+/** Runs until SIGTERM or SIGINT, then lets the node prepare its stop. Rejects if the node fails. */
 export async function runUntilSignal(
   node: Node,
-  { logger, manager, reload }: {
+  { logger, manager, reload, stopPlan }: {
+    readonly stopPlan: () => Promise<StopPlan>;
     readonly logger: Logger;
     readonly reload: Reload;
     readonly manager: ServiceManager | null;
@@ -31,7 +32,10 @@ export async function runUntilSignal(
     using reports = reportTo(manager, { sentence: () => node.status().sentence, log: logger });
     const signal = await Promise.race([received.promise, running.then(() => null)]);
     reports.stopping();
-    if (signal !== null) await leave(node, { signal, logger });
+    if (signal !== null) {
+      logger.write("info", `Received ${signal}: stopping`, {});
+      await leave(node, { plan: await stopPlan(), logger });
+    }
     node.stop();
     await running;
     return 0;
@@ -43,13 +47,11 @@ export async function runUntilSignal(
 
 async function leave(
   node: Node,
-  { signal, logger }: { readonly signal: Deno.Signal; readonly logger: Logger },
+  { plan, logger }: { readonly plan: StopPlan; readonly logger: Logger },
 ): Promise<void> {
-  logger.write("info", `Received ${signal}: stopping`, {});
   const { promise, resolve } = Promise.withResolvers<string>();
   const timer = setTimeout(() => resolve("the switchover timed out"), leaveMsMax);
-  const serverStays = node.state.paused && !await isHostStopping();
-  const refused = await Promise.race([node.leave(serverStays).catch(String), promise]);
+  const refused = await Promise.race([node.leave(plan).catch(String), promise]);
   clearTimeout(timer);
   if (refused !== null) logger.write("warning", `Stopping: ${refused}`, {});
 }

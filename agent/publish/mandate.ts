@@ -12,9 +12,9 @@ import type { Mandate } from "./publisher.ts";
 export function mandateOf(config: Config, state: State): Mandate | null {
   if (state.role !== "leader" || state.handover !== null || state.stage === "interim") return null;
   if (state.stage === "promoting" && readOnlyBy(config, state) !== null) return null;
-  const { term, membership } = state.durable;
+  const { term } = state.durable;
   // Unlike the leadership itself, the command needs a quorum during a pause too.
-  return { term, leaseEndsAt: leaseEnd(config, membership, state.acks) };
+  return { term, leaseEndsAt: leaseEnd(config, state) };
 }
 
 /** The variables that the command gets in addition to those of every hook. */

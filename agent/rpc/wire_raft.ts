@@ -50,6 +50,7 @@ export const durableSchema = v.object({
   lastLeader: lastLeaderSchema,
   checked: v.optional(leaderships, []),
   resigned: count,
+  resumable: v.exactOptional(v.object({ term: count, attempts: count })),
   disabled: v.boolean(),
   pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),
   uncertain: v.nullable(stored),

@@ -155,7 +155,7 @@ export class AddressKeeper {
     const known = state();
     const { leaseMs } = config;
     if (known?.role !== "leader") return { confirmedAt: -Infinity, leaseMs, paused: false };
-    const endAt = leaseEnd(config, known.durable.membership, known.acks);
+    const endAt = leaseEnd(config, known);
     const { paused } = known;
     return { confirmedAt: confirmedAt({ endAt, leaseMs }, now()), leaseMs, paused };
   }

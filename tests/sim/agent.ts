@@ -6,6 +6,7 @@ import type { Effect, Following } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { State } from "../../raft/state.ts";
+import { silence } from "../../raft/common.ts";
 import { mayForget } from "../../raft/receipt.ts";
 import { mayResume } from "../../raft/resume.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
@@ -107,7 +108,18 @@ export class SimAgent {
   #look(run: number): void {
     if (this.run !== run) return;
     this.lookNow();
+    this.#probeLeader();
     this.#world.clock.after(lookMs, () => this.#look(run));
+  }
+
+  /** As agent/node/leader_probe.ts does after a missed heartbeat. */
+  #probeLeader(): void {
+    const { state } = this;
+    const { clock, config, refusesConnections } = this.#world;
+    if (state?.role !== "follower" || state.leader === null || clock.now < this.pausedUntil) return;
+    const peer = state.leader.id;
+    const overdue = silence(state, this.localNow()) >= 1.5 * config.heartbeatMs;
+    if (overdue && refusesConnections(peer)) this.happens({ kind: "peerGone", peer });
   }
 
   lookNow(): void {

@@ -25,6 +25,8 @@ export type CheckerName =
   | "neverMixed"
   | "oneAddress"
   | "leaseEnds"
+  | "fencedInTime"
+  | "primaryStays"
   | "closedStays"
   | "errantStays"
   | "divergedStaysReadOnly"

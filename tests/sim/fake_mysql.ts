@@ -75,6 +75,8 @@ export class FakeServer {
   /** super_read_only was requested and is blocked behind waiting commits. */
   superPending = false;
   semiSync = { on: false, k: 0 };
+  /** Only reported: the acknowledgements of such a replica are outside the guarantees. */
+  unmanagedAcknowledger = false;
   /** The binary log position that each replica has acknowledged. */
   readonly #acknowledged = new Map<number, number>();
   readonly #waiting: { readonly index: number; readonly session: Session | null }[] = [];

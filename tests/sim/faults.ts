@@ -41,6 +41,8 @@ export type FaultKind =
   | "pause"
   | "takeover"
   | "leave"
+  /** The service manager stops the agent and starts it again. */
+  | "restart"
   | "disable"
   | "enable"
   | "add"
@@ -115,6 +117,7 @@ const operationsMax = 8;
 const laterPart = 0.2;
 const loosePart = 0.1;
 const forgettingPart = 0.1;
+const restartsPart = 0.3;
 const pausedPart = 0.25;
 
 /** Draws the plan of one run. */
@@ -195,6 +198,16 @@ export function drawPauses(dice: Random, world: FaultWorld): readonly Fault[] {
     { ...pause, when: { at, on: null, count: 1 }, forMs: dice.between(1000, world.untilMs) },
     ...stops,
   ];
+}
+
+/** Agents that return soon enough to resume, also in the middle of a protocol step. */
+export function drawRestarts(dice: Random, world: FaultWorld): readonly Fault[] {
+  if (!dice.chance(restartsPart)) return [];
+  const mix = ["restart", "agentCrash"] as const;
+  return Array.from({ length: 1 + dice.below(6) }, (): Fault => ({
+    ...drawFault(dice, world, { mix, aim: 0.4, bursts: [dice.between(0, world.untilMs - 2000)] }),
+    forMs: dice.between(10, 900),
+  }));
 }
 
 function drawFault(

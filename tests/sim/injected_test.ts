@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type PlantedBug, plantedBugs } from "./injected.ts";
+import { disturbanceBugs } from "./injected_disturbances.ts";
 import { plantedErrant } from "./injected_errant.ts";
 import { plantedGivenUp } from "./injected_forced_quorum.ts";
 import { plantedRules } from "./injected_rules.ts";
@@ -15,6 +16,7 @@ for (
     ...plantedGivenUp,
     ...plantedStray,
     ...plantedErrant,
+    ...disturbanceBugs,
   ]
 ) {
   Deno.test(`the simulator finds the injected bug: ${bug.name}`, () => {
@@ -56,14 +58,7 @@ function planted({ plant, foundBy, leavesGap = false }: PlantedBug, seed: number
 
 /** The same seed and faults without the bug. */
 function unplanted(bug: PlantedBug, seed: number): string | null {
-  const { aim, forgetful, shape, takesBack = plain.takesBack, givesUp = plain.givesUp } = bug.plant;
-  const { violation } = run(seed, {
-    ...plain,
-    takesBack,
-    givesUp,
-    ...(aim ? { aim } : {}),
-    ...(forgetful ? { forgetful } : {}),
-    ...(shape ? { shape } : {}),
-  });
+  const { core: _core, flaws: _flaws, configure: _configure, ...conditions } = bug.plant;
+  const { violation } = run(seed, { ...plain, ...conditions });
   return violation?.message ?? null;
 }

@@ -10,6 +10,7 @@ export type Operation =
   | "pause"
   | "takeover"
   | "leave"
+  | "restart"
   | "disable"
   | "enable"
   | "add"
@@ -40,8 +41,14 @@ export class Operators {
       case "takeover":
         return agent?.happens({ kind: "stand", request });
       case "leave":
+      case "restart":
         this.#leaving.set(`${index}/${request}`, forMs);
-        return agent?.happens({ kind: "leave", request, serverStays: true });
+        return agent?.happens({
+          kind: "leave",
+          request,
+          serverStays: true,
+          restarts: operation === "restart",
+        });
       case "pause":
         return this.#pause(forMs);
       case "disable":

@@ -173,14 +173,17 @@ function drawPolicies(dice: Random, shape: Shape): readonly Policy[] {
 export function drawConfigs(
   dice: Random,
   shape: Shape,
-  { seed, priorities: wanted, configure = (config) => config }: {
+  { seed, priorities: wanted, timing, configure = (config) => config }: {
     readonly seed: number;
     readonly priorities?: boolean;
+    readonly timing?: Partial<Config>;
     readonly configure?: (config: Config) => Config;
   },
 ): readonly Config[] {
   const policies = wanted === false ? [] : drawPolicies(Random.aside(seed, 29), shape);
   const electionMs = dice.pick([600, 900, 1200]);
+  // Short enough to end within a fault.
+  const graceMs = Random.aside(seed, 37).pick([0, 1000, 2500]);
   return namesOf(shape.hosts).map((name, index) => {
     const config = {
       id: name as NodeId,
@@ -188,6 +191,9 @@ export function drawConfigs(
       heartbeatMs: electionMs / 6,
       electionMs,
       leaseMs: electionMs - 250,
+      graceMs,
+      restartMs: electionMs / 2,
+      requestMs: electionMs / 3,
       transferMs: 1500,
       lagMsMax: 3_000,
       witness: hasNoServer(shape, index),
@@ -196,6 +202,6 @@ export function drawConfigs(
       knowsAddress: true,
       positions: compactPositions,
     };
-    return configure({ ...config, knowsAddress: knowsAddress(config, index) });
+    return configure({ ...config, ...timing, knowsAddress: knowsAddress(config, index) });
   });
 }

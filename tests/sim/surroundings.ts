@@ -25,6 +25,8 @@ export interface Surroundings {
   readonly post: (envelope: Envelope) => void;
   readonly hook: (point: HookPoint, index: number) => void;
   readonly stopServer: (index: number, how: "killed" | "stopped") => void;
+  /** Whether that host can be reached, and its agent is down. */
+  readonly refusesConnections: (id: NodeId) => boolean;
   readonly observer: Observer;
   /** The agents that this one can currently reach. */
   readonly answering: () => readonly NodeId[];

@@ -1,13 +1,15 @@
 /**
- * The timing properties: only one host has the virtual IP, and a leader is fenced before another is
+ * The timing properties: only one host has the virtual IP, and a lease ends before another leader is
  * promoted.
  */
 import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { Clock } from "./clock.ts";
+import type { FakeServer } from "./fake_mysql.ts";
 import { nameOf } from "./view.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
+import { leaseEnd } from "../../raft/timing.ts";
 
 /** The time that a resumed agent gets to check its lease and its commands. */
 const wakeMs = 30;
@@ -18,11 +20,20 @@ export class TimeChecks {
   readonly #clock: Clock;
   readonly #agents: readonly SimAgent[];
   readonly #addresses: readonly HostAddress[];
+  readonly #servers: readonly FakeServer[];
+  readonly #stableFromMs: number;
 
   constructor(
     clock: Clock,
-    world: { readonly agents: readonly SimAgent[]; readonly addresses: readonly HostAddress[] },
+    world: {
+      readonly agents: readonly SimAgent[];
+      readonly addresses: readonly HostAddress[];
+      readonly servers: readonly FakeServer[];
+      readonly stableFromMs: number;
+    },
   ) {
+    this.#servers = world.servers;
+    this.#stableFromMs = world.stableFromMs;
     this.#clock = clock;
     this.#agents = world.agents;
     this.#addresses = world.addresses;
@@ -47,6 +58,7 @@ export class TimeChecks {
 
   /** After each step: a running agent that is not the leader must have removed the address. */
   stepped = (agent: SimAgent): void => {
+    this.#fencedInTime(agent);
     const host = this.#addresses[agent.index];
     const orphaned = host?.excuse.late === true && host.excuse.orphaned;
     if (!host?.present || agent.mayHoldAddress || orphaned) return;
@@ -61,6 +73,12 @@ export class TimeChecks {
    */
   opened = (index: number, term: number): void => {
     const { now } = this.#clock;
+    if (now >= this.#stableFromMs) {
+      throw new Violation(
+        "primaryStays",
+        `${nameOf(index)} was promoted needlessly in term ${term}`,
+      );
+    }
     const opened = this.#agents[index];
     if (opened !== undefined && readOnlyPolicy(opened.config) !== null) {
       throw new Violation("closedStays", `${nameOf(index)} never takes writes, and was opened`);
@@ -70,6 +88,7 @@ export class TimeChecks {
       if (agent.index === index || state?.role !== "leader" || state.durable.term >= term) continue;
       // During a pause the lease does not end a leadership.
       if (state.stage !== "leading" || state.paused) continue;
+      if (leaseEnd(agent.config, state) <= agent.localNow()) continue;
       if (agent.pausedUntil > now - wakeMs || this.#startedLately(agent)) continue;
       throw new Violation(
         "leaseEnds",
@@ -78,6 +97,21 @@ export class TimeChecks {
       );
     }
   };
+
+  /** A leader outlives its lease only for the grace period, and only if an election stops its commits. */
+  #fencedInTime(agent: SimAgent): void {
+    const { state, config, index } = agent;
+    if (state?.role !== "leader" || state.paused) return;
+    const graceMs = this.#servers[index]?.unmanagedAcknowledger ? 0 : config.graceMs;
+    const overMs = agent.localNow() -
+      Math.max(leaseEnd(config, state), state.since + config.leaseMs);
+    // A change of the member list can shorten the lease, which the next step notices.
+    if (overMs <= graceMs + toleranceMs || state.durable.membership?.unsettled) return;
+    throw new Violation(
+      "fencedInTime",
+      `${nameOf(index)} leads ${Math.round(overMs)} ms after its lease`,
+    );
+  }
 
   #startedLately(leader: SimAgent): boolean {
     const since = this.#clock.now - 2 * leader.config.electionMs;

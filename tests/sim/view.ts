@@ -25,6 +25,8 @@ export function viewOf(
     purged: EMPTY_POSITION,
     open: server.alive && !server.superReadOnly,
     writable: server.alive && !server.superReadOnly && !server.readOnly,
+    waitsFor: server.alive && server.semiSync.on ? server.semiSync.k : 0,
+    unmanagedAcknowledger: server.unmanagedAcknowledger,
     unfit: server.alive ? null : "the server is dead",
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     logEnd: server.alive ? String(server.binlog.length) : null,
@@ -65,7 +67,7 @@ export function sameView(left: ServerView, right: ServerView): boolean {
     left.receivingFrom === right.receivingFrom && left.inStep === right.inStep &&
     left.origin === right.origin && left.incarnation?.process === right.incarnation?.process &&
     left.incarnation?.boot === right.incarnation?.boot &&
-    left.hostRestartForgets === right.hostRestartForgets &&
+    left.waitsFor === right.waitsFor && left.hostRestartForgets === right.hostRestartForgets &&
     left.relayLog?.name === right.relayLog?.name && left.relayLog?.file === right.relayLog?.file &&
     left.relayLogLost === right.relayLogLost;
 }

@@ -16,6 +16,7 @@ import {
   drawLateAnswers,
   drawLooseness,
   drawPauses,
+  drawRestarts,
   type Fault,
 } from "./faults.ts";
 import { type Flaws, noFlaws } from "./flaws.ts";
@@ -48,6 +49,8 @@ export interface RunOptions {
   readonly flaws?: Partial<Flaws>;
   /** Changes the settings of every node, for injected bugs. */
   readonly configure?: (config: Config) => Config;
+  /** Replaces the drawn timing. */
+  readonly timing?: Partial<Config>;
   /** Draws targeted faults instead of a mix, for injected bugs. */
   readonly aim?: (dice: Random) => readonly Fault[];
   /** Fixes part of the cluster's shape, for injected bugs. */
@@ -62,6 +65,10 @@ export interface RunOptions {
   readonly lateWitnesses?: boolean;
   /** Whether a majority is lost and a failover is forced. Drawn if omitted. */
   readonly givesUp?: boolean;
+  /** Every server has a semi-sync replica outside the cluster. */
+  readonly unmanagedAcknowledger?: boolean;
+  /** From this time the primary must stay. Only the faults lose messages. */
+  readonly stableFromMs?: number;
   /** Replaces the drawn faults, for shrinking. */
   readonly faults?: readonly Fault[];
   readonly trace?: (line: string) => void;
@@ -96,6 +103,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     ...drawFaults(fates, faultWorld),
     ...drawLateAnswers(Random.aside(seed, 7), faultWorld),
     ...drawPauses(Random.aside(seed, 23), faultWorld),
+    ...drawRestarts(Random.aside(seed, 41), faultWorld),
     ...drawWitnessChanges(late, shape, faultsEndMs),
     ...shape.lost.length > 0 ? [] : drawLooseness(Random.aside(seed, 13), faultWorld),
     ...shape.lost.length > 0 ? [] : drawForgetting(Random.aside(seed, 17), faultWorld),
@@ -168,6 +176,8 @@ function build(
   const takesBack = options.takesBack ?? Random.aside(options.seed, 17).chance(0.5);
   const network = new Network(drawMood(dice), dice.fork());
   const servers = drawServers(dice, shape, { ...options, flaws });
+  if (options.stableFromMs !== undefined) network.heal();
+  for (const server of servers) server.unmanagedAcknowledger = !!options.unmanagedAcknowledger;
   if (shape.rivals) makeRivals(servers);
   const replication = new Replication(servers, { clock, network, dice: dice.fork() });
   const checkers = new Checkers(clock, servers);
@@ -175,7 +185,7 @@ function build(
   const trace = options.trace === undefined ? null : tracer(clock, options.trace);
   const agents: SimAgent[] = [];
   const kernels = Random.aside(options.seed, 9);
-  const addresses = watchTime(checkers, { clock, dice: kernels, agents, servers });
+  const addresses = watchTime(checkers, { clock, dice: kernels, agents, servers }, options);
   const lateAnswers = new LateAnswers(clock, Random.aside(options.seed, 8));
   const cluster = {
     clock,
@@ -209,6 +219,7 @@ function build(
       post: (envelope) => post({ ...cluster, hosts }, envelope),
       hook: (point, index) => hosts.hook(point, index),
       stopServer: (index, how) => hosts.stopServer(index, how),
+      refusesConnections: (id) => refusesConnections({ ...cluster, hosts }, server.index, id),
       observer: checkers,
       answering: () => answering(server.index, { clock, network, agents }),
       trace,
@@ -266,12 +277,13 @@ function watchTime(
     readonly agents: readonly SimAgent[];
     readonly servers: readonly FakeServer[];
   },
+  { stableFromMs = Infinity }: RunOptions,
 ): readonly HostAddress[] {
   const { clock, dice, agents, servers } = world;
   const addresses = servers.map(({ index }) =>
     new HostAddress(index, { clock, dice: dice.fork() })
   );
-  const checks = new TimeChecks(clock, { agents, addresses });
+  const checks = new TimeChecks(clock, { agents, addresses, servers, stableFromMs });
   checkers.onOpened = checks.opened;
   checkers.onStepped = checks.stepped;
   return addresses;
@@ -340,6 +352,17 @@ function post(
       });
     });
   }
+}
+
+function refusesConnections(
+  { network, agents, hosts }: Parameters<typeof post>[0],
+  from: number,
+  id: NodeId,
+): boolean {
+  return agents.some(({ index, alive }) =>
+    nameOf(index) === id && !alive && !hosts.down.has(index) &&
+    !network.isCut(from, index) && !network.isCut(index, from)
+  );
 }
 
 function maintain(clock: Clock, replication: Replication, server: FakeServer): void {

@@ -1,0 +1,51 @@
+/** Runs with the standard timing, whose faults must not change the primary. */
+import type { Fault } from "./faults.ts";
+import { fault } from "./injected_faults.ts";
+import type { Random } from "./random.ts";
+import type { RunOptions } from "./world.ts";
+
+/** The first election is over by then. */
+const stableFromMs = 6_500;
+
+const standardTiming = {
+  heartbeatMs: 200,
+  electionMs: 3_000,
+  leaseMs: 2_450,
+  graceMs: 10_000,
+  restartMs: 2_000,
+  requestMs: 500,
+};
+
+type Disturbance = (dice: Random, nodes: readonly number[]) => readonly Fault[];
+
+export function stableRun(disturbance: Disturbance, voters = 3): RunOptions {
+  const nodes = Array.from({ length: voters }, (_, index) => index);
+  return {
+    shape: { hosts: voters, founders: voters, idle: [] },
+    priorities: false,
+    givesUp: false,
+    timing: standardTiming,
+    stableFromMs,
+    aim: (dice) => disturbance(dice, nodes),
+  };
+}
+
+/** Any links or agents fail for up to 2 s, twice. */
+export const shortDisturbances: Disturbance = (dice, nodes) =>
+  [stableFromMs, stableFromMs + 3_300].flatMap((at) => {
+    const kind = dice.pick(["isolate", "isolateAgent", "agentPause", "agentCrash"] as const);
+    return nodes.filter(() => dice.chance(0.6))
+      .map((node) => fault(kind, { at, node, forMs: dice.pick([dice.between(50, 2_000), 2_000]) }));
+  });
+
+/** The leader's agent needs longer than the election timeout to return. */
+export const slowRestart: Disturbance = (dice) => [
+  fault(dice.pick(["restart", "agentCrash"]), { at: stableFromMs, node: "leader", forMs: 4_000 }),
+];
+
+/** No two agents have contact for longer than the election timeout, so none can be elected. */
+export const totalOutage: Disturbance = (dice, nodes) => {
+  const kind = dice.pick(["isolate", "isolateAgent", "agentPause", "restart"] as const);
+  const forMs = dice.between(4_200, 5_400);
+  return nodes.map((node) => fault(kind, { at: stableFromMs, node, forMs }));
+};
