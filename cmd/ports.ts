@@ -31,6 +31,8 @@ export interface Programs {
   runAgent(found: FoundConfig, world: World): Promise<number>;
   /** Captures the stack traces of the local mysqld. */
   takeStacks(found: FoundConfig): Promise<Stacks>;
+  /** Fences the local primary before the unit with this main process stops. Returns a message. */
+  fenceWithoutAgent(found: FoundConfig, pid: number): Promise<string>;
   /** Checks the files that a config refers to, as the agent does at startup. */
   checkFiles(found: FoundConfig): Promise<FileFindings>;
   /** Opens the local agent's state. The agent must be stopped. */

@@ -34,6 +34,7 @@ function programsOf(cluster = createFakeCluster({})) {
     openIdleState: () => Promise.reject(new Error("its agent runs")),
     openSetup: () => Promise.reject(new Error("this host is set up")),
     openDoctor: () => Promise.reject(new Error("not here")),
+    fenceWithoutAgent: () => Promise.resolve(""),
     takeStacks: (found) => {
       started.push(`stacks ${found.path}`);
       return Promise.resolve({ program: "gdb", pid: 42, text: "#0 main\n" });

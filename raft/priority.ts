@@ -53,7 +53,9 @@ export function preferred(
 }
 
 /** Why this server is configured to stay read-only, even as an interim leader; usually null. */
-export function readOnlyPolicy({ priority, superIdle }: Config): Reason | null {
+export function readOnlyPolicy(
+  { priority, superIdle }: Pick<Config, "priority" | "superIdle">,
+): Reason | null {
   if (superIdle) return { name: "super_idle" };
   return priority === 0 ? { name: "priority_zero" } : null;
 }

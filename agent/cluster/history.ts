@@ -1,5 +1,6 @@
 /** The failover history, merged from all reachable members. */
 import { type Change, changesOf } from "../../agent/history/changes.ts";
+import type { Disturbance } from "../history/disturbances.ts";
 import { joinParts, type Part } from "../../agent/history/part.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 import type { Cluster } from "./agents.ts";
@@ -7,6 +8,8 @@ import type { ClusterView } from "./gather.ts";
 
 export interface ClusterHistory {
   readonly changes: readonly Change[];
+  /** Newest first. */
+  readonly disturbances: readonly Disturbance[];
   /** Members that reported their status but no history. */
   readonly silent: readonly string[];
 }
@@ -21,15 +24,17 @@ export async function askHistory(
 
   const replies = await Promise.all(answered.map(async (id) => {
     const answer = await callAgent(cluster, id, { method: "node.history", params: {}, deadlineMs });
-    return { id, parts: answer.kind === "answered" ? answer.result.parts : null };
+    return { id, history: answer.kind === "answered" ? answer.result : null };
   }));
   const stored = await cluster.history?.() ?? [];
-  const parts = [stored, ...replies.map((one) => one.parts ?? [])].reduce<readonly Part[]>(
+  const parts = [stored, ...replies.map((one) => one.history?.parts ?? [])].reduce<readonly Part[]>(
     joinParts,
     [],
   );
   return {
     changes: changesOf(parts, view?.cluster ?? parts[0]?.cluster ?? ""),
-    silent: replies.filter((one) => one.parts === null).map(({ id }) => id),
+    disturbances: replies.flatMap((one) => one.history?.disturbances ?? [])
+      .sort((left, right) => right.at.localeCompare(left.at)),
+    silent: replies.filter((one) => one.history === null).map(({ id }) => id),
   };
 }

@@ -42,5 +42,5 @@ export function describeWaiting(changes: readonly SettingChange[]): string | nul
   const waiting = changes.filter(({ effect }) => effect === "restart").length;
   if (waiting === 0) return null;
   const what = waiting === 1 ? "1 setting needs" : `${waiting} settings need`;
-  return `${what} an agent restart: systemctl restart xenon (a primary switches over first)`;
+  return `${what} an agent restart: systemctl restart xenon`;
 }

@@ -1,16 +1,20 @@
 /**
- * The file of leadership changes that this node took part in or learned from others. No vote
- * depends on it, so a damaged file is set aside and a new one is started.
+ * The file of leadership changes that this node took part in or learned from others, and of the
+ * disturbances that it observed. No vote depends on it, so a damaged file is set aside and a new
+ * one is started.
  */
+import * as v from "valibot";
 import { isRecord, parseJson } from "../rpc/json.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Clock, Files, Log } from "../ports.ts";
+import { type Disturbance, disturbancesSchema } from "./disturbances.ts";
 import { joinParts, type Part, readParts } from "./part.ts";
 
 /** Raise it when older agents must not write the file. Files of this version must stay readable. */
 const historyVersion = 1;
 /** Delays the write, because a promotion has more urgent disk work. */
 const saveAfterMs = 500;
+const disturbancesMax = 200;
 
 export interface HistoryOptions {
   readonly files: Files;
@@ -23,11 +27,17 @@ export class History {
   readonly #options: HistoryOptions;
   readonly #writable: boolean;
   #parts: readonly Part[];
+  #disturbances: readonly Disturbance[];
   #cancel: (() => void) | null = null;
 
-  private constructor(options: HistoryOptions, parts: readonly Part[], writable: boolean) {
+  private constructor(
+    options: HistoryOptions,
+    stored: Readonly<Record<string, unknown>>,
+    writable: boolean,
+  ) {
     this.#options = options;
-    this.#parts = parts;
+    this.#parts = readParts(stored.parts);
+    this.#disturbances = v.parse(disturbancesSchema, stored.disturbances);
     this.#writable = writable;
   }
 
@@ -37,22 +47,22 @@ export class History {
     try {
       const text = await files.read("openHistory", path);
       const document = text === null ? { version: historyVersion, parts: [] } : parseJson(text);
-      const { version, parts } = isRecord(document) ? document : {};
+      const { version, ...stored } = isRecord(document) ? document : {};
       if (typeof version === "number" && version > historyVersion) {
         log.write(
           "warning",
           `The history "${path}" is from a later version and will not be updated`,
           {},
         );
-        return new History(options, readParts(parts), false);
+        return new History(options, stored, false);
       }
-      if (version === historyVersion) return new History(options, readParts(parts), true);
+      if (version === historyVersion) return new History(options, stored, true);
       await files.writeDurably("keepHistory", `${path}.damaged`, text ?? "");
       log.write("warning", `The history is damaged: it was saved as "${path}.damaged"`, {});
-      return new History(options, [], true);
+      return new History(options, {}, true);
     } catch (error) {
       log.write("warning", `Cannot read the history: ${messageOf(error)}`, {});
-      return new History(options, [], false);
+      return new History(options, {}, false);
     }
   }
 
@@ -67,6 +77,20 @@ export class History {
     const known = new Set(this.#parts);
     if (joined.every((part) => known.has(part))) return;
     this.#parts = joined;
+    this.#scheduleSave();
+  }
+
+  /** Newest first. */
+  get disturbances(): readonly Disturbance[] {
+    return this.#disturbances;
+  }
+
+  addDisturbance(disturbance: Disturbance): void {
+    this.#disturbances = [disturbance, ...this.#disturbances].slice(0, disturbancesMax);
+    this.#scheduleSave();
+  }
+
+  #scheduleSave(): void {
     this.#cancel ??= this.#options.clock.after(saveAfterMs, () => void this.save());
   }
 
@@ -77,7 +101,8 @@ export class History {
     this.#cancel = null;
     if (!this.#writable) return;
     const { files, path, log } = this.#options;
-    const text = `${JSON.stringify({ version: historyVersion, parts: this.#parts })}\n`;
+    const { parts, disturbances } = this;
+    const text = `${JSON.stringify({ version: historyVersion, parts, disturbances })}\n`;
     await files.writeDurably("saveHistory", path, text).catch((error) => {
       log.write("warning", `Cannot write the history: ${messageOf(error)}`, {});
     });

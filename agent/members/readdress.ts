@@ -38,7 +38,15 @@ export function applyAddresses(stored: Stored, addresses: Addresses): Stored {
     // These are names of locked accounts, which do not change.
     ...override === undefined ? {} : { override },
   };
-  return { ...renamed, durable: { ...renamed.durable, membership: list } };
+  // Only a promotion can create the new replication accounts: on a resumed primary, that commit would
+  // wait for the replicas that need them.
+  const { term, resigned, member, lastLeader } = stored.durable;
+  const self = membership.members.find((one) => one.member === member)?.id;
+  const ended = lastLeader?.term === term && lastLeader.id === self;
+  return {
+    ...renamed,
+    durable: { ...renamed.durable, membership: list, resigned: ended ? term : resigned },
+  };
 }
 
 /** Votes, the last leader and a scheduled switchover name members too. */

@@ -22,6 +22,8 @@ Deno.test("applyAddresses() renames a member everywhere, keeps the vote, and can
   assert.deepEqual(after.durable, {
     ...stored.durable,
     votedFor: z,
+    // The leader must not resume.
+    resigned: 7,
     lastLeader: { term: 7, id: z },
     membership: {
       cluster: "c",

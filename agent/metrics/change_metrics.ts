@@ -1,7 +1,8 @@
-/** Metrics of leadership changes: counts by cause, and the timing of the last one. */
+/** Metrics of the history: changes of primary by cause, the timing of the last one, and disturbances. */
 import type { Change } from "../history/changes.ts";
+import { type Disturbance, disturbanceKinds } from "../history/disturbances.ts";
 import { type CampaignCause, campaignCauses } from "../history/part.ts";
-import { counter, gauge, type Metric } from "./exposition.ts";
+import { counter, gauge, Histogram, type Metric } from "./exposition.ts";
 
 /**
  * These series start at zero; otherwise Prometheus would not see the first change as an increase.
@@ -97,4 +98,27 @@ function stepTimes({ steps }: Change): ReadonlyMap<string, number> {
     times.set(name, (times.get(name) ?? 0) + (steps[index + 1]?.ms ?? ms) - ms);
   });
   return times;
+}
+
+/** Bucket limits in seconds, around the usual election timeouts. */
+const disturbanceLimits = [1, 1.5, 2, 2.5, 3, 5, 10];
+
+/** The lengths of the disturbances that this agent process has observed. */
+export class DisturbanceLengths {
+  readonly #byKind = new Map(
+    Object.keys(disturbanceKinds).map((kind) => [kind, new Histogram(disturbanceLimits)]),
+  );
+
+  observe({ kind, durationMs }: Disturbance): void {
+    this.#byKind.get(kind)?.observe(durationMs / 1_000);
+  }
+
+  get metric(): Metric {
+    return {
+      name: "xenon_disturbance_seconds",
+      type: "histogram",
+      help: "Length of disturbances that ended without a failover.",
+      samples: [...this.#byKind].flatMap(([kind, lengths]) => lengths.samples({ kind })),
+    };
+  }
 }

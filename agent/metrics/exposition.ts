@@ -28,6 +28,32 @@ export function counter(name: string, help: string, value: Value): Metric {
   return { name, type: "counter", help, samples: samplesOf(value) };
 }
 
+/** Counts observations in cumulative buckets with these upper limits. */
+export class Histogram {
+  readonly #buckets: { readonly limit: number; count: number }[];
+  #sum = 0;
+
+  constructor(limits: readonly number[]) {
+    this.#buckets = [...limits, Infinity].map((limit) => ({ limit, count: 0 }));
+  }
+
+  observe(value: number): void {
+    this.#sum += value;
+    for (const bucket of this.#buckets) if (value <= bucket.limit) bucket.count++;
+  }
+
+  samples(labels: Sample["labels"] = {}): readonly Sample[] {
+    return [
+      ...this.#buckets.map(({ limit, count }): Sample => {
+        const le = limit === Infinity ? "+Inf" : String(limit);
+        return { value: count, labels: { ...labels, le }, suffix: "_bucket" };
+      }),
+      { value: this.#sum, labels, suffix: "_sum" },
+      { value: this.#buckets.at(-1)?.count ?? 0, labels, suffix: "_count" },
+    ];
+  }
+}
+
 /** One sample per possible value: 1 for the current one, 0 for the others. */
 export function oneOf(
   label: string,

@@ -71,11 +71,9 @@ interface Built {
 /** Opens the ports. Those that must be closed are added to `resources`. */
 export async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Built> {
   const { config, security, clock, logger } = parts;
-  const store = await Store.open(
-    { read, writeDurably },
-    `${config.raft.stateDirectory}/state.json`,
-    { member: crypto.randomUUID() },
-  );
+  const protocol = protocolConfig(config);
+  const path = `${config.raft.stateDirectory}/state.json`;
+  const store = await Store.open({ read, writeDurably }, path, { member: crypto.randomUUID() });
   const peers = security.createPeers({
     clusterId: () => store.current.durable.membership?.cluster ?? null,
     nowMs: clock.now,
@@ -97,7 +95,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
   });
   const jobs = await openJobs(jobParts, kinds);
   const sender = resources.use(await createSender({ ...parts, log: logger, place }));
-  const history = await openHistory({ ...parts, log: logger, peers });
+  const history = await openHistory({ ...parts, log: logger, peers, protocol });
   resources.defer(() => history.close());
   const { vip, vipMethods } = await openVip({ ...parts, peers }, store, resources);
   const methods = {
@@ -108,7 +106,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     ...sender.methods(),
   };
   const options: NodeOptions = {
-    config: protocolConfig(config),
+    config: protocol,
     settings: nodeSettings(parts, backups),
     mysql: {
       database,

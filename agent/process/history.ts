@@ -3,22 +3,24 @@
  */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { type Change, changesOf } from "../history/changes.ts";
+import { DisturbanceRecorder } from "../history/disturbances.ts";
 import { guardHistory } from "../history/guard.ts";
 import { History } from "../history/history.ts";
 import { HistorySync, writableLeader } from "../history/history_sync.ts";
 import type { Part } from "../history/part.ts";
 import { Recorder } from "../history/recorder.ts";
 import type { Clock, HistoryRecorder, Log, Peers } from "../ports.ts";
-import { gtidPositions } from "../positions.ts";
+import { DisturbanceLengths } from "../metrics/change_metrics.ts";
 import { read, writeDurably } from "../host/files.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import type { NodeId } from "../../raft/types.ts";
+import type { Config } from "../../raft/types.ts";
 import { serve } from "../rpc/serve.ts";
 import { createWebhookPost } from "../webhooks/post.ts";
 import { Webhooks } from "../webhooks/webhooks.ts";
 
 export interface HistoryParts {
   readonly config: FileConfig;
+  readonly protocol: Config;
   readonly clock: Clock;
   readonly log: Log;
   readonly peers: Peers;
@@ -30,6 +32,7 @@ export interface OpenHistory {
   readonly historyRecorder: HistoryRecorder;
   readonly methods: RpcMethods;
   readonly parts: () => readonly Part[];
+  readonly disturbanceLengths: DisturbanceLengths;
   /** The known changes, newest first. */
   changes(cluster: string): readonly Change[];
   close(): Promise<void>;
@@ -37,7 +40,7 @@ export interface OpenHistory {
 
 /** Reads the history file. Never rejects. */
 export async function openHistory(
-  { config, clock, log, peers, version }: HistoryParts,
+  { config, protocol, clock, log, peers, version }: HistoryParts,
 ): Promise<OpenHistory> {
   const path = `${config.raft.stateDirectory}/history.json`;
   const history = await History.open({ files: { read, writeDurably }, path, clock, log });
@@ -48,9 +51,20 @@ export async function openHistory(
     history.add(told);
     webhooks.look();
   };
+  const date = () => new Date().toISOString();
+  const disturbanceLengths = new DisturbanceLengths();
+  const disturbances = new DisturbanceRecorder({
+    config: protocol,
+    date,
+    uptimeMs: () => performance.now(),
+    record(disturbance) {
+      history.addDisturbance(disturbance);
+      disturbanceLengths.observe(disturbance);
+    },
+  });
   const recorder = new Recorder({
-    config: { id: self as NodeId, positions: gtidPositions },
-    date: () => new Date().toISOString(),
+    config: protocol,
+    date,
     known: parts,
     told: (part) => add([part]),
   });
@@ -59,6 +73,7 @@ export async function openHistory(
     historyRecorder: guardHistory({
       changed(state, at) {
         recorder.changed(state, at);
+        disturbances.changed(state, at);
         sync.changed(state);
         webhooks.led(writableLeader(state, self) !== null);
       },
@@ -66,10 +81,11 @@ export async function openHistory(
       tookBack: (before, held) => recorder.tookBack(before, held),
     }, log),
     methods: serve({
-      "node.history": () => ({ parts: history.parts }),
+      "node.history": () => ({ parts: history.parts, disturbances: history.disturbances }),
       "node.tryWebhooks": async () => ({ tried: await webhooks.test() }),
     }),
     parts,
+    disturbanceLengths,
     changes: (cluster) => changesOf(history.parts, cluster),
     async close() {
       sync.stop();

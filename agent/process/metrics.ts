@@ -19,7 +19,7 @@ export interface MetricSources {
   readonly clock: Clock;
   readonly jobs: Pick<Jobs, "list">;
   readonly backups: Pick<BackupService, "status">;
-  readonly history: Pick<OpenHistory, "changes">;
+  readonly history: Pick<OpenHistory, "changes" | "disturbanceLengths">;
   readonly vip: Pick<VirtualIp, "address" | "holds">;
   readonly certificates?: Pick<Certificates, "known">;
 }
@@ -47,6 +47,7 @@ export function openMetrics(
         certificateMetric(certificates?.known ?? []),
         counts.metric,
         ...lastChangeMetrics(changes),
+        history.disturbanceLengths.metric,
         ...jobMetrics(jobs.list({ dryRuns: false })),
         ...backupMetrics(backups.status()),
         delay.metric,

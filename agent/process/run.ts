@@ -20,6 +20,7 @@ import { findServiceManager, readStopPlan, type StopPlan } from "../host/service
 import { jobMethods } from "../jobs/job_calls.ts";
 import { endpointsOf } from "../status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import { readOnlyPolicy } from "../../raft/priority.ts";
 import { ownStart, rewoundMethods } from "./server.ts";
 import { checkupMethods } from "./checkup.ts";
 import { readTraits } from "./traits.ts";
@@ -110,7 +111,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     jobs.resume();
     resources.use(backups).start();
     resources.defer(startRejoin(built.jobParts, jobs));
-    const stopPlan = () => planStop(found.path, built.jobParts.place.service);
+    const stopPlan = () => planStop(found.path, config, built.jobParts.place.service);
     return await runUntilSignal(node, { logger, manager, reload, stopPlan });
   } catch (error) {
     logger.write("error", messageOf(error), {});
@@ -120,11 +121,17 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   }
 }
 
-/** With an invalid configuration file the next process would not start, so that is no restart. */
-async function planStop(configPath: string, serverUnit: string | null): Promise<StopPlan> {
+/** A restart counts as a stop if the edited configuration would not let the next process resume. */
+async function planStop(
+  path: string,
+  running: RunningConfig,
+  serverUnit: string | null,
+): Promise<StopPlan> {
   const plan = await readStopPlan(serverUnit);
-  const text = await Deno.readFile(configPath).then(decodeFileText).catch(() => "");
-  return { ...plan, restarts: plan.restarts && parseConfig(text).kind === "config" };
+  const next = parseConfig(await Deno.readFile(path).then(decodeFileText).catch(() => ""));
+  const resumes = next.kind === "config" && readOnlyPolicy(next.config.raft) === null &&
+    next.config.vip?.address === running.vip?.address;
+  return { ...plan, restarts: plan.restarts && resumes };
 }
 
 function logWarnings(config: RunningConfig, log: Log, warnings: readonly string[]): void {

@@ -1,5 +1,6 @@
 /** Parameters and results of the RPC methods for one agent's configuration, log and history. */
 import * as v from "valibot";
+import { disturbancesSchema } from "../history/disturbances.ts";
 import { readParts } from "../history/part.ts";
 import { rewindSchema } from "../rewind/records.ts";
 
@@ -11,6 +12,7 @@ const value = v.nullable(v.union([text, v.number(), v.boolean()]));
 /** Entries of a kind that only a newer agent knows are dropped. */
 export const historySchema = v.object({
   parts: v.pipe(v.array(v.unknown()), v.readonly(), v.transform((parts) => readParts(parts))),
+  disturbances: v.optional(disturbancesSchema, []),
 });
 
 export const rewindsSchema = v.object({ taken: v.array(rewindSchema) });

@@ -172,7 +172,7 @@ export interface WaitMemory {
 }
 
 /** Every commit waits briefly. Commits count as blocked only if none completes for this long. */
-const blockedMs = 1_000;
+export const blockedMs = 1_000;
 
 /** Whether semi-sync has blocked all commits for a second. */
 export function watchWaiting(

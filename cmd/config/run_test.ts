@@ -163,7 +163,7 @@ Deno.test("config reload names each change and what waits for a restart", async 
     stdout,
     `log.level: "INFO" -> "DEBUG", effective immediately
 vip.address: "" -> "10.0.0.9", effective after an agent restart
-1 setting needs an agent restart: systemctl restart xenon (a primary switches over first)
+1 setting needs an agent restart: systemctl restart xenon
 `,
   );
   const none = await reload("config reload", [{ ...taken, changes: [] }]);

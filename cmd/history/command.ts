@@ -12,7 +12,7 @@ import {
 export type HistoryCommand =
   & { readonly group: "history"; readonly common: CommonOptions; readonly form: FactsForm }
   & (
-    | { readonly kind: "list" }
+    | { readonly kind: "list" | "disturbances" }
     /** A null term means the latest change. */
     | { readonly kind: "show"; readonly term: number | null }
   );
@@ -29,6 +29,18 @@ export function addHistory(tree: Tree, found: Found<HistoryCommand>): void {
     .addHelpText("after", examples("xenon history list", "xenon history list -o json"))
     .action(({ output }, self) =>
       found({ group: "history", kind: "list", form: output ?? "usual", common: commonOf(self) })
+    );
+  group.command("disturbances")
+    .description("List interruptions that ended without a failover, with their lengths")
+    .addOption(outputOption())
+    .addHelpText("after", examples("xenon history disturbances"))
+    .action(({ output }, self) =>
+      found({
+        group: "history",
+        kind: "disturbances",
+        form: output ?? "usual",
+        common: commonOf(self),
+      })
     );
   group.command("show")
     .description("Show the votes and steps of one failover or switchover")

@@ -6,7 +6,13 @@ import { type Facts, printFacts } from "../output/facts.ts";
 import type { CommandContext } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
 import { askHistory, type ClusterHistory } from "../../agent/cluster/history.ts";
-import { changesBrief, changeSections, changesTable } from "./show.ts";
+import {
+  changesBrief,
+  changeSections,
+  changesTable,
+  disturbancesSummary,
+  disturbancesTable,
+} from "./show.ts";
 import { describeChange } from "../../agent/cluster/text.ts";
 import type { HistoryCommand } from "./command.ts";
 
@@ -19,9 +25,11 @@ export async function runHistory(
   const deadlineMs = factsDeadlineMs(command.common);
   const seen = await gatherAnywhere(cluster, deadlineMs);
   const history = await askHistory(cluster, seen, deadlineMs);
-  const facts = command.kind === "list"
+  const facts = command.kind === "show"
+    ? showFacts(history, command.term, world.columns)
+    : command.kind === "list"
     ? listFacts(history)
-    : showFacts(history, command.term, world.columns);
+    : disturbanceFacts(history);
   const notes = history.silent.map((id) =>
     `${id} returned no history: it runs an older version or is busy`
   );
@@ -32,12 +40,18 @@ export async function runHistory(
   return printFacts({ ...facts, table, notes, complete }, { form: command.form, world });
 }
 
-function listFacts({ changes }: ClusterHistory): Facts {
+function listFacts({ changes, disturbances }: ClusterHistory): Facts {
+  const below = disturbancesSummary(disturbances);
   return {
     table: changesTable(changes),
-    brief: (columns) => changesBrief(changes, columns),
-    value: { changes },
+    below,
+    brief: (columns) => changesBrief(changes, columns) + below,
+    value: { changes, disturbances },
   };
+}
+
+function disturbanceFacts({ disturbances }: ClusterHistory): Facts {
+  return { table: disturbancesTable(disturbances), value: { disturbances } };
 }
 
 function showFacts(

@@ -1,5 +1,10 @@
-/** Formats the history of failovers and switchovers. */
+/** Formats the history of failovers, switchovers and disturbances. */
 import type { Change } from "../../agent/history/changes.ts";
+import {
+  type Disturbance,
+  type DisturbanceKind,
+  disturbanceKinds,
+} from "../../agent/history/disturbances.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
@@ -67,4 +72,27 @@ function describeVote(
   return lacking === 0n
     ? `${verdict}; has ${held || "no transactions"}`
     : `${verdict}; ${plural(lacking, "transaction")} behind another voter: ${held}`;
+}
+
+export function disturbancesTable(disturbances: readonly Disturbance[]): Table {
+  return {
+    header: ["Time", "Node", "Length", "Disturbance"],
+    rows: disturbances.map((one) => [timeOf(one.at), one.node, lengthOf(one), describeKind(one)]),
+  };
+}
+
+/** Empty if there are none. */
+export function disturbancesSummary(disturbances: readonly Disturbance[]): string {
+  const [longest] = disturbances.toSorted((left, right) => right.durationMs - left.durationMs);
+  if (longest === undefined) return "";
+  return `Disturbances without a failover: ${disturbances.length}, see xenon history disturbances\n` +
+    `Longest: ${lengthOf(longest)} at ${timeOf(longest.at)}, ${describeKind(longest)}\n`;
+}
+
+function lengthOf({ durationMs }: Disturbance): string {
+  return `${(durationMs / 1_000).toFixed(1)} s`;
+}
+
+function describeKind({ kind }: Disturbance): string {
+  return disturbanceKinds[kind as DisturbanceKind] ?? kind;
 }

@@ -1,5 +1,6 @@
 /** Runs `xenon mysql ...`. */
 import type { Outcome } from "../exit.ts";
+import { findConfig } from "../lookup.ts";
 import { printFacts } from "../output/facts.ts";
 import { mysqlBackup, mysqlRebuild } from "./backup_rebuild.ts";
 import { killServer, prepareStop, setVariables, startOrStopServer } from "./server.ts";
@@ -49,7 +50,10 @@ export async function runMysql(command: MysqlCommand, around: CommandContext): P
     case "release":
       return await holdOrRelease(cluster, command);
     case "prestop":
-      return await prepareStop(cluster, command.pid);
+      return await prepareStop(cluster, command.pid, async () => {
+        const found = await findConfig(world, command.common.config);
+        return await around.programs.fenceWithoutAgent(found, command.pid);
+      });
     case "kill":
       return await killServer(cluster, deadlineMs);
     case "startmonitor":

@@ -64,16 +64,25 @@ export async function killServer(cluster: Cluster, deadlineMs: number): Promise<
 /** Below the 90 s that systemd allows a stop command by default. */
 const prestopMs = 80_000;
 
-/** `mysql prestop`: an agent that is stopped or frozen must not delay the stop of MySQL. */
-export async function prepareStop(cluster: Cluster, pid: number): Promise<Outcome> {
+/** `mysql prestop`. The stop cannot be refused, so `fence` takes the place of an agent that fails. */
+export async function prepareStop(
+  cluster: Cluster,
+  pid: number,
+  fence: () => Promise<string>,
+): Promise<Outcome> {
   const ping = await callAgent(cluster, cluster.local, {
     method: "node.ping",
     params: {},
     deadlineMs: callMs,
   });
-  if (ping.kind === "silent") return success("Nothing to do: the agent does not respond\n");
+  if (ping.kind === "silent") return success(`${await fence()}\n`);
   const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;
-  return await requestChange(cluster, { ...question, what: "prepare the stop of mysqld", next });
+  try {
+    return await requestChange(cluster, { ...question, what: "prepare the stop of mysqld", next });
+  } catch (error) {
+    await fence();
+    throw error;
+  }
 }
 
 /** The agent parses the statement and builds its own SQL. The text is never executed as given. */

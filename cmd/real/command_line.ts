@@ -3,7 +3,7 @@
  * imported only by the commands that use them.
  */
 import { run } from "../run.ts";
-import { openCluster } from "./cluster.ts";
+import { openCluster, readConfig } from "./cluster.ts";
 import { print } from "./print.ts";
 import { createWorld } from "./world.ts";
 import { openPages } from "./pages.ts";
@@ -25,6 +25,11 @@ export async function runCommandLine(words: readonly string[], version: string):
       runAgent: async (found, world) =>
         await (await import("../agent/run.ts")).runAgent(found, world),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
+      fenceWithoutAgent: async (found, pid) =>
+        (await import("../../agent/process/fence_without_agent.ts")).fenceWithoutAgent(
+          readConfig(found),
+          pid,
+        ),
       openIdleState: async (found) => await (await import("./idle_state.ts")).openIdleState(found),
       checkFiles: async (found) => (await import("./doctor.ts")).checkFiles(found),
       writePrivate,

@@ -208,6 +208,8 @@ export class ReplicaAccounts {
     const { serverUuid, version } = request.facts;
     this.gave(serverUuid, missing);
     for (const user of missing) this.#replicated.add(user);
+    // After a restart of the agent the passwords are unknown, but usually right.
+    await this.tryLogins(request.replicas, request.facts);
     const old = users.filter((user) => !this.isGiven(serverUuid, user)).flatMap((user) =>
       usableRow(rows, user) ?? []
     );

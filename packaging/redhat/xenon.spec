@@ -42,7 +42,7 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
 fi
 
 %postun
-# After an upgrade, restart the agent. A primary switches over first.
+# After an upgrade, restart the agent. A primary stays writable.
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload || :
   if [ "$1" != 0 ]; then systemctl try-restart xenon.service || :; fi

@@ -43,7 +43,6 @@ export class AddressKeeper {
   #turn = 0;
   #wanted = false;
   #freeAt = Infinity;
-  #waitsLong = false;
   #renewedFor = -Infinity;
   #renewedAt = -Infinity;
   /** Finished commands whose results the agent has not seen yet. */
@@ -73,15 +72,11 @@ export class AddressKeeper {
     const atOnce = flaws.addressTakenAtOnce || !waits;
     const waitMs = atOnce ? 0 : waitBeforeAddMs(promotion, addressMs);
     this.#freeAt = now() + waitMs;
-    this.#waitsLong = promotion.sincePauseMs !== null || promotion.staysClosed === true;
   }
 
-  /**
-   * A promotion ends with the virtual IP. That matters here only after a pause, or if the next
-   * leader is told that the address is free.
-   */
+  /** A promotion ends with the virtual IP. */
   get openAfterMs(): number {
-    return this.#waitsLong ? Math.max(0, this.#freeAt - this.#agent.now()) : 0;
+    return Math.max(0, this.#freeAt - this.#agent.now());
   }
 
   /** The server is writable: adds the address once it is free. */

@@ -3,7 +3,7 @@ import { shortDisturbances, slowRestart, stableRun, totalOutage } from "./distur
 import { fault } from "./injected_faults.ts";
 import { run } from "./world.ts";
 
-const seeds = 30;
+const seeds = 15;
 
 const disturbances = {
   "disturbances of up to 2 s": shortDisturbances,

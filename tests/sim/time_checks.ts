@@ -22,6 +22,7 @@ export class TimeChecks {
   readonly #addresses: readonly HostAddress[];
   readonly #servers: readonly FakeServer[];
   readonly #stableFromMs: number;
+  readonly #overdue = new Set<number>();
 
   constructor(
     clock: Clock,
@@ -101,12 +102,13 @@ export class TimeChecks {
   /** A leader outlives its lease only for the grace period, and only if an election stops its commits. */
   #fencedInTime(agent: SimAgent): void {
     const { state, config, index } = agent;
-    if (state?.role !== "leader" || state.paused) return;
+    if (state?.role !== "leader" || state.paused) return void this.#overdue.delete(index);
     const graceMs = this.#servers[index]?.unmanagedAcknowledger ? 0 : config.graceMs;
     const overMs = agent.localNow() -
       Math.max(leaseEnd(config, state), state.since + config.leaseMs);
-    // A change of the member list can shorten the lease, which the next step notices.
-    if (overMs <= graceMs + toleranceMs || state.durable.membership?.unsettled) return;
+    if (overMs <= graceMs + toleranceMs) return void this.#overdue.delete(index);
+    // The step that ends a pause or changes the member list leaves the fence to the next one.
+    if (!this.#overdue.has(index)) return void this.#overdue.add(index);
     throw new Violation(
       "fencedInTime",
       `${nameOf(index)} leads ${Math.round(overMs)} ms after its lease`,
