@@ -3,7 +3,7 @@ import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, Position } from "./types.ts";
-import { type Policy, policyField } from "./priority.ts";
+import { lagField, type Policy, policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
 import { failureOf, refuseVote, type Step, withWhy } from "./common.ts";
@@ -65,11 +65,11 @@ function resignReply(
   if (ballot.asked.kind !== "resign" || ballot.request === null) return [];
   const { term } = ballot.asked;
   const { held = state.server.held, unfit, ...preference } = report;
-  const { unapplied, trouble } = state.server;
+  const { trouble } = state.server;
   const waiting = {
     term,
     held,
-    unapplied,
+    ...lagField(state.server),
     ...preference,
     trouble,
     ...reportedIneligibility(unfit),

@@ -6,7 +6,7 @@ import { campaign } from "./candidate.ts";
 import { silence, startBallot, type Step, verdict } from "./common.ts";
 import { binding } from "./held.ts";
 import { ineligibleReason } from "./eligibility.ts";
-import { policyField } from "./priority.ts";
+import { lagField, policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
 import { electionTimer, retryTimer, successionMaxMs } from "./timing.ts";
@@ -55,11 +55,12 @@ export function onLeaderResigned(
   // expire.
   const [seed, electionAt] = retryTimer(config, state, at + successionMaxMs(config));
   const leaderless: Follower = { ...state, seed, electionAt, leader: null };
-  const { unapplied, trouble } = state.server;
+  const { trouble } = state.server;
+  const lag = lagField(state.server);
   if (state.frozen !== null || config.witness) {
     const held = binding(config, state, state.frozen?.held ?? state.durable.promised);
     const unfit = reportedIneligibility(ineligibleReason(config, state));
-    const report = { term, held, unapplied, trouble, ...policyField(config), ...unfit };
+    const report = { term, held, ...lag, trouble, ...policyField(config), ...unfit };
     const message = { kind: "resignReply", ...report } as const;
     return [leaderless, [{ kind: "reply", request, message }]];
   }
@@ -68,7 +69,7 @@ export function onLeaderResigned(
       kind: "resignReply",
       term,
       held: state.server.held,
-      unapplied,
+      ...lag,
       trouble,
       ...policyField(config),
       ...reportedIneligibility({ name: "vote_pending" }),

@@ -206,6 +206,7 @@ export interface ResignReply {
   readonly held: Position;
   /** See `HeartbeatReply`. Among nodes with equal data, the one with less to apply is chosen. */
   readonly unapplied: number;
+  readonly unappliedMs?: Millis;
   readonly priority?: number;
   readonly zone?: string;
   /** See `ServerView`. */

@@ -9,8 +9,11 @@ import type { Config, Millis, NodeId } from "./types.ts";
 /** The default, also assumed for older releases. */
 export const PRIORITY_MAX = 100;
 
-/** A backlog that takes only a few milliseconds to apply. */
+/** The limits of a small apply backlog. The count also works while the apply rate is unknown. */
 const unappliedMax = 200;
+const unappliedMsMax = 500;
+/** So many transactions can be in transit on a replica that keeps up. */
+export const inTransitMax = 16;
 
 /** A node's configured priority and zone. */
 export interface Policy {
@@ -18,9 +21,24 @@ export interface Policy {
   readonly zone?: string;
 }
 
-export interface Preference extends Policy {
-  /** Number of transactions that it must apply before it can be promoted. */
+export interface ApplyLag {
+  /** Number of transactions that a node must apply before it can be promoted. */
   readonly unapplied: number;
+  /** How long that takes; 0 or absent if unknown. */
+  readonly unappliedMs?: Millis;
+}
+
+export type Preference = Policy & ApplyLag;
+
+/** The message fields for the apply backlog. */
+export function lagField({ unapplied, unappliedMs }: ApplyLag): ApplyLag {
+  return unappliedMs ? { unapplied, unappliedMs } : { unapplied };
+}
+
+/** 0 for a small backlog, and one more for each doubling. Priority decides only within a class. */
+export function lagClass({ unapplied, unappliedMs = 0 }: ApplyLag): number {
+  if (unapplied <= inTransitMax) return 0;
+  return Math.ceil(Math.log2(Math.max(1, unapplied / unappliedMax, unappliedMs / unappliedMsMax)));
 }
 
 /**
@@ -29,8 +47,7 @@ export interface Preference extends Policy {
  */
 export function comparePreference(one: Preference, other: Preference, zone = ""): number {
   const readOnly = ({ priority }: Policy) => Number(priority === 0);
-  const slow = ({ unapplied }: Preference) => Number(unapplied > unappliedMax);
-  return readOnly(one) - readOnly(other) || slow(one) - slow(other) ||
+  return readOnly(one) - readOnly(other) || lagClass(one) - lagClass(other) ||
     comparePolicy(one, other, zone) || one.unapplied - other.unapplied;
 }
 

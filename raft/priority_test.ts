@@ -5,11 +5,14 @@ import type { Config, NodeId } from "./types.ts";
 Deno.test("the highest priority is preferred, unless the node has a large apply backlog", () => {
   const ranked: readonly Preference[] = [
     { unapplied: 3 },
+    { unapplied: 16, unappliedMs: 9_000 },
     { priority: 80, unapplied: 0 },
     { priority: 80, unapplied: 200 },
     { priority: 1, unapplied: 0 },
     { priority: 100, unapplied: 201 },
     { priority: 50, unapplied: 201 },
+    { priority: 100, unapplied: 2_000 },
+    { priority: 100, unapplied: 50, unappliedMs: 9_000 },
     { priority: 0, unapplied: 0 },
   ];
   const sorted = ranked.toReversed().sort((one, other) => comparePreference(one, other));

@@ -20,7 +20,7 @@ import {
 import { failureOf, finishRequest, persisting, type Step, toFollower, verdict } from "./common.ts";
 import { heartbeats, resign } from "./leader.ts";
 import { ackers, memberOf, quorum } from "./quorum.ts";
-import { comparePreference, PRIORITY_MAX } from "./priority.ts";
+import { comparePreference, lagClass, PRIORITY_MAX } from "./priority.ts";
 import type { Cause, Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 import { isSame, storedBy } from "./list_version.ts";
@@ -52,7 +52,7 @@ export function beginTransfer(
 
 /**
  * The best successor, or why there is none. Candidates are ranked by: caught up, replicating, no
- * health warning, preference (`priority.ts`), lowest id.
+ * health warning, less to receive, preference (`priority.ts`), lowest id.
  */
 export function transferCandidate(
   config: Config,
@@ -80,8 +80,13 @@ export function bySuitability(config: Config, state: Leader): readonly NodeId[] 
   const reported = (id: NodeId) => state.replies[id] ?? { unapplied: 0 };
   const hasWarning = (id: NodeId) => state.replies[id]?.trouble ? 1 : 0;
   const rank = (id: NodeId) => ready(config, state, id) ? 0 : replicates(config, state, id) ? 1 : 2;
+  const held = (id: NodeId) => state.replies[id]?.held ?? EMPTY_POSITION;
+  // Replicas that have caught up differ only by the age of their replies.
+  const lacks = (id: NodeId, other: NodeId) =>
+    Number(rank(id) === 1 && !config.positions.contains(held(id), held(other)));
   return others.toSorted((one, other) =>
     rank(one) - rank(other) || hasWarning(one) - hasWarning(other) ||
+    lacks(one, other) - lacks(other, one) ||
     comparePreference(reported(one), reported(other), config.zone)
   );
 }
@@ -191,11 +196,6 @@ function repointable(
 }
 
 /**
- * The apply backlog to aim for before the demotion: a few milliseconds of work. A candidate that
- * cannot reach it is accepted up to `Config.lagMsMax`.
- */
-const unappliedMax = 200;
-/**
  * The minimum time assumed per transaction, because a candidate may not know its apply rate yet.
  */
 const transactionMsMin = 0.15;
@@ -210,12 +210,13 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   const { handover } = state;
   if (handover === null || handover.stage !== "pointing") return [state, []];
   const { candidate, repointed } = handover;
-  const { source, unapplied } = state.replies[candidate] ?? {};
-  if (source === undefined || unapplied === undefined) return [state, []];
+  const reply = state.replies[candidate];
+  if (reply === undefined) return [state, []];
+  const { source, unapplied } = reply;
   if (!ready(config, state, candidate)) return [state, []];
   if (!hasAnswered(config, state, { id: candidate, at })) return [state, []];
   const late = isLate(config, handover, at);
-  if (late ? isFarBehind(config, state, candidate) : unapplied > unappliedMax) return [state, []];
+  if (late ? isFarBehind(config, state, candidate) : lagClass(reply) > 0) return [state, []];
   // It takes this long to see whether a transaction that has just started is a large one.
   const begunAt = handover.giveUpAt - config.transferMs;
   if (unapplied > 0 && at < begunAt + applyingMsMax) return [state, []];
@@ -258,7 +259,7 @@ export function transferTick(config: Config, state: Leader, at: Millis): Step {
 function isFarBehind(config: Config, state: Leader, candidate: NodeId): boolean {
   const { unapplied = 0, unappliedMs = 0 } = state.replies[candidate] ?? {};
   const lagMs = Math.max(unappliedMs, unapplied * transactionMsMin);
-  return !isStopping(state) && unapplied > unappliedMax && lagMs > config.lagMsMax;
+  return !isStopping(state) && lagClass({ unapplied, unappliedMs }) > 0 && lagMs > config.lagMsMax;
 }
 
 function isStopping({ pendingRequest }: Leader): boolean {

@@ -387,6 +387,7 @@ function toAnswer(
         term,
         held,
         unapplied,
+        unappliedMs: number(words, "unappliedMs", 0),
         trouble,
         ...unfit,
         ...policyWord(words),

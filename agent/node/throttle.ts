@@ -5,6 +5,7 @@
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isOperatorDelay, throttleMicros, throttleSteps } from "../../mysql/plans/plan_throttle.ts";
+import { inTransitMax } from "../../raft/priority.ts";
 import { acceptsWrites, type Leader, type State } from "../../raft/state.ts";
 import type { Clock, Database, Log } from "../ports.ts";
 import { type Backlog, openingMs } from "../status/downtime.ts";
@@ -20,11 +21,6 @@ export interface ThrottleOptions {
   readonly backlog: () => Pick<Backlog, "ms" | "left"> | null;
 }
 
-/**
- * A backlog up to this size does not throttle commits. So many can be in transit on a replica that
- * keeps up, and fewer commits would not shorten one large transaction.
- */
-const unthrottledMax = 16;
 /** The effect of a step shows in the replicas' heartbeat replies only after about this time. */
 const raiseEveryMs = 350;
 /** The delay falls more slowly than it rises, or the backlog would oscillate. */
@@ -80,7 +76,8 @@ export class Throttle {
       this.#step = 0;
       return;
     }
-    const share = backlog.left <= unthrottledMax ? 0 : backlog.ms / (budgetMs() - openingMs);
+    // Fewer commits would not shorten one large transaction.
+    const share = backlog.left <= inTransitMax ? 0 : backlog.ms / (budgetMs() - openingMs);
     if (share > 0.25) this.#calmSince = now;
     if (share > 0.5 && now - this.#raisedAt >= raiseEveryMs) {
       this.#step = Math.min(this.#step + (share > 1 ? 2 : 1), throttleSteps.length - 1);
@@ -115,5 +112,5 @@ export class Throttle {
 function isSuccessorBehind({ handover, replies }: Leader): boolean {
   const reply = handover === null ? undefined : replies[handover.candidate];
   if (reply === undefined) return false;
-  return reply.unapplied > unthrottledMax || reply.receivingFrom !== null && !reply.inStep;
+  return reply.unapplied > inTransitMax || reply.receivingFrom !== null && !reply.inStep;
 }

@@ -167,6 +167,7 @@ const messageSchema = v.variant("kind", [
     term: count,
     held: text,
     unapplied,
+    unappliedMs,
     priority,
     zone,
     trouble,

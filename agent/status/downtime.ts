@@ -8,6 +8,7 @@ import { acknowledges, isNeverPrimary, unreplicableSet } from "../../raft/peer_s
 import { answering } from "../../raft/describe.ts";
 import { ackers, quorum, toleratedFailures } from "../../raft/quorum.ts";
 import { acceptsWrites, type Leader, type State } from "../../raft/state.ts";
+import { staggerMs } from "../../raft/timing.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../../raft/types.ts";
 import { ApplyRate, longestMs, type RateSample } from "./apply_rate.ts";
 
@@ -61,8 +62,8 @@ export class DowntimeEstimator {
     if (backlogs === null) return null;
     const { best, possible, receiving } = backlogs;
     const worst = longest([best, ...possible]);
-    // The earliest election timer; they are spread over a quarter of the timeout.
-    const electionMs = 1.1 * config.electionMs;
+    // The earliest election timer; they are spread over a quarter of the stagger.
+    const electionMs = config.electionMs + 0.1 * staggerMs(config);
     // Appliers keep working during the election, but receivers need the new primary.
     const receivedMs = electionMs + receiving.ms;
     const totalMs = ({ ms }: Backlog) => Math.round(Math.max(receivedMs, ms) + openingMs);
