@@ -4,7 +4,7 @@ import {
   type RepositorySettings,
   settingsOf,
 } from "../../backup/repository/settings.ts";
-import { count, ms, path, text } from "../config/config_key.ts";
+import { count, flag, ms, path, text } from "../config/config_key.ts";
 import type { RuleFinding, RuleInput } from "../config/config_rules.ts";
 import type { Config } from "../config/config_shape.ts";
 import { scheduleProblem, scheduleWarning } from "./schedule.ts";
@@ -16,6 +16,10 @@ export const repository = {
     .doc("Backup directory or `s3://BUCKET/PREFIX`.", "Setting it enables point-in-time recovery."),
   s3Endpoint: text("s3-endpoint", "", "a URL").reload().doc("URL of the S3 service."),
   s3Region: text("s3-region", "us-east-1", "a region name").reload().doc("Region of the bucket."),
+  s3VirtualHosted: flag("s3-virtual-hosted", false).reload().doc(
+    "Puts the bucket in the host name.",
+  ),
+  s3CaFile: path("s3-ca-file", "").reload().doc("Additional CAs of the S3 service."),
   s3CredentialsFile: path("s3-credentials-file", "").reload().doc("AWS credentials file."),
   s3CredentialsCommand: text("s3-credentials-command", "", "a command").reload().secret()
     .doc("Command that prints credentials.", "Its output is that of an AWS credential_process."),

@@ -1,4 +1,5 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
+import { writeAtomically } from "../../lib/atomic_file.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
 
 export class DirectoryStore implements Store {
@@ -19,21 +20,13 @@ export class DirectoryStore implements Store {
       throw new Error(`${required} does not exist: create or mount the repository's directory`);
     }
     const path = `${this.#root}/${key}`;
-    const directory = parentOf(path);
-    await makeDirectory(directory);
-    const partial = `${directory}/.partial-${crypto.randomUUID()}`;
+    await makeDirectory(parentOf(path));
     try {
-      await Deno.writeFile(partial, content, { mode: 0o600, createNew: true });
-      await sync(partial);
-      // Unlike a rename, a link fails if the name exists, also on NFS.
-      await (ifAbsent ? Deno.link(partial, path) : Deno.rename(partial, path));
-      await sync(directory);
+      await writeAtomically(path, content, { replace: !ifAbsent });
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.AlreadyExists) return false;
       throw error;
-    } finally {
-      await unlessMissing(Deno.remove(partial));
     }
   }
 

@@ -1,10 +1,12 @@
 /** A repository in S3-compatible storage. Objects are small, so there are no multipart uploads to clean up. */
 import { AwsClient } from "aws4fetch";
+import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { messageOf } from "../../lib/message_of.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { openHttpsClient } from "../../lib/trust_store.ts";
 import { readCredentials } from "./s3_credentials.ts";
-import type { S3Location } from "./settings.ts";
+import { bucketUrl, type S3Location } from "./settings.ts";
 import type { Bytes, PutOptions, Store, StoredObject } from "./store.ts";
 
 /** Enough for one part of 16 MB at 140 kB/s. */
@@ -12,6 +14,25 @@ const transferMs = 120_000;
 const smallRequestMs = 20_000;
 const smallBytes = 2 ** 20;
 const firstRetryMs = 200;
+const notImplemented = 501;
+/** 409 is a conditional write that overlapped with another one. */
+const transientStatuses = [408, 409, 429];
+/** AWS sends these with status 400. */
+const transientCodes = [
+  "RequestTimeout",
+  "IncompleteBody",
+  "BadDigest",
+  "XAmzContentSHA256Mismatch",
+];
+const credentialCodes = [
+  "ExpiredToken",
+  "TokenRefreshRequired",
+  "InvalidToken",
+  "InvalidAccessKeyId",
+];
+
+/** By CA file. Stores share them, because a store is opened again after every failure and never closed. */
+const httpsClients = new Map<string | null, Deno.HttpClient>();
 
 interface S3Request {
   readonly method: "GET" | "PUT" | "DELETE";
@@ -25,6 +46,12 @@ interface S3Request {
 interface S3Response {
   readonly status: number;
   readonly body: Bytes;
+}
+
+/** The start of an object, from attempts whose connection broke. */
+interface Received {
+  chunks: Uint8Array[];
+  etag: string | null;
 }
 
 export class S3Store implements Store {
@@ -49,12 +76,15 @@ export class S3Store implements Store {
     const headers = {
       // The server verifies the upload against this checksum.
       "X-Amz-Content-Sha256": options.sha256 ?? createHash("sha256").update(body).digest("hex"),
+      // A bucket with Object Lock requires this one.
+      "Content-MD5": createHash("md5").update(body).digest("base64"),
       ...options.ifAbsent ? { "If-None-Match": "*" } : {},
     };
     const timeoutMs = body.length > smallBytes ? transferMs : smallRequestMs;
     const path = this.#path(key);
     const response = await this.#send({ method: "PUT", path, body, headers, timeoutMs });
     if (response.status === 412) return false;
+    if (response.status === notImplemented && options.ifAbsent) return await this.put(key, body);
     this.#accept(response, `write ${key}`);
     return true;
   }
@@ -97,42 +127,59 @@ export class S3Store implements Store {
     const code = errorCode(response);
     const fix = code === "NoSuchBucket"
       ? ": create the bucket"
-      : response.status === 403
+      : response.status === 403 || credentialCodes.includes(code)
       ? ": check the S3 credentials, their permissions and this host's clock"
       : response.status < 500
-      ? ": check s3-endpoint and s3-region"
+      ? ": check s3-endpoint, s3-region and s3-virtual-hosted"
       : "";
     const answer = `HTTP ${response.status} ${code}`.trim();
     throw new Error(`Cannot ${action} in bucket ${bucket}: ${endpoint} answered ${answer}${fix}`);
   }
 
   async #send(request: S3Request): Promise<S3Response> {
-    const { endpoint, bucket } = this.#location;
-    const { method, path, body = null, headers = {}, timeoutMs = smallRequestMs } = request;
+    const { method, path, body = null, timeoutMs = smallRequestMs } = request;
+    const url = `${bucketUrl(this.#location)}${path}`;
+    const received: Received = { chunks: [], etag: null };
     for (let attempt = 1;; attempt++) {
       const last = attempt >= this.#attempts;
-      const client = await this.#client();
-      const signed = await client.sign(`${endpoint}/${bucket}${path}`, { method, headers });
+      const headers = { ...request.headers, ...method === "GET" && rangeAfter(received) };
+      const signed = await (await this.#client()).sign(url, { method, headers });
+      const init = { method, body, headers: signed.headers, ...await this.#https() };
       try {
-        const response = await fetch(signed.url, {
-          method,
-          body,
-          headers: signed.headers,
-          redirect: "manual",
-          signal: AbortSignal.timeout(timeoutMs),
-        });
-        const { status } = response;
-        const content = new Uint8Array(await response.arrayBuffer());
-        // 409 is a conditional write that overlapped with another one.
-        if (last || (status < 500 && ![408, 409, 429].includes(status))) {
-          return { status, body: content };
-        }
+        const signal = AbortSignal.timeout(timeoutMs);
+        const answer = await fetch(signed.url, { ...init, signal, redirect: "manual" });
+        const response = await receive(answer, received);
+        if (last || !isTransient(response)) return response;
+        if (credentialCodes.includes(errorCode(response))) this.#signer = null;
       } catch (cause) {
-        const reason = messageOf((cause as Error).cause ?? cause).replace(/^.*\): /, "");
-        if (last) throw new Error(`Cannot reach ${endpoint}: ${reason}`);
+        if (last) throw this.#unreachable(cause);
       }
       await pause(firstRetryMs * 2 ** (attempt - 1));
     }
+  }
+
+  #unreachable(cause: unknown): Error {
+    const { endpoint, caFile } = this.#location;
+    // The next request reads the CA certificates again, in case one was added.
+    httpsClients.get(caFile)?.close();
+    httpsClients.delete(caFile);
+    const reason = messageOf((cause as Error).cause ?? cause).replace(/^.*\): /, "")
+      .replace(
+        "UnknownIssuer",
+        "unknown issuer: add its CA to the system's store, or set s3-ca-file",
+      );
+    return new Error(`Cannot reach ${endpoint}: ${reason}`);
+  }
+
+  async #https(): Promise<{ readonly client?: Deno.HttpClient }> {
+    const { endpoint, caFile } = this.#location;
+    if (new URL(endpoint).protocol !== "https:") return {};
+    if (!httpsClients.has(caFile)) {
+      const opened = await openHttpsClient(caFile, "s3-ca-file");
+      if (httpsClients.has(caFile)) opened.close();
+      else httpsClients.set(caFile, opened);
+    }
+    return { client: httpsClients.get(caFile)! };
   }
 
   async #client(): Promise<AwsClient> {
@@ -144,8 +191,36 @@ export class S3Store implements Store {
   }
 }
 
+function isTransient(response: S3Response): boolean {
+  const { status } = response;
+  return (status >= 500 && status !== notImplemented) || transientStatuses.includes(status) ||
+    [...transientCodes, ...credentialCodes].includes(errorCode(response));
+}
+
+function rangeAfter({ chunks, etag }: Received): Record<string, string> {
+  const offset = chunks.reduce((sum, { length }) => sum + length, 0);
+  return etag === null || offset === 0 ? {} : { Range: `bytes=${offset}-` };
+}
+
+/** Adds to `received` as the data arrives, so that the next attempt can continue there. */
+async function receive(response: Response, received: Received): Promise<S3Response> {
+  const { status, headers } = response;
+  if (!response.ok) return { status, body: await response.bytes() };
+  const continues = status === 206;
+  if (continues && headers.get("ETag") !== received.etag) {
+    received.etag = null;
+    await response.body?.cancel();
+    throw new Error("the object changed during its download");
+  }
+  if (!continues) received.chunks = [];
+  received.etag = headers.get("ETag");
+  for await (const chunk of response.body ?? []) received.chunks.push(chunk);
+  return { status, body: Buffer.concat(received.chunks) };
+}
+
 /** Only the code is shown, because the rest of an S3 error may repeat the credentials. */
-function errorCode({ body }: S3Response): string {
+function errorCode({ status, body }: S3Response): string {
+  if (status < 300) return "";
   return /<Code>(\w+)</.exec(new TextDecoder().decode(body.subarray(0, 2_000)))?.[1] ?? "";
 }
 

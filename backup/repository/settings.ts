@@ -5,6 +5,9 @@ export interface S3Location {
   readonly endpoint: string;
   readonly region: string;
   readonly bucket: string;
+  /** The bucket is part of the host name instead of the path. */
+  readonly virtualHosted: boolean;
+  readonly caFile: string | null;
   /** Empty, or ends with a slash. */
   readonly prefix: string;
   readonly credentials: { readonly file: string } | { readonly command: string };
@@ -25,6 +28,8 @@ export interface RepositoryOptions {
   readonly url: string;
   readonly s3Endpoint: string;
   readonly s3Region: string;
+  readonly s3VirtualHosted?: boolean;
+  readonly s3CaFile?: string;
   readonly s3CredentialsFile: string;
   readonly s3CredentialsCommand: string;
   readonly keyFile: string;
@@ -46,6 +51,9 @@ export function optionsProblem(
   if (endpoint === null || !/^https?:$/.test(endpoint.protocol) || endpoint.username !== "") {
     return { key: "s3-endpoint", fix: "must be a URL such as https://s3.example.com" };
   }
+  if (options.s3VirtualHosted && /^[\d.]+$|^\[/.test(endpoint.hostname)) {
+    return { key: "s3-virtual-hosted", fix: "needs a host name in s3-endpoint, not an IP address" };
+  }
   return (s3CredentialsFile === "") === (s3CredentialsCommand === "")
     ? { key: "s3-credentials-file", fix: "or s3-credentials-command must be set, but not both" }
     : null;
@@ -64,6 +72,8 @@ export function settingsOf(options: RepositoryOptions): RepositorySettings {
         endpoint: options.s3Endpoint.replace(/\/+$/, ""),
         region: options.s3Region,
         bucket,
+        virtualHosted: options.s3VirtualHosted ?? false,
+        caFile: options.s3CaFile || null,
         prefix: path === "" ? "" : `${path.slice(1)}/`,
         credentials: file === "" ? { command } : { file },
       },
@@ -75,4 +85,9 @@ export function settingsOf(options: RepositoryOptions): RepositorySettings {
 export function describeLocation(location: Location): string {
   if (location.kind === "directory") return location.path;
   return `s3://${location.bucket}/${location.prefix}`.replace(/\/$/, "");
+}
+
+/** Without a slash at the end. */
+export function bucketUrl({ endpoint, bucket, virtualHosted }: S3Location): string {
+  return virtualHosted ? endpoint.replace("://", `://${bucket}.`) : `${endpoint}/${bucket}`;
 }

@@ -9,7 +9,7 @@ export interface StoredObject {
 }
 
 export interface PutOptions {
-  /** Leaves an existing object unchanged. */
+  /** Leaves an existing object unchanged, if the storage supports conditional writes. */
   readonly ifAbsent?: boolean;
   /** Of the content, in hexadecimal, if the caller has already computed it. */
   readonly sha256?: string;

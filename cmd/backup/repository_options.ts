@@ -12,6 +12,8 @@ export function addRepositoryOptions(command: Tree): void {
     .option("--repository <url>", "Directory or s3://BUCKET/PREFIX")
     .option("--s3-endpoint <url>", "URL of the S3 service")
     .option("--s3-region <name>", "Region of the bucket")
+    .option("--s3-virtual-hosted", "Put the bucket in the host name")
+    .option("--s3-ca-file <file>", "Additional CAs of the S3 service")
     .option("--s3-credentials-file <file>", "AWS credentials file")
     .option("--s3-credentials-command <command>", "Command that prints the credentials")
     .option("--key-file <file>", "The age key of an encrypted repository");
@@ -23,6 +25,8 @@ export function repositoryFlagsOf(command: Tree): RepositoryFlags {
     "url",
     "s3Endpoint",
     "s3Region",
+    "s3VirtualHosted",
+    "s3CaFile",
     "s3CredentialsFile",
     "s3CredentialsCommand",
     "keyFile",
