@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { zstdCompressSync } from "node:zlib";
 import { formatLine } from "../../mysql/gtid.ts";
 import { fakeBinaryLog, insertEvents, payloadEvent, query } from "../../tests/fakes/binary_log.ts";
 import { otherUuid, uuid } from "../repository/fake_catalog.ts";
@@ -66,8 +68,9 @@ Deno.test("encrypted, empty and foreign files are refused", () => {
 Deno.test("a compressed transaction of any size names exactly its tables", async () => {
   for (const [rowBytes, count] of [[10, 1], [777, 5_000], [100_001, 700]] as const) {
     const orders = Array(count).fill(insertEvents("shop", "orders", rowBytes)).flat();
+    const content = Buffer.concat([...orders, ...insertEvents("shop", "last")]);
     assert.equal(
-      await summaryOf([payloadEvent([...orders, ...insertEvents("shop", "last")])]),
+      await summaryOf([payloadEvent(zstdCompressSync(content), content.length)]),
       "INSERT rows in shop.orders; INSERT rows in shop.last",
     );
   }

@@ -1,8 +1,8 @@
 /** Extracts the statements and changed tables of a transaction, for searching and for showing it. */
 import { Buffer } from "node:buffer";
-import { pipeline } from "node:stream/promises";
-import { createZstdDecompress, zstdDecompressSync } from "node:zlib";
+import { zstdDecompressSync } from "node:zlib";
 import { eventType, headerBytes, readHeader } from "../../mysql/binary_log/events.ts";
+import { decompress } from "../repository/streams.ts";
 import type { LogFile, Transaction } from "./log_file.ts";
 
 export interface Statement {
@@ -52,7 +52,7 @@ export async function statementsOf(
     if (!compressed) await collector.addEvents(frame);
     else if (bytes <= smallPayloadBytes) {
       await collector.addEvents([zstdDecompressSync(Buffer.concat([...frame]))]);
-    } else await pipeline(frame, createZstdDecompress(), (chunks) => collector.addEvents(chunks));
+    } else await collector.addEvents(decompress(ReadableStream.from(frame)));
   }
   return collector.statements;
 }

@@ -1,6 +1,4 @@
 /** Builds binary log files for tests, with only the events that xenon parses. */
-import { Buffer } from "node:buffer";
-import { zstdCompressSync } from "node:zlib";
 import { eventType, headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
 import { LogScan } from "../../mysql/binary_log/scan.ts";
 import { type LogEnd, TailReader } from "../../mysql/binary_log/tail.ts";
@@ -100,11 +98,9 @@ export function insertEvents(schema: string, table: string, rowBytes = 0): reado
   ];
 }
 
-/** What binlog_transaction_compression makes of these events. */
-export function payloadEvent(events: readonly Uint8Array[]): Uint8Array {
-  const content = Buffer.concat(events);
-  const fields = [2, 1, 0, 3, 9, 0xfe, ...bytesOf(content.length, 8), 0];
-  return event(eventType.payload, [...fields, ...zstdCompressSync(content)]);
+/** The event of binlog_transaction_compression, from a zstd frame and the size of its content. */
+export function payloadEvent(frame: Uint8Array, bytes: number): Uint8Array {
+  return event(eventType.payload, [2, 1, 0, 3, 9, 0xfe, ...bytesOf(bytes, 8), 0, ...frame]);
 }
 
 export function query(sql: string, undoable: boolean): Uint8Array {
