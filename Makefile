@@ -7,13 +7,20 @@ SHELL := /bin/bash
 # A backtrace line in Deno's errors would differ from machine to machine.
 unexport RUST_BACKTRACE
 export NO_COLOR := 1
-# An ordinary user has no sbin on the PATH, and gets missing programs from packaging/fetch_tools.sh.
+# An ordinary user has no sbin on the PATH. packaging/fetch_tools.sh unpacks missing programs into .cache.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/.cache/tools/bin
+# Caches stay in the checkout, unless the environment names others.
+export DENO_DIR ?= $(CURDIR)/.cache/deno
+export npm_config_cache ?= $(CURDIR)/.cache/npm
+export DENO_NO_UPDATE_CHECK := 1
 
 DENO := node_modules/.bin/deno
+RUN_TESTS = $(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),--lanes=$(LANES))
+# A build reports its commit, so a new commit outdates it.
+GIT_LOG := $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json agent/dashboard/assets.json \
-	$(wildcard packaging/*.*)
+	package.json $(wildcard packaging/*.*) $(GIT_LOG)
 PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redhat/* prometheus/* grafana/*)) \
 	$(wildcard docs/*.md docs/*/*) config.example.toml README.md CHANGELOG.md
 # The packages that this machine can build.
@@ -31,8 +38,9 @@ CALM ?= 0.5
 # If set, the workload also has 1 MB rows and long transactions.
 MIXED ?=
 
-.PHONY: help build ui compile deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
-	packages servers bench-settings bench-faults bench-beside bench-rate bench-downtime bench-rest \
+.PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
+	proof soak downloads packages servers bench-throughput bench-crashes \
+	bench-settings bench-faults bench-beside bench-rate bench-downtime bench-rest \
 	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
 
 help: ## List the targets.
@@ -59,21 +67,32 @@ try-deb: dist/xenon.deb ## Test the package on clean Debian 12 and 13; needs roo
 
 demo: dist/xenon ## Run a local three-node cluster through two failovers.
 	mysqld=$$(packaging/fetch_mysql.sh)
-	dist/xenon demo --mysqld "$$mysqld" --writers $(WRITERS)
+	XENON_HOME=$$PWD/.cache/demo dist/xenon demo --mysqld "$$mysqld" --writers $(WRITERS)
 
-test: $(DENO) ## Run the gate: static checks, unit tests, simulation and the main live tests.
-	@packaging/fetch_tools.sh
-	$(MAKE) --no-print-directory --jobs=3 --output-sync check servers \
-		$(if $(if $(PARTS),$(findstring package,$(PARTS)),$(filter 1,$(THOROUGH))),packages,build)
-	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	export XENON_PROGRAM=$$PWD/dist/xenon
-	$(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),--lanes=$(LANES)) $(PARTS)
+test: downloads dist/xenon ## Run static checks, unit tests, a simulation and a real cluster; installs nothing.
+	@export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
+	$(RUN_TESTS) $(PARTS)
 
+test-integration: ## Test faults, the dashboard, S3, HAProxy and MySQL 8.0; as root, installs packages.
 test-all: ## Run all tests, faults and MySQL versions; PARTS='faults series' selects, RESUME=1 resumes.
-	@$(MAKE) --no-print-directory test THOROUGH=1
+test-all: export THOROUGH := 1
+test-integration test-all: $(DENO)
+	@packaging/fetch_tools.sh
+	$(MAKE) --no-print-directory --jobs=2 --output-sync servers \
+		$(if $(if $(PARTS),$(findstring package,$(PARTS)),$(filter 1,$(THOROUGH))),packages,build)
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
+	$(RUN_TESTS) --suite=$@ $(PARTS)
 
-ok: check ## Run the pre-commit checks: static checks, unit tests and simulation.
-	$(DENO) run -A tests/run.ts tidy pure rest simulation
+ok: $(DENO) ## Run the pre-commit checks: static checks, unit tests and simulation.
+	@packaging/fetch_tools.sh shellcheck
+	$(RUN_TESTS) tidy pure rest simulation
+
+coverage: $(DENO) ## Measure what the unit tests cover; writes .cache/coverage/html.
+	@rm -rf .cache/coverage
+	$(RUN_TESTS) --coverage=.cache/coverage $(or $(PARTS),pure rest)
+	report=($(DENO) coverage --include='^file://$(CURDIR)/(agent|backup|cmd|lib|mysql|raft)/' .cache/coverage)
+	"$${report[@]}"
+	"$${report[@]}" --html
 
 sim: $(DENO) ## Run the simulator on all cores; SEEDS=100000 FROM=1 sets the range, SEED=7 traces one run.
 	$(DENO) run -A tests/sim/main.ts $(if $(SEED),--seed $(SEED)) \
@@ -113,6 +132,14 @@ bench-downtime: dist/xenon ## Measure failover downtime under load; BENCH='--run
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/downtime.ts $(BENCH)
 
+bench-throughput: dist/xenon ## Measure throughput with sysbench, which must be installed.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	$(DENO) run -A bench/throughput.ts $(BENCH)
+
+bench-crashes: dist/xenon ## Measure the downtime of repeated crashes of the primary.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	$(DENO) run -A bench/crashes.ts $(BENCH)
+
 bench-rest: dist/xenon ## Measure idle agents' CPU and memory; BENCH='--commit 4012f69' compares with a commit.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/idle.ts $(BENCH)
@@ -136,14 +163,14 @@ bench-rebuild-ssh: $(DENO) ## Measure a rebuild over ssh with the XtraBackup sta
 bench-start: dist/xenon ## Measure the start time of short commands.
 	$(DENO) run -A tests/start_bench.ts
 
-check: $(DENO)
-	$(DENO) fmt --check
-	$(DENO) lint
-	$(DENO) check .
-	$(DENO) run -A ui/build.ts --check
+check tidy: $(DENO)
+	$(RUN_TESTS) tidy
 
-tidy: $(DENO)
-	$(DENO) run -A tests/run.ts tidy
+# What `make test` needs. All of it goes into .cache.
+downloads: $(DENO)
+	@packaging/fetch_mysql.sh >/dev/null
+	packaging/fetch_tools.sh shellcheck
+	$(DENO) cache --quiet main.ts
 
 # Sequential, because each package build writes dist/SHA256SUMS.
 packages: dist/xenon

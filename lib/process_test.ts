@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "./process.ts";
+import { BackgroundChild } from "../tests/fakes/background_child.ts";
+import { FrozenTime } from "../tests/fakes/frozen_time.ts";
 
 Deno.test("run() returns the output and the exit code", async () => {
   const result = await run(["sh", "-c", "echo out; echo err >&2; exit 3"], { deadlineMs: 30_000 });
@@ -29,43 +31,38 @@ Deno.test("run() survives a child that never reads its input", async () => {
 });
 
 Deno.test("run() sends SIGTERM at the deadline", async () => {
-  const result = await run(["sleep", "30"], { deadlineMs: 100, termMs: 20_000 });
-  assert.deepEqual(result.ended, { how: "timeout", afterMs: 100, forced: false });
-  assert.ok(result.durationMs < 20_000, `${result.durationMs}`);
+  using time = new FrozenTime();
+  const running = run(["sleep", "600"], { deadlineMs: 100 });
+  await time.advance(100);
+  assert.deepEqual((await running).ended, { how: "timeout", afterMs: 100, forced: false });
 });
 
 Deno.test("run() kills a child that ignores SIGTERM", async () => {
-  const script = "trap '' TERM; echo deaf; while :; do sleep 0.05; done";
-  const result = await run(["sh", "-c", script], { deadlineMs: 2_000, termMs: 200 });
+  using time = new FrozenTime();
+  using child = new BackgroundChild({ ignoresTerm: true });
+  const running = run(["sh", "-c", `echo started; ${child.command}`], { deadlineMs: 2_000 });
+  await child.started();
+  const result = await time.advanceUntil(running);
   assert.deepEqual(result.ended, { how: "timeout", afterMs: 2_000, forced: true });
-  assert.equal(result.stdoutTail, "deaf\n");
+  assert.equal(result.stdoutTail, "started\n");
   assert.match(describeResult(result), /still running after 2000 ms and had to be killed/);
 });
 
 Deno.test("run() with ownSession also stops grandchildren", async () => {
-  const script = "sleep 314.159 & echo $!; wait";
-  const options = { deadlineMs: 2_000, termMs: 10_000, ownSession: true };
-  const result = await run(["sh", "-c", script], options);
-  assert.equal(result.ended.how, "timeout");
-  const grandchild = Number(result.stdoutTail);
-  assert.ok(grandchild > 1);
-  // A signal is delivered a moment after it was sent.
-  const endsAt = performance.now() + 30_000;
-  while (livesOn(grandchild)) assert.ok(performance.now() < endsAt, "the grandchild lives on");
+  using time = new FrozenTime();
+  using child = new BackgroundChild();
+  const running = run(["sh", "-c", child.command], { deadlineMs: 2_000, ownSession: true });
+  await child.started();
+  await time.advance(2_000);
+  await child.stopped();
+  assert.equal((await running).ended.how, "timeout");
 });
 
-function livesOn(pid: number): boolean {
-  try {
-    return !/\) [ZX] /.test(Deno.readTextFileSync(`/proc/${pid}/stat`));
-  } catch {
-    return false;
-  }
-}
-
 Deno.test("run() does not wait for a grandchild that keeps the pipe open", async () => {
-  const result = await run(["sh", "-c", "sleep 30 & echo done"], { deadlineMs: 60_000 });
+  using child = new BackgroundChild();
+  const result = await run(["sh", "-c", `${child.start}; echo done`], { deadlineMs: 60_000 });
   assert.equal(result.stdoutTail, "done\n");
-  assert.ok(result.durationMs < 20_000, `${result.durationMs}`);
+  assert.ok(child.running);
 });
 
 Deno.test("run() keeps the tail of long output and reports the truncation", async () => {
@@ -89,6 +86,7 @@ Deno.test("run() names the signal that ended a child", async () => {
 });
 
 Deno.test("run() stops the child when the signal is aborted", async () => {
+  using _time = new FrozenTime();
   const controller = new AbortController();
   const running = run(["sleep", "30"], { deadlineMs: 20_000, signal: controller.signal });
   controller.abort();

@@ -34,9 +34,9 @@ main() {
 # Compressing the runtime is by far the slowest step, so the result is cached.
 compress_runtime() {
   runtime_sum=$(sum_of "$1")
-  runtime_gz=.cache/deno-$runtime_sum.9.gz
+  runtime_gz=.cache/deno-$runtime_sum.gz
   [ -s "$runtime_gz" ] && return
-  gzip -9n <"$1" >"$scratch/runtime.gz"
+  gzip -n <"$1" >"$scratch/runtime.gz"
   mv -f "$scratch/runtime.gz" "$runtime_gz"
 }
 

@@ -157,10 +157,12 @@ run_apt() { APT_CONFIG="$work/apt.conf" apt-get -qq "$@" >>"$work/apt.log" 2>&1 
 # The archive URLs from all of apt's source files, best guess first. This also works before the first
 # "apt-get update", when apt has no indexes yet.
 archive_addresses() {
+  # As root, apt would otherwise write to /var/cache.
+  set -- -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o Debug::NoLocking=true
   # shellcheck disable=SC2016 # apt-get fills the placeholder, not the shell.
   {
-    apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 2>/dev/null
-    apt-get update --print-uris 2>/dev/null | sed -n "s|^'\\(.*/\\)dists/.*|\\1|p"
+    apt-get "$@" indextargets --format '$(REPO_URI)' 'Created-By: Packages' 2>/dev/null
+    apt-get "$@" update --print-uris 2>/dev/null | sed -n "s|^'\\(.*/\\)dists/.*|\\1|p"
   } |
     grep -E '^[a-z+]+:' | grep -Ev '^cdrom:|security' | awk '!seen[$0]++' | grep -E '/debian/?$' |
     head -n 3
@@ -198,7 +200,7 @@ prune() {
 
 # Each step is one rename. bin comes last, so bin/mysqld exists only if the installation is complete.
 publish() {
-  rm -rf "$cache/bin" "$cache/bin.new" "$cache/prefix"
+  rm -rf "${cache:?}/bin" "$cache/bin.new" "$cache/prefix"
   mkdir -p "$cache/bin.new"
   loader=$(find "$prefix" -name 'ld-linux*.so.*' -o -name 'ld64.so.*' | head -n 1)
   [ -n "$loader" ] || fail "Cannot find the loader among the unpacked files: remove \"$cache\"" \
@@ -218,6 +220,7 @@ publish() {
 
 # The loader's library path: every directory under $prefix that has shared libraries.
 library_folders() {
+  # shellcheck disable=SC2016 # The wrapper script expands the variable.
   (cd "$prefix" && find . -name '*.so.*' -printf '%h\n' | sort -u | sed 's|^\./||') |
     sed 's|^|$prefix/|' | paste -s -d :
 }

@@ -18,7 +18,7 @@ works() { timeout 20 "$program" version >/dev/null 2>&1; }
 if ! works; then
   [ -z "${XENON_WEED-}" ] || fail "XENON_WEED names \"$program\", which does not run"
   command -v micromamba >/dev/null 2>&1 ||
-    fail "SeaweedFS is missing; install micromamba, or run: XENON_WEED=/path/to/weed make test"
+    fail "SeaweedFS is missing; install micromamba, or run: XENON_WEED=/path/to/weed make test-integration"
   mkdir -p "$cache"
   exec 9>"$directory.lock"
   flock -w 600 9 || fail "Another run still holds \"$directory.lock\""
@@ -26,7 +26,7 @@ if ! works; then
     rm -rf "$directory"
     micromamba create --yes --quiet --root-prefix "$directory.packages" --prefix "$directory" \
       --override-channels --channel conda-forge seaweedfs=4.18 >"$directory.log" 2>&1 </dev/null ||
-      fail "Cannot download SeaweedFS (log: $directory.log); run: XENON_WEED=/path/to/weed make test"
+      fail "Cannot download SeaweedFS (log: $directory.log); run: XENON_WEED=/path/to/weed make test-integration"
     rm -rf "$directory.packages" "$directory.log"
   fi
 fi

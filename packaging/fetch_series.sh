@@ -29,7 +29,7 @@ main() {
   if is_series "$program"; then print_and_exit "$program"; fi
   command -v micromamba >/dev/null 2>&1 ||
     fail "Cannot download MySQL $series without micromamba (Debian has no package). Install micromamba" \
-      "and repeat, or run: $variable=/path/to/mysqld make test"
+      "and repeat, or run: $variable=/path/to/mysqld make test-integration"
   mkdir -p "$repository/.cache"
   # Another run may be unpacking it. The lock is released if its holder dies.
   exec 9>"$directory.lock"

@@ -1,8 +1,11 @@
 #!/bin/sh
-# Installs the programs that the tests need, from this machine's apt sources.
+# Provides the programs that the tests need, from this machine's apt sources.
 #
-# As root, it announces and installs the missing packages, without starting or enabling services. For other
-# users it unpacks them into .cache/tools in this repository, whose bin directory the Makefile adds to PATH.
+#     packaging/fetch_tools.sh [PROGRAM...]
+#
+# Named programs are unpacked into .cache/tools in this repository, whose bin directory the Makefile adds to PATH.
+# Without names it provides all programs. As root it then announces and installs the missing packages, without
+# starting or enabling services; for other users it unpacks those that work unpacked.
 # An unavailable program is not an error here: the tests that need it are skipped and listed.
 set -eu
 
@@ -34,6 +37,7 @@ chromium   install chromium
 knotd      unpack  knot
 nsupdate   unpack  bind9-dnsutils
 dig        unpack  bind9-dnsutils
+shellcheck unpack  shellcheck
 socat      unpack  socat
 faketime   install faketime
 fish       install fish
@@ -48,7 +52,8 @@ zsh        install zsh
 '
 
 main() {
-  if [ "$(id -u)" = 0 ]; then way=install; else way=unpack; fi
+  wanted=$*
+  if [ -z "$wanted" ] && [ "$(id -u)" = 0 ]; then way=install; else way=unpack; fi
   missing=$(list_missing)
   [ -n "$missing" ] || return 0
   command -v apt-get >/dev/null || give_up "there is no apt-get"
@@ -56,7 +61,7 @@ main() {
   exec 9>"$tools/lock"
   flock 9
   : >"$tools/apt.log"
-  [ "$way" = install ] || mkdir -p "$tools/apt/lists/partial" "$tools/apt/archives/partial"
+  [ "$way" = install ] || prepare_private_apt
   say "reading the package index"
   # Continue if one source is unreachable.
   run_apt apt-get update >>"$tools/apt.log" 2>&1 || true
@@ -75,6 +80,7 @@ give_up() {
 # The rows of the programs that are missing and that this user can install.
 list_missing() {
   printf '%s' "$programs" | while read -r program how names; do
+    case " ${wanted:-$program} " in *" $program "*) ;; *) continue ;; esac
     if [ "$how" = unpack ] || [ "$how" = "$way" ]; then
       command -v "$program" >/dev/null || echo "$program $how $names"
     fi
@@ -90,13 +96,27 @@ first_known() {
   done
 }
 
-# Without root, apt keeps its index and downloads in the cache, but still reads the system's package status.
+# Keeps apt's index, downloads and logs in the cache. It still reads the system's package status, but does not
+# run the system's hooks, which write to /var.
+prepare_private_apt() {
+  mkdir -p "$tools/apt/lists/partial" "$tools/apt/archives/partial"
+  cat >"$tools/apt/apt.conf" <<CONFIG
+#clear APT::Update;
+#clear APT::Install;
+#clear AptCli::Hooks;
+Dir::State::lists "$tools/apt/lists";
+Dir::State::extended_states "$tools/apt/extended_states";
+Dir::Cache "$tools/apt";
+Dir::Log "$tools/apt";
+Debug::NoLocking "true";
+Acquire::Languages "none";
+APT::Sandbox::User "$(id -un)";
+CONFIG
+}
+
 run_apt() {
-  if [ "$way" = install ]; then
-    "$@" </dev/null
-  else
-    "$@" -o "Dir::State::lists=$tools/apt/lists" -o "Dir::Cache=$tools/apt" -o Debug::NoLocking=true </dev/null
-  fi
+  [ "$way" = install ] || set -- "$@" --config-file "$tools/apt/apt.conf"
+  "$@" </dev/null
 }
 
 get_packages() {
@@ -151,4 +171,4 @@ unpack_packages() {
   rm -rf "$tools/apt"
 }
 
-main
+main "$@"

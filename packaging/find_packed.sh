@@ -1,3 +1,4 @@
+# shellcheck shell=sh disable=SC2154 # A part of launch.sh, which sets the variables.
 # The program and the runtime are appended to this script. Each is unpacked once into the cache, under a name
 # that contains its SHA-256.
 program_sum=@PROGRAM_SUM@ program_size=@PROGRAM_SIZE@

@@ -49,10 +49,12 @@ unset RUST_BACKTRACE
 
 @FIND@
 
+# shellcheck disable=SC2086,SC2154 # The options are meant to be split; the build inserts both paths above.
 case " $* " in
   # Deno's first analysis of a program takes 30 MB, which a long-running agent would never release.
   *" agent "*) "$runtime" cache $options "$program" >/dev/null 2>&1 || : ;;
 esac
+# shellcheck disable=SC2086
 exec "$runtime" run $options --cached-only --v8-flags=$v8_flags -A "$program" "$@"
 # Binary data may follow.
 exit 126

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Functions shared by all package builds. Source this file in the repository's root.
 
 # The npm package `deno` is only a launcher. The binary is in a separate package for each platform.
@@ -39,7 +40,7 @@ sum_of() {
 
 # write_sums DIRECTORY: writes SHA256SUMS for all build outputs in it.
 write_sums() (
-  cd "$1"
+  cd "$1" || exit
   find . -maxdepth 1 -type f -name 'xenon*' -printf '%P\n' | LC_ALL=C sort | xargs sha256sum >SHA256SUMS
 )
 
@@ -69,7 +70,7 @@ lay_out_tree() {
   documents=$1/usr/share/doc/xenon
   manual=$1/usr/share/man/man1
   mkdir -p "$1/usr/lib/xenon" "$1/usr/bin" "$documents/examples" "$manual"
-  install -m 755 "$runtime" "$1/usr/lib/xenon/deno"
+  install -m 755 "${runtime:?}" "$1/usr/lib/xenon/deno"
   bundle_program "$runtime" "$program"
   write_launcher <packaging/find_installed.sh >"$1/usr/bin/xenon"
   chmod 755 "$1/usr/bin/xenon"
@@ -100,7 +101,7 @@ lay_out_tree() {
 
 # completion SHELL FILE: FILE is relative to /usr/share.
 completion() {
-  file=$root/usr/share/$2
+  file=${root:?}/usr/share/$2
   mkdir -p "$(dirname -- "$file")"
   "$runtime" run --quiet --no-config -A "$program" completion "$1" >"$file"
 }

@@ -1,6 +1,20 @@
-/** The program as a black box: a child process that talks to agents over real sockets. */
+/** Commands with their real files and sockets, in this process and with the time frozen. */
 import assert from "node:assert/strict";
-import { secretText, withAgents, writeSecret, xenon } from "./fakes/agents.ts";
+import type { Programs } from "../cmd/ports.ts";
+import { openCluster } from "../cmd/real/cluster.ts";
+import { createWorld } from "../cmd/real/world.ts";
+import { run } from "../cmd/run.ts";
+import { secretText, withAgents, writeSecret } from "./fakes/agents.ts";
+import { FrozenTime, until } from "./fakes/frozen_time.ts";
+
+/** The commands under test use no other program. */
+const programs = { openCluster } as Programs;
+const world = { ...createWorld("1.0.0"), colour: false, columns: null, env: () => undefined };
+
+async function xenon(words: readonly string[], workingDirectory = "/") {
+  using _time = new FrozenTime();
+  return await run(words, { world: { ...world, workingDirectory }, programs });
+}
 
 Deno.test("xenon cluster status prints the table of three agents and exits with 0", async () => {
   await withAgents(async ({ members, config }) => {
@@ -15,13 +29,23 @@ Deno.test("xenon cluster status does not hang on a host that accepts and never a
   await withAgents(async ({ members, config, freeze }) => {
     const [, second = ""] = members;
     await freeze(second);
-    const startedAt = performance.now();
+    using time = new FrozenTime();
     const words = ["cluster", "status", "--config", config, "--timeout", "0.5"];
-    const { code, stdout } = await xenon(words);
+    const answered = new Set<string>();
+    const observed: typeof openCluster = async (found) => {
+      const cluster = await openCluster(found);
+      return {
+        ...cluster,
+        call: (id, call) => cluster.call(id, call).finally(() => answered.add(id)),
+      };
+    };
+    const outcome = run(words, { world, programs: { ...programs, openCluster: observed } });
+    await until(() => answered.size === 2);
+    await time.advance(500);
+    const { code, stdout } = await outcome;
     assert.equal(code, 3);
     assert.match(stdout, /\| UNKNOW /);
     assert.match(stdout, new RegExp(`\n${second}: no status: .*did not answer within 500 ms\n`));
-    assert.ok(performance.now() - startedAt < 20_000, "well below any network timeout");
   });
 });
 

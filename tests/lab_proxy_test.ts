@@ -10,9 +10,7 @@ Deno.test("the demo reaches its agents when http_proxy is set", async () => {
   await using proxy = Deno.serve(local, () => new Response("", { status: 502 }));
   const script = `import { AgentClient } from "${lab}agent_client.ts";
     const agent = new AgentClient("127.0.0.1:${agent.addr.port}");
-    let healthy = false;
-    for (let tries = 0; tries < 20 && !healthy; tries++) healthy = await agent.healthy();
-    console.log(String(healthy));`;
+    console.log(String(await agent.healthy()));`;
   const variables = [`http_proxy=http://127.0.0.1:${proxy.addr.port}`, "no_proxy=", "NO_PROXY="];
   const result = await run(["env", ...variables, Deno.execPath(), "eval", script], {
     deadlineMs: 60_000,

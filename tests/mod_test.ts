@@ -13,10 +13,15 @@ async function deno(args: readonly string[], env: Readonly<Record<string, string
 }
 
 Deno.test("the library's documented examples run unchanged against agents", async () => {
-  await withAgents(async ({ members: [agent = ""] }) => {
+  await withAgents(async ({ members: [agent = ""], directory }) => {
     const files = ["mod.ts", "agent/rpc/client.ts"];
     const env = { XENON_AGENT: agent, XENON_SECRET: secretText };
-    const { success, text } = await deno(["test", "--doc", "-A", ...files], env);
+    // The examples use the default timeout. tests/static_test.ts checks their types.
+    const freeze =
+      `import { FrozenTime } from "file://${root}tests/fakes/frozen_time.ts"; new FrozenTime();`;
+    Deno.writeTextFileSync(`${directory}/freeze.ts`, freeze);
+    const flags = ["--doc", "--no-check", "-A", `--preload=${directory}/freeze.ts`];
+    const { success, text } = await deno(["test", ...flags, ...files], env);
     assert.equal(success, true, text);
     assert.match(text, /\b3 passed \| 0 failed/);
     assert.match(text, /writes go to 127\.0\.0\.1:\d+\n/);
@@ -39,7 +44,7 @@ Deno.test("a client distinguishes a frozen agent, a stopped agent and a wrong se
   await withAgents(async ({ members: [first = "", second = ""], freeze }) => {
     // The file's text has a line break at its end.
     using client = createClient({ secret: `${secretText}\n` });
-    const { id, mysql } = await client.status(first);
+    const { id, mysql } = await client.status(first, { deadlineMs: 30_000 });
     assert.equal(id, first);
     assert.equal(gtid.isEmpty(gtid.parse(mysql.executed)), false);
     using stranger = createClient({ secret: "the secret of another cluster" });

@@ -6,7 +6,7 @@ import { skippable, whyMissing } from "./programs.ts";
 
 /** Long enough to start from source on a busy machine. */
 const shownMsMax = 60_000;
-const program = `${Deno.execPath()} run -A --quiet ${main}`;
+const program = `${Deno.execPath()} run -A --quiet ${main} --timeout 60`;
 
 for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
   Deno.test({

@@ -1,6 +1,6 @@
 /** Checks for the programs and privileges that some tests need, and skips tests without them. */
 
-const whyNotRoot = "it needs root; run: sudo make test";
+const whyNotRoot = "it needs root; run: the same make target with sudo";
 
 /**
  * The name and `ignore` of a test or step, which is skipped unless `reason` is null. The runner lists the

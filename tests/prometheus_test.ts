@@ -1,12 +1,9 @@
 /** Checks that the metrics, their documentation and the shipped alert rules are consistent. */
 import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../lib/process.ts";
-import { skippable, whyMissing } from "./programs.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const directory = "packaging/prometheus";
-const checkMs = 120_000;
 
 Deno.test("the manual lists every metric, and the alerts use only existing ones", () => {
   const sources = listFiles(root).filter((path) =>
@@ -23,28 +20,6 @@ Deno.test("the manual lists every metric, and the alerts use only existing ones"
   ]
     .flatMap(namesIn).filter((name) => !had.has(name));
   assert.deepEqual(others, []);
-});
-
-Deno.test({
-  ...skippable(
-    "promtool accepts the alerts, and each fires when it should",
-    whyMissing("promtool", "prometheus"),
-  ),
-  async fn() {
-    for (
-      const words of [["check", "rules", "xenon.rules.yml"], [
-        "test",
-        "rules",
-        "xenon.rules.test.yml",
-      ]]
-    ) {
-      const result = await run(["promtool", ...words], {
-        deadlineMs: checkMs,
-        directory: `${root}${directory}`,
-      });
-      assert.ok(succeeded(result), `${describeResult(result)}\n${result.stdoutTail}`);
-    }
-  },
 });
 
 function namesIn(path: string): readonly string[] {

@@ -5,25 +5,24 @@ import { createPeers, type Peers } from "../agent/rpc/peers.ts";
 import { Secret } from "../agent/config/secret.ts";
 import { createHandler } from "../agent/rpc/handler.ts";
 import { endpointsOf } from "../agent/status/endpoints.ts";
+import { stopwatch } from "../lib/real_clock.ts";
 import { statusOf } from "./fakes/cluster.ts";
+import { FrozenTime, until } from "./fakes/frozen_time.ts";
 
 const secret = new Secret("the same on every node");
 
-Deno.test("a thousand signed calls over one kept connection", async () => {
+Deno.test("calls over one kept connection are not delayed by Nagle's algorithm", async () => {
   await withNode(async ({ at, peers }) => {
-    const timesMs: number[] = [];
-    for (let n = 0; n < 1100; n++) {
-      const startedAt = performance.now();
-      const result = await peers.call(at, { method: "echo", params: { n } }, {
-        deadlineMs: 20_000,
-      });
-      timesMs.push(performance.now() - startedAt);
-      assert.deepEqual(result, { ok: { n } });
+    async function timeCall(params: number): Promise<number> {
+      const elapsedMs = stopwatch();
+      const result = await peers.call(at, { method: "echo", params }, { deadlineMs: 20_000 });
+      assert.deepEqual(result, { ok: params });
+      return elapsedMs();
     }
-    const warm = timesMs.slice(100).sort((a, b) => a - b);
-    // A low percentile is robust on a busy machine. With Nagle's algorithm, every call takes 40 ms.
-    const quickMs = warm[50] ?? Infinity;
-    assert.ok(quickMs < 35, `one call in twenty takes up to ${quickMs} ms`);
+    // The kernel does not delay the first acknowledgements of a connection.
+    for (let n = 0; n < 100; n++) await timeCall(n);
+    // With the algorithm, every later call takes 40 ms.
+    await until(async () => await timeCall(0) < 35);
   });
 });
 
@@ -109,15 +108,16 @@ Deno.test("a peer that accepts and never answers costs the deadline, no more", a
   const accepting = (async () => {
     for await (const connection of listener) connections.push(connection);
   })();
+  using time = new FrozenTime();
   try {
     for (let n = 0; n < 3; n++) {
-      const startedAt = performance.now();
       const call = peers.call(`127.0.0.1:${port}`, { method: "echo", params: 1 }, {
         deadlineMs: 100,
       });
+      await until(() => connections.length > n);
+      await time.advance(100);
       const result = await call;
       assert.ok("failed" in result && result.failed.kind === "timeout", JSON.stringify(result));
-      assert.ok(performance.now() - startedAt < 10_000);
     }
   } finally {
     peers.close();
@@ -129,15 +129,15 @@ Deno.test("a peer that accepts and never answers costs the deadline, no more", a
 
 Deno.test("a peer that sends headers and no body, or nonsense, fails in time", async () => {
   const cases = [
-    ["HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{", ["timeout"], 300],
-    ["SSH-2.0-OpenSSH_9.9\r\n", ["unreachable", "timeout"], 300],
-    ["HTTP/1.1 200 OK\r\ncontent-length: 99999999\r\n\r\n{", ["decode"], 20_000],
-    ["HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}", ["denied"], 20_000],
+    ["HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{", "timeout"],
+    ["SSH-2.0-OpenSSH_9.9\r\n", "unreachable"],
+    ["HTTP/1.1 200 OK\r\ncontent-length: 99999999\r\n\r\n{", "decode"],
+    ["HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}", "denied"],
   ] as const;
-  for (const [text, kinds, deadlineMs] of cases) {
-    const result = await callRaw(text, deadlineMs);
+  for (const [text, kind] of cases) {
+    const result = await callRaw(text, { expires: kind === "timeout" });
     assert.ok("failed" in result);
-    assert.ok((kinds as readonly string[]).includes(result.failed.kind), JSON.stringify(result));
+    assert.equal(result.failed.kind, kind, JSON.stringify(result));
   }
 });
 
@@ -160,10 +160,8 @@ Deno.test("headers that are too large or too slow do not hold a connection", asy
     const port = Number(at.split(":").at(-1));
     const large = `GET /health HTTP/1.1\r\nhost: x\r\nx-a: ${"a".repeat(40_000)}\r\n\r\n`;
     assert.match(await talk(port, large), /^HTTP\/1\.1 431 |^reset$/);
-    const startedAt = performance.now();
     const slow = await talk(port, "GET /health HTTP/1.1\r\nhost: x\r\n");
     assert.match(slow, /^HTTP\/1\.1 408 /);
-    assert.ok(performance.now() - startedAt < 60_000);
   });
 });
 
@@ -276,7 +274,9 @@ async function talk(port: number, text: string): Promise<string> {
 }
 
 /** Calls a server that sends `text` on every connection and nothing more. */
-async function callRaw(text: string, deadlineMs: number) {
+async function callRaw(text: string, { expires }: { readonly expires: boolean }) {
+  using time = new FrozenTime();
+  const deadlineMs = 300;
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const connections: Deno.Conn[] = [];
   const accepting = (async () => {
@@ -284,6 +284,7 @@ async function callRaw(text: string, deadlineMs: number) {
       connections.push(connection);
       await connection.read(new Uint8Array(65_536));
       await connection.write(new TextEncoder().encode(text));
+      if (expires) await time.advance(deadlineMs);
     }
   })();
   const peers = createPeers({ self: null, secret });

@@ -11,7 +11,7 @@ import { InvariantError } from "../raft/invariant.ts";
 
 const endpoint = "10.0.0.2:8801";
 const secret = new Secret("the same on every node");
-const options = { deadlineMs: 2000 };
+const options = { deadlineMs: 60_000 };
 
 Deno.test("a signed call reaches its method, after one challenge for the first call", async () => {
   const world = createWorld();

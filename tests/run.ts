@@ -1,7 +1,8 @@
 /**
- * The test runner. Without names it runs the gate; with THOROUGH=1, every file and every variant.
+ * The test runner. Without names it runs a whole suite. THOROUGH=1 adds the slow variants of tests.
  *
- *     deno run -A tests/run.ts [--resume] [--lanes=N] [--results=DIRECTORY] [PART | FILE]...
+ *     deno run -A tests/run.ts [--suite=NAME] [--resume] [--lanes=N] [--results=DIRECTORY]
+ *         [--coverage=DIRECTORY] [PART | FILE]...
  */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
@@ -10,7 +11,7 @@ import { allPorts, portsVariable } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/message_of.ts";
 import { thorough } from "./live/support/thorough.ts";
 import { execute, type Lane } from "./run/execute.ts";
-import { exclusive, type Job, onlyComputes, select } from "./run/suite.ts";
+import { exclusive, type Job, select, suites } from "./run/suite.ts";
 import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
 
@@ -20,17 +21,17 @@ const root = new URL("../", import.meta.url).pathname;
  * and so stay responsive with one lane more than there are cores.
  */
 const lanesDefault = Math.min(4, navigator.hardwareConcurrency + (Deno.uid() === 0 ? 1 : 0));
+const progressMs = 30_000;
 
 /** Lines of a log that say nothing about its failure. */
 const unremarkable = /^(running \d+ tests? from |.* \.\.\. (ok|ignored) ).*\n/gm;
 
-interface Context {
+interface Context extends Omit<Lane, "ports"> {
   /** The directory for the log and the report of each job. */
   readonly results: string;
   /** Identifies the sources and the mode; a report is resumed only with the same one. */
   readonly fingerprint: string;
   readonly resume: boolean;
-  readonly stop: AbortSignal;
 }
 
 try {
@@ -45,16 +46,20 @@ async function main(): Promise<number> {
     args: Deno.args,
     allowPositionals: true,
     options: {
+      suite: { type: "string", default: thorough ? "test-all" : "test" },
+      coverage: { type: "string" },
       resume: { type: "boolean", default: false },
       lanes: { type: "string", default: String(lanesDefault) },
       results: { type: "string", default: `${root}.cache/test-results` },
     },
   });
   if (!/^[1-9]\d?$/.test(values.lanes)) throw new RangeError("--lanes takes a number from 1 to 99");
+  const suite = suites.find((name) => name === values.suite);
+  if (suite === undefined) throw new RangeError(`--suite takes one of ${suites.join(", ")}`);
   const startedAt = performance.now();
   const files = listFiles(root);
   const tests = files.filter((path) => path.endsWith("_test.ts"));
-  const { jobs, omitted } = select(tests, { names, all: thorough });
+  const jobs = select(tests, { names, suite });
   const stop = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) {
     Deno.addSignalListener(name, () => stop.abort());
@@ -62,44 +67,44 @@ async function main(): Promise<number> {
   const results = resolve(values.results);
   Deno.mkdirSync(results, { recursive: true });
   print(`== ${jobs.length} jobs in ${values.lanes} lanes, logs in ${results}`);
-  const { resume } = values;
-  const context = { results, fingerprint: fingerprintOf(files), resume, stop: stop.signal };
+  const { resume, coverage } = values;
+  const fingerprint = fingerprintOf(files);
+  const context = { results, fingerprint, resume, coverage, stop: stop.signal };
   const reports = await runAll(jobs, Number(values.lanes), context);
   const ci = !["", "0", "false"].includes(Deno.env.get("CI") ?? "");
-  const { text, success } = summarize({ reports, omitted, ci, seconds: secondsSince(startedAt) });
+  const { text, success } = summarize({ reports, suite, ci, seconds: secondsSince(startedAt) });
   if (stop.signal.aborted) print("\nINTERRUPTED: add RESUME=1 to the make command to continue");
   print(`\n${text}`);
   return success && !stop.signal.aborted ? 0 : 1;
 }
 
-/** Jobs that only compute have an extra lane, in which they use the CPU time that the servers leave. */
 async function runAll(jobs: readonly Job[], lanes: number, context: Context): Promise<Report[]> {
-  const computing = jobs.filter(({ part }) => onlyComputes(part));
   const last = jobs.filter(({ name }) => exclusive.includes(name));
-  const waiting = jobs.filter((job) => !computing.includes(job) && !last.includes(job));
+  const waiting = jobs.filter((job) => !last.includes(job));
   const reports: Report[] = [];
   const [firstPort = allPorts.first, ports = allPorts.count] =
     Deno.env.get(portsVariable)?.split("+").map(Number) ?? [];
-  const portCount = Math.floor(ports / (lanes + 1));
+  const portCount = Math.floor(ports / lanes);
+  const running = new Set<string>();
+  const progress = setInterval(() => print(`   running: ${[...running].join(", ")}`), progressMs);
   const lane = async (number: number, next: () => Job | undefined) => {
     const own = { ...context, ports: `${firstPort + number * portCount}+${portCount}` };
     for (let job = next(); job !== undefined && !context.stop.aborted; job = next()) {
+      running.add(job.name);
       const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, own);
+      running.delete(job.name);
       reports.push(report);
       const failed = report.failure !== null;
       if (failed) print(Deno.readTextFileSync(report.logPath).replace(unremarkable, ""));
       const counts = `${report.passed} passed, ${report.skips.length} skipped, ${report.seconds} s`;
-      print(`== ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`);
+      print(
+        `== ${reports.length}/${jobs.length} ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`,
+      );
     }
   };
-  await Promise.all([
-    lane(lanes, () => computing.shift()),
-    ...Array.from(
-      { length: lanes },
-      (_, at) => lane(at, () => waiting.shift() ?? computing.shift()),
-    ),
-  ]);
+  await Promise.all(Array.from({ length: lanes }, (_, at) => lane(at, () => waiting.shift())));
   await lane(0, () => last.shift());
+  clearInterval(progress);
   return reports;
 }
 

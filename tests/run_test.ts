@@ -1,7 +1,7 @@
 /** The runner as `make test` starts it, on test files that fail in chosen ways. */
 import assert from "node:assert/strict";
 import { readResult } from "./run/result.ts";
-import { exclusive, gate, rootless, select } from "./run/suite.ts";
+import { essential, exclusive, integration, rootless, select, type Suite } from "./run/suite.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -122,14 +122,20 @@ Deno.test("a process that reports no failure and no test counts as failed", () =
 Deno.test("the full suite runs every file once, also a new one that no list names", () => {
   const added = "tests/live/new_test.ts";
   const files = [...listFiles(root).filter((path) => path.endsWith("_test.ts")), added].sort();
-  const pathsOf = (all: boolean) => select(files, { names: [], all }).jobs.flatMap((j) => j.paths);
-  assert.deepEqual(pathsOf(true).sort(), files);
-  const { omitted } = select(files, { names: [], all: false });
-  assert.ok(omitted.includes(added));
-  assert.deepEqual([...pathsOf(false), ...omitted].sort(), files);
+  const pathsOf = (suite: Suite) => select(files, { names: [], suite }).flatMap((job) => job.paths);
+  assert.deepEqual(pathsOf("test-all").sort(), files);
+  assert.deepEqual(pathsOf("test-integration"), integration);
+  const short = new Set(pathsOf("test"));
   assert.deepEqual(
-    [...gate, ...rootless, ...exclusive].filter((path) => !files.includes(path)),
+    files.filter((path) => short.has(path) === path.startsWith("tests/live/")),
+    [...essential, "tests/sim/injected_test.ts"].sort(),
+  );
+  assert.deepEqual(
+    [...essential, ...integration, ...rootless, ...exclusive].filter((path) =>
+      !files.includes(path)
+    ),
     [],
   );
-  assert.throws(() => select(files, { names: ["fault"], all: true }), /one of tidy, faults/);
+  assert.throws(() => select(files, { names: ["fault"], suite: "test" }), /one of tidy, faults/);
+  assert.throws(() => select(files, { names: ["faults"], suite: "test" }), /use make test-all/);
 });

@@ -18,6 +18,7 @@ const releases = [
   ...["9.0.0", "9.5.0", "9.7.4"],
 ].map(version);
 
+const sources = sourceTexts(root);
 const said = await Promise.all(releases.map(async (of) => ({ of, texts: await saidTo(of) })));
 
 /** Human-readable messages that mention statements. */
@@ -42,9 +43,7 @@ const askedFor = new Set([
 
 Deno.test("version-specific SQL appears only in version-aware code", () => {
   const asked = new Set(said.flatMap(({ texts }) => Object.keys(texts)));
-  const wrong = sourceTexts(root).filter(({ path }) =>
-    !asked.has(path) && path !== "mysql/capabilities.ts"
-  )
+  const wrong = sources.filter(({ path }) => !asked.has(path) && path !== "mysql/capabilities.ts")
     .flatMap(complaints);
   assert.deepEqual([...new Set(wrong)], []);
 });
@@ -66,7 +65,7 @@ Deno.test("version-aware functions return SQL that each release accepts", () => 
 const starters = /^backup\/(start_once|scratch_server)\.ts$/;
 
 Deno.test("a server is started only with options that its release has", () => {
-  const written = sourceTexts(root).filter(({ path, text }) =>
+  const written = sources.filter(({ path, text }) =>
     starters.test(path) && text.startsWith("--") && !text.startsWith(`--${hole}`)
   ).map(({ text }) => text);
   assert.ok(written.length > 20);
@@ -108,6 +107,8 @@ function complaints({ path, text }: SourceText): readonly string[] {
       `${path}: whose name is filled in? Add the function to tests/sql_versions/statements.ts: ${text}`,
     ];
   }
+  // Other texts matter only if they name a statement, which is in capitals.
+  if (!isStatement && !/[A-Z]{2}/.test(text)) return [];
   const only = saidOnlyTo[path];
   for (const of of releases) {
     if (only !== undefined && !has(of, only)) continue;

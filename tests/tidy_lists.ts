@@ -168,9 +168,8 @@ export const impureFiles: readonly string[] = [
   "ui/",
 ];
 
-const impureFakes = ["agents", "kernel", "restore", "vip_host"].map((name) =>
-  `tests/fakes/${name}.ts`
-);
+const impureFakes = ["agents", "background_child", "frozen_time", "kernel", "restore", "vip_host"]
+  .map((name) => `tests/fakes/${name}.ts`);
 
 /** True for a file that must run without any permission. A test counts as the file that it tests. */
 export function isPure(path: string): boolean {

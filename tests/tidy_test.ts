@@ -44,7 +44,7 @@ const leftovers = new RegExp(
 );
 
 const files = listFiles(root);
-const sources = files.filter((path) => path.endsWith(".ts"));
+const sources = files.filter(isSource);
 const texts = new Map(files.filter(isText).map((path) => [path, read(path)]));
 
 Deno.test("every import points to a lower layer", () => {
@@ -84,7 +84,7 @@ Deno.test("files are named in snake case and stay below their size", () => {
     const name = path.split("/").at(-1) ?? "";
     const lines = (texts.get(path) ?? "").split("\n").length - 1;
     return [
-      ...(/^[a-z0-9_]+\.ts$/.test(name) ? [] : [`${path} is not snake_case`]),
+      ...(/^[a-z0-9_]+\.tsx?$/.test(name) ? [] : [`${path} is not snake_case`]),
       ...(lines <= fileLinesMax ? [] : [`${path} has ${lines} lines, the most is ${fileLinesMax}`]),
     ];
   }));
@@ -151,7 +151,7 @@ function importProblem(path: string, target: string): string {
   const from = directoryOf(path);
   if (from === "tests" || from === "packaging") return "";
   if (path === "mod.ts" || (from === "bench" && target === "mod.ts")) return "";
-  if (!target.endsWith(".ts")) {
+  if (!isSource(target)) {
     const foreign = from === "raft" && !path.endsWith("_test.ts");
     return foreign ? `${path} imports ${target}, raft imports nothing` : "";
   }
@@ -168,7 +168,7 @@ function importProblem(path: string, target: string): string {
 function isPureImport(path: string, target: string): boolean {
   if (target.endsWith(".json")) return true;
   if (target === "node:crypto") return pureCrypto.test(texts.get(path) ?? "");
-  return target.endsWith(".ts") ? isPure(target) : pureLibraries.has(target);
+  return isSource(target) ? isPure(target) : pureLibraries.has(target);
 }
 
 /** What a file imports at run time: paths from the root for our files, bare names otherwise. */
@@ -204,13 +204,17 @@ function findings(pattern: RegExp): readonly string[] {
   );
 }
 
+function isSource(path: string): boolean {
+  return /\.tsx?$/.test(path);
+}
+
 function isAddress(host: string): boolean {
   return /^\d+\.\d+\.\d+\.\d+$/.test(host);
 }
 
 /** Files written for this project; not lock files or the license. */
 function isText(path: string): boolean {
-  return /\.(ts|sh|md|toml|json|txt|service)$|^\.ci\/run$|^Makefile$/.test(path);
+  return /\.(tsx?|css|html|sh|md|toml|json|txt|service)$|^\.ci\/run$|^Makefile$/.test(path);
 }
 
 function read(path: string): string {

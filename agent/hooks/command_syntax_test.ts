@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 import { parseConfig } from "../config/config.ts";
 import { checkCommandSyntax } from "./command_syntax.ts";
 
@@ -9,6 +10,7 @@ async function judge(name: string, command: string) {
 }
 
 Deno.test("a command with a syntax error is named but never quoted", async () => {
+  using _time = new FrozenTime();
   const good = "test ! -e /etc/stay || { echo 'month end'; exit 1; }";
   const none = { problems: [], warnings: [] };
   for (const name of ["leader-check-command", "switchover-check-command", "leader-start-command"]) {
@@ -30,6 +32,7 @@ Deno.test("a command with a syntax error is named but never quoted", async () =>
 });
 
 Deno.test("an invalid start or stop command is only a warning, as 0.1.0 accepted it", async () => {
+  using _time = new FrozenTime();
   for (const name of ["leader-start-command", "leader-stop-command"]) {
     const { problems, warnings } = await judge(name, "echo 's3cret");
     const because = "unexpected EOF while looking for matching `''";

@@ -1,8 +1,10 @@
 /** The environment, timeouts and results of hook commands. */
 import assert from "node:assert/strict";
 import { createHooks } from "./runner.ts";
+import { BackgroundChild } from "../../tests/fakes/background_child.ts";
+import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 
-const limitMs = 10_000;
+const limitMs = 60_000;
 const shortMs = 200;
 const unchecked = { checks: { leader: null, handover: null }, checkMs: 10_000 };
 const none = { start: null, stop: null, limitMs };
@@ -63,13 +65,18 @@ Deno.test("shell diagnostics are never reported, because they quote the command"
 });
 
 Deno.test("a command that times out is killed with all its children", async () => {
-  const file = await Deno.makeTempFile();
-  const stop = `sleep 60 & echo $! > ${file}; wait`;
-  const hooks = createHooks(() => ({ ...unchecked, start: null, stop, limitMs: shortMs }));
-  await assert.rejects(hooks.leaderStop({}), /was still running after 200 ms/);
-  const child = Number(await Deno.readTextFile(file));
-  await gone(child);
-  await Deno.remove(file);
+  using time = new FrozenTime();
+  using child = new BackgroundChild();
+  const hooks = createHooks(() => ({
+    ...unchecked,
+    ...none,
+    stop: child.command,
+    limitMs: shortMs,
+  }));
+  const stopping = hooks.leaderStop({});
+  await child.started();
+  await assert.rejects(time.advanceUntil(stopping), /was still running after 200 ms/);
+  await child.stopped();
 });
 
 Deno.test("a start command is killed when its leadership ends", async () => {
@@ -103,24 +110,11 @@ Deno.test("a check vetoes by its exit code, and reports its last line but not th
 });
 
 Deno.test("a check that times out is a veto, and leaves no process", async () => {
-  const file = await Deno.makeTempFile();
-  const leader = `trap '' TERM; (trap '' TERM; sleep 60) & echo $! > ${file}; wait`;
-  const checks = { leader, handover: null };
-  const hooks = createHooks(() => ({ ...none, checks, checkMs: shortMs }));
-  assert.match(await hooks.check("leader", {}) ?? "", /^it was still running after 200 ms/);
-  await gone(Number(await Deno.readTextFile(file)));
-  await Deno.remove(file);
+  using time = new FrozenTime();
+  using child = new BackgroundChild({ ignoresTerm: true });
+  const checks = { leader: child.command, handover: null };
+  const veto = createHooks(() => ({ ...none, checks, checkMs: shortMs })).check("leader", {});
+  await child.started();
+  assert.match(await time.advanceUntil(veto) ?? "", /^it was still running after 200 ms/);
+  await child.stopped();
 });
-
-/** A grandchild cannot be waited for, so this reads its state from /proc. */
-async function gone(pid: number): Promise<void> {
-  const endsAt = performance.now() + limitMs;
-  while (/^\d+ \(.*\) [^ZX]/.test(await readStat(pid))) {
-    assert.ok(performance.now() < endsAt, `process ${pid} ends`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}
-
-async function readStat(pid: number): Promise<string> {
-  return await Deno.readTextFile(`/proc/${pid}/stat`).catch(() => "");
-}

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { read, writeDurably } from "./files.ts";
 import { lockDirectory } from "../state/lock.ts";
+import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 
 Deno.test("read() returns null for a missing file and the text of a present one", async () => {
   await withDirectory(async (directory) => {
@@ -50,17 +51,19 @@ Deno.test("writeDurably() leaves no partial file on a full disk", async () => {
 Deno.test("writeDurably() waits for an earlier timed-out write, so that the last text wins", async () => {
   await withDirectory(async (directory) => {
     const path = `${directory}/state.json`;
-    // Opening a pipe for writing blocks until it has a reader.
+    // A large write to a pipe blocks while nothing is read.
     const { code } = await new Deno.Command("mkfifo", { args: [`${path}.new`] }).output();
     assert.equal(code, 0);
-    const first = await withQuickTimers(() => outcome(writeDurably("STATE", path, "one")));
-    assert.match(first, /did not answer within/);
+    using time = new FrozenTime();
+    const first = writeDurably("STATE", path, "x".repeat(4_000_000));
+    using reader = await Deno.open(`${path}.new`);
+    await assert.rejects(time.advanceUntil(first, 10_000), /did not answer within/);
     Deno.renameSync(`${path}.new`, `${directory}/pipe`);
     let settled = false;
     const second = writeDurably("STATE", path, "two").finally(() => settled = true);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await writeDurably("OTHER", `${directory}/other.json`, "started later");
     assert.equal(settled, false, "it did not wait");
-    using _reader = await Deno.open(`${directory}/pipe`);
+    reader.close();
     await second;
     assert.equal(await read("STATE", path), "two");
   });
@@ -107,22 +110,6 @@ Deno.test("lockDirectory() is free again after its holder was killed", async () 
     using _lock = await lockDirectory(directory);
   });
 });
-
-function outcome(work: Promise<void>): Promise<string> {
-  return work.then(() => "done", (error: Error) => error.message);
-}
-
-/** Shortens timeouts of seconds to milliseconds. */
-async function withQuickTimers<T>(work: () => Promise<T>): Promise<T> {
-  const { setTimeout } = globalThis;
-  const quick = (call: () => void, ms: number) => setTimeout(call, ms / 100);
-  globalThis.setTimeout = quick as typeof setTimeout;
-  try {
-    return await work();
-  } finally {
-    globalThis.setTimeout = setTimeout;
-  }
-}
 
 async function withDirectory(test: (directory: string) => Promise<void>): Promise<void> {
   const directory = await Deno.makeTempDir({ prefix: "xenon-files-" });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Log } from "../ports.ts";
 import { createLogger, type LogSink, openLogFile } from "./logger.ts";
+import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 
 Deno.test("createLogger() writes lines in order with the identity of the node", async () => {
   const sink = memorySink();
@@ -56,9 +57,13 @@ Deno.test("flush() gives up on a reader that never reads", async () => {
   const sink = memorySink(new Promise<void>(() => {}));
   const logger = createLogger({ level: "INFO", format: "text", open: () => sink });
   logger.write("info", "Stuck");
-  const startedAt = performance.now();
-  await logger.flush(50);
-  assert.ok(performance.now() - startedAt < 2000);
+  using time = new FrozenTime();
+  let flushed = false;
+  logger.flush(50).then(() => flushed = true);
+  await time.advance(49);
+  assert.equal(flushed, false);
+  await time.advance(1);
+  assert.equal(flushed, true);
 });
 
 Deno.test("reopen() continues in a new file after a rotation", async () => {

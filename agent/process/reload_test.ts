@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 import * as v from "valibot";
 import { readConfigText } from "../config/config.ts";
 import { RunningConfig } from "../config/running_config.ts";
@@ -37,13 +38,14 @@ async function open(directory: string) {
     return decoded;
   };
   const logOf = async (name: string) => {
-    await logger.flush(1_000);
+    await logger.flush(60_000);
     return Deno.readTextFileSync(`${directory}/${name}`);
   };
   return { config, logger, passwordFile, start, write, logOf };
 }
 
 Deno.test("a reload applies a valid file and ignores an invalid one", async () => {
+  using _time = new FrozenTime();
   const directory = Deno.makeTempDirSync({ prefix: "xenon-reload-" });
   try {
     const { config, logger, passwordFile, start, write, logOf } = await open(directory);

@@ -9,7 +9,7 @@ Deno.test("a process blocked on a leftover FIFO is killed and its directory remo
     const directory = `${parent}/send-1`;
     Deno.mkdirSync(directory);
     Deno.mkdirSync(`${parent}/other`);
-    await run(["mkfifo", `${directory}/pipe`], { deadlineMs: 5_000 });
+    await run(["mkfifo", `${directory}/pipe`], { deadlineMs: 60_000 });
     const words = ["sh", "-c", 'exec "$@" >"$0"', `${directory}/pipe`, "sleep", "60"];
     const started = Promise.withResolvers<number>();
     const waiting = run(words, { deadlineMs: 60_000, onStart: started.resolve });

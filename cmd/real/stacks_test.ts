@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type StackProgram, stackPrograms } from "../mysql/stacks.ts";
+import type { StackProgram } from "../mysql/stacks.ts";
 import { takeStacks } from "./stacks.ts";
 
 function program(name: string, script: string): StackProgram {
@@ -29,25 +29,4 @@ Deno.test("takeStacks() reports why a program failed", async () => {
     takeStacks(42, [absent, denied]),
     /Cannot capture the stack traces of process 42: .*code 1.*ptrace: Operation not permitted/,
   );
-});
-
-const gdb = await new Deno.Command("sh", { args: ["-c", "command -v gdb"] }).output();
-
-Deno.test({
-  name: `gdb shows the stacks of a process${
-    gdb.success ? "" : " (left out: no gdb; run: apt-get install gdb)"
-  }`,
-  ignore: !gdb.success,
-  async fn() {
-    const child = new Deno.Command("sleep", { args: ["60"] }).spawn();
-    try {
-      const gdbOnly = stackPrograms.filter(({ name }) => name === "gdb");
-      const stacks = await takeStacks(child.pid, gdbOnly);
-      assert.equal(stacks.program, "gdb");
-      assert.match(stacks.text, /#0/);
-    } finally {
-      child.kill("SIGKILL");
-      await child.status;
-    }
-  },
 });

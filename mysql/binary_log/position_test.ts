@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { BinaryLogEnd } from "./position.ts";
 import type { Connection, Row } from "../client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../client/client_error.ts";
+import { settle } from "../../tests/fakes/clock.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 const sql = "SHOW BINARY LOG STATUS";
@@ -36,11 +37,12 @@ class SlowLog {
 
   /** Supplies a query's result once it has been sent. */
   async answer(number: number, answer: readonly Row[] | Error): Promise<void> {
-    while (this.answers.length < number) await pause(1);
+    await settle();
+    assert.ok(this.answers.length >= number, "the query was not sent");
     const asked = this.answers[number - 1];
     if (answer instanceof Error) asked?.reject(answer);
     else asked?.resolve(answer);
-    await pause(1);
+    await settle();
   }
 }
 

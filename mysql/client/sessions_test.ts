@@ -1,6 +1,7 @@
 /** The agent's connections to a slow server. */
 import assert from "node:assert/strict";
 import { Sessions } from "./sessions.ts";
+import { FrozenTime, until } from "../../tests/fakes/frozen_time.ts";
 
 const connectMs = 25;
 
@@ -14,11 +15,15 @@ Deno.test("a slow login continues in the background, and no second one starts", 
   const { port } = listener.addr;
   const endpoint = { user: "root", password: "", host: "127.0.0.1", port };
   {
+    using time = new FrozenTime();
     await using sessions = new Sessions({ endpoint, connectMs });
-    for (let tries = 0; tries < 4; tries++) {
-      await assert.rejects(sessions.get("look"), { kind: "timeout", message: /within 25 ms/ });
+    for (let tries = 0; tries < 5; tries++) {
+      const login = tries < 4 ? sessions.get("look") : sessions.fresh();
+      const rejected = assert.rejects(login, { kind: "timeout", message: /within 25 ms/ });
+      await until(() => held.length > 0);
+      await time.advance(connectMs);
+      await rejected;
     }
-    await assert.rejects(sessions.fresh(), { kind: "timeout" });
     assert.equal(held.length, 1, "the others wait for the first one");
   }
   listener.close();

@@ -5,6 +5,7 @@ import { drainSql } from "../plans/plan_drain.ts";
 import { fenceSql } from "../plans/plan_fence.ts";
 import type { Row } from "../sql/rows.ts";
 import { demote, DemoteRequest } from "./demote.ts";
+import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 
 const idle = { Id: 7, User: "app", Host: "10.0.0.9:4711", Command: "Sleep", Info: "" };
 const running = (Info: string) => ({ ...idle, Id: 8, Command: "Query", Info });
@@ -21,7 +22,8 @@ class Server {
     this.#sessions = sessions;
   }
 
-  demote(duringDrain = () => {}): Promise<string> {
+  async demote(duringDrain = () => {}): Promise<string> {
+    using time = new FrozenTime();
     const query = (sql: string) => {
       const results = sql.split("; ").map((one) => this.#answer(one));
       return Promise.resolve(results.length === 1 ? results[0] : results);
@@ -29,7 +31,7 @@ class Server {
     const connection = { id: 1, query } as unknown as Connection;
     const accounts = { agentUser: "root", replicationUser: "repl", users: [] };
     const holdConnections = () => Promise.resolve(duringDrain());
-    return demote({
+    const demoted = demote({
       sessions: { get: () => Promise.resolve(connection) } as unknown as Sessions,
       kept: () => ({ ...accounts, agentConnectionIds: new Set([1]) }),
       drain: { timeoutMs: 10, holdConnections, onReadOnly: () => {} },
@@ -40,6 +42,7 @@ class Server {
       statementMs: 1_000,
       deadlineMs: 200,
     });
+    return await time.advanceUntil(demoted, 5);
   }
 
   end(id: number): void {

@@ -1,19 +1,12 @@
 import assert from "node:assert/strict";
-import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import { argumentsOf, findServer } from "./server_process.ts";
-
-const patienceMs = 60_000;
+import { FrozenTime, until } from "../../tests/fakes/frozen_time.ts";
 
 for (const [when, wrapperMs] of [["at once", 0], ["after a slow start", 700]] as const) {
   Deno.test(`findServer() waits for a wrapper script that execs the server ${when}`, async () => {
-    const directory = Deno.makeTempDirSync();
+    const directory = Deno.realPathSync(Deno.makeTempDirSync());
     try {
-      let found = false;
-      // The wait lasts half a second. If the machine stalls for longer, the attempt proves nothing.
-      for (let tries = 0; tries < 5 && !found; tries++) {
-        found = await foundAcrossExec(`${directory}/${tries}`, wrapperMs);
-      }
-      assert.ok(found, "the scan was not repeated after it found no server");
+      assert.ok(await foundAcrossExec(directory, wrapperMs), "the scan was not repeated");
     } finally {
       Deno.removeSync(directory, { recursive: true });
     }
@@ -22,6 +15,7 @@ for (const [when, wrapperMs] of [["at once", 0], ["after a slow start", 700]] as
 
 /** The search begins `wrapperMs` before the exec, or in the middle of it if that is 0. */
 async function foundAcrossExec(directory: string, wrapperMs: number): Promise<boolean> {
+  using time = new FrozenTime();
   const files = { dataDirectory: `${directory}/data`, pidFile: `${directory}/pid` };
   const option = `--datadir=${files.dataDirectory}`;
   const [wrapper, server] = [`${directory}/mysqld`, `${files.dataDirectory}/mysqld`];
@@ -36,25 +30,18 @@ async function foundAcrossExec(directory: string, wrapperMs: number): Promise<bo
     await until(() => argumentsOf(child.pid).includes(option));
     // The first scan has finished by the time the promise is returned.
     const early = wrapperMs > 0 ? findServer(files) : null;
-    await pause(wrapperMs);
+    time.freeze(wrapperMs);
     await send("");
     await until(() => argumentsOf(child.pid).join("") === "");
     const finding = early ?? findServer(files);
     // Long enough for another scan.
-    await pause(50);
+    await time.advance(5);
     await send(`exec bash "${server}" "${option}"`);
-    const found = await finding;
+    await until(() => Deno.readLinkSync(`/proc/${child.pid}/cwd`) === files.dataDirectory);
+    const found = await time.advanceUntil(finding, 5);
     return found !== null && "pid" in found && found.pid === child.pid;
   } finally {
     await input.close();
     await child.status;
-  }
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  const time = new TimeLeft(patienceMs);
-  while (!condition()) {
-    assert.ok(!time.over, `Timed out waiting for ${condition}`);
-    await pause(5);
   }
 }

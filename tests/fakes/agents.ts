@@ -1,4 +1,4 @@
-/** Three fake agents with fixed responses on real sockets, for black-box tests of the program. */
+/** Three fake agents with fixed responses on real sockets, for tests of commands. */
 import { type Listener, serveHttp } from "../../agent/http/server.ts";
 import { Secret } from "../../agent/config/secret.ts";
 import { encodeState } from "../../agent/state/codec.ts";
@@ -10,8 +10,6 @@ import { statusOf } from "./cluster.ts";
 /** The file that starts the program. */
 export const main = new URL("../../main.ts", import.meta.url).pathname;
 export const secretText = "one secret for all three nodes";
-/** Enough for a start from source on a busy machine, and an end for a test that hangs. */
-const commandMsMax = 60_000;
 
 export interface Agents {
   readonly members: readonly string[];
@@ -104,20 +102,4 @@ function stateOf(ids: readonly string[]): string {
 export async function writeSecret(path: string, text: string): Promise<void> {
   await Deno.writeTextFile(path, `${text}\n`);
   await Deno.chmod(path, 0o600);
-}
-
-/** Runs the program and returns all its output. */
-export async function xenon(words: readonly string[], directory = "/") {
-  const output = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--quiet", main, ...words],
-    cwd: directory,
-    env: { NO_COLOR: "1", XENON_CONFIG: "" },
-    signal: AbortSignal.timeout(commandMsMax),
-  }).output();
-  const decoder = new TextDecoder();
-  return {
-    code: output.code,
-    stdout: decoder.decode(output.stdout),
-    stderr: decoder.decode(output.stderr),
-  };
 }

@@ -1,7 +1,8 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
+import { resolve } from "node:path";
 import { portsVariable } from "../../lab/sandbox.ts";
 import { readResult, type Result } from "./result.ts";
-import { exclusive, type Job, onlyComputes, rootless } from "./suite.ts";
+import { exclusive, type Job, rootless } from "./suite.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 /** A hung test must not hang the machine that runs it. */
@@ -21,20 +22,26 @@ export interface Lane {
   /** The value of `portsVariable` for the lane's jobs. */
   readonly ports: string;
   readonly stop: AbortSignal;
+  /** The directory for coverage profiles, if they are wanted. */
+  readonly coverage: string | undefined;
 }
 
 /** The output is written to `logPath` as it comes. */
-export async function execute(job: Job, logPath: string, { ports, stop }: Lane): Promise<Result> {
+export async function execute(job: Job, logPath: string, lane: Lane): Promise<Result> {
+  const { ports, stop, coverage } = lane;
   const temporary = Deno.makeTempDirSync({ prefix: "xt-" });
   // As /tmp: some tests change their user.
   Deno.chmodSync(temporary, 0o1777);
   const junitPath = `${logPath}.xml`;
+  const flags = [`--junit-path=${junitPath}`];
+  if (coverage !== undefined) flags.push(`--coverage=${coverage}`, "--coverage-raw-data-only");
   const timeout = AbortSignal.timeout(jobMinutesMax * 60_000);
-  const mounted = wantsMemory(job) && await succeeds(["mount", "-t", "tmpfs", "xenon", temporary]);
+  const mounted = wantsMemory(job) &&
+    await succeeds(["mount", "-n", "-t", "tmpfs", "xenon", temporary]);
   try {
     Deno.writeTextFileSync(junitPath, "");
     const { success } = await new Deno.Command("sh", {
-      args: ["-c", 'exec "$@" >"$0" 2>&1', logPath, ...await commandOf(job, junitPath)],
+      args: ["-c", 'exec "$@" >"$0" 2>&1', logPath, ...await commandOf(job, temporary, flags)],
       cwd: root,
       env: { NO_COLOR: "1", TMPDIR: temporary, XENON_TEST_RUNNER: "1", [portsVariable]: ports },
       stdin: "null",
@@ -44,30 +51,36 @@ export async function execute(job: Job, logPath: string, { ports, stop }: Lane):
     const output = Deno.readTextFileSync(logPath) + note;
     const result = readResult(output, Deno.readTextFileSync(junitPath), success);
     // The report names the file that registered a test, which may be a helper.
-    const own = job.paths.length === 1 ? { file: job.name } : {};
+    const own = job.paths.length === 1 ? { file: job.paths.join() } : {};
     return { ...result, skips: result.skips.map((skip) => ({ ...skip, ...own })) };
   } finally {
     killProcessesOf(temporary);
-    if (mounted) await succeeds(["umount", "--lazy", temporary]);
+    if (mounted) await succeeds(["umount", "-n", "--lazy", temporary]);
     await succeeds(["rm", "-rf", "--one-file-system", temporary, junitPath]);
   }
 }
 
-async function commandOf(job: Job, junitPath: string): Promise<string[]> {
+async function commandOf(job: Job, temporary: string, flags: readonly string[]): Promise<string[]> {
   const { name, part, paths } = job;
   const asUser = Deno.uid() !== 0 && rootless.includes(name) &&
     await succeeds([...userNamespace, "true"]);
   return [
-    ...onlyComputes(part) ? ["nice", "-n", "19"] : [],
     ...asUser ? userNamespace : [],
     ...asUser && wantsMemory(job) ? inMemory : [],
-    ...[Deno.execPath(), "test", "--quiet", "--no-prompt", `--junit-path=${junitPath}`],
-    // `make check` checks the types of all files at once.
+    ...[Deno.execPath(), "test", "--quiet", "--no-prompt", ...flags],
+    // tests/static_test.ts checks the types of all files at once.
     ...["--no-check", "--sanitize-ops", "--sanitize-resources"],
     // Pure files get no permission, so that any use of the disk or the network fails.
-    part === "pure" ? "--parallel" : "-A",
-    ...paths,
+    ...part === "pure" ? [combine(paths, temporary)] : ["-A", ...paths],
   ];
+}
+
+/** Pure files can share one isolate, which loads each module once instead of once per file. */
+function combine(paths: readonly string[], directory: string): string {
+  const combined = `${directory}/pure_test.ts`;
+  const imports = paths.map((path) => `import ${JSON.stringify(resolve(root, path))};\n`);
+  Deno.writeTextFileSync(combined, imports.join(""));
+  return combined;
 }
 
 async function succeeds(command: readonly string[]): Promise<boolean> {

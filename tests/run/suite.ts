@@ -1,4 +1,4 @@
-/** Which part each test file belongs to, which files `make test` runs, and in what order. */
+/** Which suite and part each test file belongs to, and the order in which the files start. */
 import { isPure } from "../tidy_lists.ts";
 
 /** In starting order: the long parts first, so that none of them runs alone at the end. */
@@ -8,16 +8,24 @@ export const parts = [
   "copies",
   "series",
   "packages",
-  "rest",
   "live",
-  "pure",
+  "rest",
   "simulation",
+  "pure",
 ] as const;
 
 export type Part = typeof parts[number];
 
-/** The live files of `make test`, longest first. `make test-all` runs every file, listed or not. */
-export const gate: readonly string[] = [
+/** Named after their make targets. CI runs the first two, and `test-all` includes both. */
+export const suites = ["test", "test-integration", "test-all"] as const;
+
+export type Suite = typeof suites[number];
+
+/** The live files of `make test`. They need only MySQL and the built executable. */
+export const essential: readonly string[] = ["install/single_file"].map(livePath);
+
+/** The files of `make test-integration`, longest first. */
+export const integration: readonly string[] = [
   "failover/proof",
   "rebuild/rebuild",
   "backup/backup",
@@ -37,13 +45,16 @@ export const gate: readonly string[] = [
   "membership/witness",
   "clients/address",
   "mysql/database",
-  "install/single_file",
+  "commands/completion",
+  "clients/dns_recipe",
+  "monitoring/alert_rules",
+  "commands/stacks",
   "security/agent_locked_out",
   "support/safety",
 ].map(livePath);
 
-/** Other files that only `make test-all` runs. This one tests the simulator, and takes minutes. */
-const beyondGate: readonly string[] = ["tests/sim/injected_test.ts"];
+/** It tests the simulator itself, and takes minutes. */
+const injectedBugs = "tests/sim/injected_test.ts";
 
 /** Files whose network namespaces an ordinary user can create inside a user namespace. */
 export const rootless: readonly string[] = [
@@ -63,36 +74,32 @@ const liveParts: readonly (readonly [Part, RegExp])[] = [
 
 /** One `deno test` process. */
 export interface Job {
-  /** The path of its only file, or the name of its part. */
+  /** The path of its only file, or a name for its group of files. */
   readonly name: string;
   readonly part: Part;
   readonly paths: readonly string[];
 }
 
-export interface Selection {
-  readonly jobs: readonly Job[];
-  /** Files of the chosen parts that only `make test-all` runs. */
-  readonly omitted: readonly string[];
-}
-
 export function partOf(path: string): Part {
-  if (path === "tests/tidy_test.ts") return "tidy";
+  if (/^tests\/(static|tidy)_test\.ts$/.test(path)) return "tidy";
   if (path.startsWith("tests/sim/")) return "simulation";
   const name = /(?:^|\/)tests\/live\/(?:\w+\/)?(.*)/.exec(path)?.[1];
   if (name === undefined) return isPure(path) ? "pure" : "rest";
   return liveParts.find(([, pattern]) => pattern.test(name))?.[0] ?? "live";
 }
 
-/** True for a part that only computes, so that it can run at low priority beside the servers. */
-export function onlyComputes(part: Part): boolean {
-  return part === "pure" || part === "simulation";
+/** The shortest suite that runs a file. */
+export function suiteOf(path: string): Suite {
+  if (essential.includes(path)) return "test";
+  if (integration.includes(path)) return "test-integration";
+  return path.startsWith("tests/live/") || path === injectedBugs ? "test-all" : "test";
 }
 
 /** The jobs for `names`, which are parts or paths; no name means all parts. A named file always runs. */
 export function select(
   files: readonly string[],
-  { names, all }: { readonly names: readonly string[]; readonly all: boolean },
-): Selection {
+  { names, suite }: { readonly names: readonly string[]; readonly suite: Suite },
+): readonly Job[] {
   const named = names.filter((name) => name.endsWith("_test.ts"));
   const unknown = names.filter((name) => !named.includes(name) && !parts.includes(name as Part));
   if (unknown.length > 0) {
@@ -102,23 +109,29 @@ export function select(
   const wanted = files.filter((path) =>
     !named.includes(path) && (names.length === 0 || names.includes(partOf(path)))
   );
-  const omitted = all ? [] : wanted.filter((path) => !isInGate(path));
-  const chosen = wanted.filter((path) => !omitted.includes(path));
-  const jobs = parts.flatMap((part): Job[] => {
-    const paths = chosen.filter((path) => partOf(path) === part);
-    if (part !== "pure" && part !== "rest") return paths.map(jobOf);
-    return paths.length === 0 ? [] : [{ name: part, part, paths }];
+  const chosen = wanted.filter((path) => suite === "test-all" || suiteOf(path) === suite);
+  if (chosen.length + named.length === 0) {
+    throw new RangeError(`make ${suite} has no tests in ${names.join(", ")}: use make test-all`);
+  }
+  const jobs = parts.flatMap((part) => {
+    const groups = Map.groupBy(chosen.filter((path) => partOf(path) === part), jobNameOf);
+    return [...groups].map(([name, paths]) => ({ name, part, paths }));
   });
-  if (!all) jobs.sort((left, right) => gate.indexOf(left.name) - gate.indexOf(right.name));
-  return { jobs: [...jobs, ...new Set(named).values().map(jobOf)], omitted };
+  if (suite === "test-integration") {
+    jobs.sort((left, right) => integration.indexOf(left.name) - integration.indexOf(right.name));
+  }
+  return [...jobs, ...new Set(named).values().map(jobOf)];
+}
+
+/** Unit tests are too short for one process per file. */
+function jobNameOf(path: string): string {
+  const part = partOf(path);
+  if (part === "rest") return `unit-${path.split("/")[0]}`;
+  return part === "pure" ? "unit-pure" : path;
 }
 
 function jobOf(path: string): Job {
   return { name: path, part: partOf(path), paths: [path] };
-}
-
-function isInGate(path: string): boolean {
-  return path.startsWith("tests/live/") ? gate.includes(path) : !beyondGate.includes(path);
 }
 
 function livePath(name: string): string {

@@ -1,6 +1,13 @@
 /** The last lines of a run: times, skips, retries, failures and the totals. */
 import { whyOnlyInAll } from "../live/support/thorough.ts";
 import type { Result, Skip } from "./result.ts";
+import type { Suite } from "./suite.ts";
+
+const longerSuites: Readonly<Record<Suite, readonly string[]>> = {
+  "test": ["Longer suites: make test-integration (faults, browser, S3, HAProxy), make test-all"],
+  "test-integration": ["Longer suite: make test-all (every fault, variant and MySQL series)"],
+  "test-all": [],
+};
 
 /** The result of a job, as it is stored for a resumed run. */
 export interface Report extends Result {
@@ -15,7 +22,7 @@ export interface Report extends Result {
 
 export interface Run {
   readonly reports: readonly Report[];
-  readonly omitted: readonly string[];
+  readonly suite: Suite;
   readonly seconds: number;
   /** In CI an unexpected skip is a failure. */
   readonly ci: boolean;
@@ -27,7 +34,7 @@ export function isUnexpected({ reason }: Skip): boolean {
 }
 
 export function summarize(run: Run): { readonly text: string; readonly success: boolean } {
-  const { reports, omitted, seconds, ci } = run;
+  const { reports, suite, seconds, ci } = run;
   const skips = reports.flatMap((report) => report.skips);
   const unexpected = skips.filter(isUnexpected);
   const refused = ci ? unexpected.length : 0;
@@ -36,16 +43,13 @@ export function summarize(run: Run): { readonly text: string; readonly success: 
   const retried = reports.filter((report) => report.retried !== null);
   const sections = [
     ["Times:", ...reports.toSorted((left, right) => right.seconds - left.seconds).map(timeLine)],
-    omitted.length === 0 ? [] : [
-      `NOT RUN: ${omitted.length} test files (${whyOnlyInAll})`,
-      `  ${omitted.map((path) => path.replace(/^.*\/|_test\.ts$/g, "")).join(" ")}`,
-    ],
     skipLines(skips.filter((skip) => !isUnexpected(skip))),
     skipLines(unexpected),
     retried.map(({ name, retried }) => `RETRIED once: ${name}\n  ${retried}`),
     ...reports.filter(({ failure }) => failure !== null).map(failureLines),
     refused === 0 ? [] : [`FAILED: ${refused} unexpected skips, which CI does not allow`],
     [
+      ...longerSuites[suite],
       `${seconds} s, ${retried.length} retries, ${unexpected.length} unexpected skips`,
       `${passed} passed, ${failed} failed, ${skips.length} skipped`,
     ],
@@ -67,7 +71,7 @@ function skipLines(skips: readonly Skip[]): readonly string[] {
 
 function explain(reason: string): string {
   if (reason.includes("run: ")) return reason;
-  return `${reason || "no reason given"}; run: make test, as root on a Debian 12 or 13 machine`;
+  return `${reason || "no reason given"}; run: make test-all, as root on a Debian 12 or 13 machine`;
 }
 
 function failureLines({ name, failure, errors, logPath }: Report): readonly string[] {

@@ -1,8 +1,8 @@
 /** The DNS recipe against a real server. */
 import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../lib/process.ts";
-import { DnsServer, whyNoDns, writeKey } from "./live/support/dns_server.ts";
-import { skippable } from "./programs.ts";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { DnsServer, whyNoDns, writeKey } from "../support/dns_server.ts";
+import { skippable } from "../../programs.ts";
 
 const cluster = crypto.randomUUID();
 

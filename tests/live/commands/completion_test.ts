@@ -1,10 +1,10 @@
 // deno-lint-ignore-file no-control-regex
 /** Tests completion with real shells on a terminal, against responding agents. */
 import assert from "node:assert/strict";
-import { completionScripts, type Shell } from "../cmd/completion/scripts.ts";
-import { type Agents, main, withAgents } from "./fakes/agents.ts";
-import { pause } from "../lib/real_clock.ts";
-import { skippable, whyMissing } from "./programs.ts";
+import { completionScripts, type Shell } from "../../../cmd/completion/scripts.ts";
+import { type Agents, main, withAgents } from "../../fakes/agents.ts";
+import { pause } from "../../../lib/real_clock.ts";
+import { skippable, whyMissing } from "../../programs.ts";
 
 /** Each TAB starts xenon from source, possibly on a busy machine. */
 const tabMsMax = 60_000;
