@@ -3,6 +3,7 @@ import { toolVersionProblem } from "../../backup/xtrabackup/commands.ts";
 import { describeTable, toInnodb } from "../../mysql/facts/engines.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { settingMismatches } from "../../mysql/eligibility.ts";
+import { workDirectoryOf } from "../backup/repository_keys.ts";
 import { formatEndpoint, isIpv6 } from "../config/endpoint.ts";
 import { isOn, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
@@ -89,7 +90,7 @@ const serverChecks: Checks<LoggedIn> = {
     const about = tables.map(describeTable).join(", ");
     if (about === "") return null;
     const sentence = "tables outside InnoDB can differ between servers after a crash or a " +
-      `failover, and rebuilds and backups by clone refuse them: ${about}`;
+      `failover, and rebuilds and backups by clone refuse or may omit them: ${about}`;
     return { sentence, fix: `on the primary: ${tables.map(toInnodb).join("; ")}`, about };
   },
 };
@@ -125,7 +126,10 @@ const hostChecks: Checks<HostFacts> = {
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { sentence: `another program listens at ${about}`, fix, about };
   },
-  folder_closed({ unwritableDirectories: closedDirectories }) {
+  folder_closed({ unwritableDirectories: closedDirectories, blockingProfile, config }) {
+    if (closedDirectories.length === 0 && blockingProfile !== null) {
+      return blockedByAppArmor(workDirectoryOf(config), blockingProfile);
+    }
     if (closedDirectories.length === 0) return passed("the agent can write its state and its log");
     return closedDirectories.map(({ key, path }) => ({
       sentence: `the directory ${path} (${key}) is not writable`,
@@ -163,6 +167,17 @@ const hostChecks: Checks<HostFacts> = {
   },
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };
+
+function blockedByAppArmor(path: string, profile: string): Result {
+  return {
+    severity: "warning",
+    about: "repository.work-dir",
+    sentence:
+      `AppArmor does not let mysqld use ${path} (repository.work-dir), so backups and restores fail`,
+    fix: `add "${path}/ r," and "${path}/** rwk," to /etc/apparmor.d/local/${profile}, ` +
+      `and run: apparmor_parser -r /etc/apparmor.d/${profile}`,
+  };
+}
 
 /** Whether rebuilds and backups of this server use XtraBackup. */
 export function needsXtrabackup(host: HostFacts): boolean {

@@ -35,6 +35,8 @@ export interface HostFacts {
   readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */
   readonly rewind: RewindCheck | null;
+  /** The AppArmor profile that keeps mysqld out of repository.work-dir. */
+  readonly blockingProfile: string | null;
   /** Directories that the agent cannot write to, with their configuration keys. */
   readonly unwritableDirectories: readonly { readonly key: string; readonly path: string }[];
 }

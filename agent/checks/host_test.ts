@@ -93,6 +93,11 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
   "another program at the agent's port": [{ port: "taken" }, "error agent_port", /^find it with/],
   "an address of another host": [{ port: "foreign" }, "error agent_port", /ip address/],
   "an unsynchronized clock": [{ clockSynchronized: false }, "note clock_free", /set-ntp/],
+  "an AppArmor profile without the work directory": [
+    { blockingProfile: "usr.sbin.mysqld" },
+    "warning folder_closed",
+    /-work\/\*\* rwk,/,
+  ],
   "a directory that cannot be written": [
     { unwritableDirectories: [{ key: "log.file", path: "/var/log/xenon" }] },
     "error folder_closed",

@@ -18,7 +18,7 @@ export const checks = {
   config_wrong: ["error", "The agent would not start with this configuration"],
   config_doubtful: ["warning", "A setting has no effect, or looks like a mistake"],
   agent_port: ["error", "The agent cannot listen on its address"],
-  folder_closed: ["error", "The state or log directory is not writable"],
+  folder_closed: ["error", "The state, log or work directory is not writable"],
   clock_free: ["note", "The clock is not synchronized"],
   timing: ["note", "A disturbance of 2 s can cause a failover"],
   virtual_address: ["error", "The host could not acquire the virtual IP"],

@@ -9,6 +9,8 @@ import { type Endpoint, formatEndpoint, isLoopback } from "../config/endpoint.ts
 import type { HostFacts, LoginFacts, RebuildToolFacts, UnitFacts } from "../checks/host_facts.ts";
 import { listensLocally } from "../checks/remedies.ts";
 import { hostAddresses } from "../host/addresses.ts";
+import { blockingProfile } from "../host/apparmor.ts";
+import { workDirectoryOf } from "../backup/repository_keys.ts";
 import { missingHelpers, whyFailed } from "../vip/announcer.ts";
 import { createHttpTransport } from "../http/transport.ts";
 import { isWritable } from "../host/writable.ts";
@@ -59,6 +61,9 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
     ownStart: await ownStart(config),
     stopHook: witness || place.service === null ? null : await readStopHook(place.service),
     rewind: session === null ? null : await checkRewind(config, place, session.server),
+    blockingProfile: witness || config.repository.url === ""
+      ? null
+      : await blockingProfile(place.mysqld, workDirectoryOf(config)),
     unwritableDirectories: await closedDirectories(config),
   };
 }

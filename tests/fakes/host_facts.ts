@@ -81,6 +81,7 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     ownStart: null,
     rewind: null,
     stopHook: null,
+    blockingProfile: null,
     unwritableDirectories: [],
     ...changes,
   };
