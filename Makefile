@@ -26,6 +26,7 @@ PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redh
 # The packages that this machine can build.
 PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
 WRITERS ?= 4
+TIMING ?= standard
 SEED ?=
 BENCH ?=
 FAULT ?=
@@ -102,7 +103,7 @@ proof: $(DENO) ## Inject every fault and measure the results; FAULT=NAME RUNS=5 
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A tests/proof/main.ts $(if $(FAULT),--fault $(FAULT)) \
 		--runs $(RUNS) --seconds $(SECONDS) $(if $(RESULTS),--results $(RESULTS)) \
-		--writers $(WRITERS) --disk $(DISK) --calm $(CALM) $(if $(MIXED),--mixed)
+		--writers $(WRITERS) --disk $(DISK) --calm $(CALM) --timing $(TIMING) $(if $(MIXED),--mixed)
 
 soak: $(DENO) ## Inject faults into three hosts and track the agents' memory and CPU; MINUTES=20.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
@@ -146,7 +147,7 @@ bench-rest: dist/xenon ## Measure idle agents' CPU and memory; BENCH='--commit 4
 
 bench-rest-address: $(DENO) ## Measure idle agents that manage a virtual IP; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A tests/live/support/idle_bench.ts
+	$(DENO) run -A bench/idle_vip.ts
 
 bench-clients: $(DENO) ## Count what connection pools see in switchovers and crashes; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -5,11 +5,11 @@
  *     deno run -A bench/api_events.ts [--failovers 10] [--seconds 30]
  */
 import { parseArgs } from "node:util";
+import { loopbackCluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { probeMs } from "../lab/agent_client.ts";
-import { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
 import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { type ClusterDocument, createApiClient } from "../mod.ts";
@@ -26,15 +26,14 @@ const { values: options } = parseArgs({
 const healthyMs = 120_000;
 
 const world = createWorld("bench");
-await using lab = new Lab({
+await using cluster = loopbackCluster({
   mysqld: await findMysqld(undefined, world),
   cacheDirectory: templateDirectory(world),
   program: options.program.split(" "),
-  timing: "default",
-  report() {},
+  timing: "fast",
 });
-await lab.open();
-const token = (await lab.xenon((await roles()).replica, ["token", "create", "bench"])).stdoutTail;
+await cluster.start();
+const token = (await (await roles()).replica.xenon(["token", "create", "bench"])).stdoutTail;
 
 for (const subscribers of [0, 1, 10]) {
   const { replica } = await roles();
@@ -62,14 +61,14 @@ for (const [name, ms] of Object.entries(results)) {
 }
 
 async function roles() {
-  const primary = await lab.waitHealthy(healthyMs) ? await lab.leader() : null;
-  const replica = lab.nodes.find((node) => node !== primary);
+  const primary = await cluster.waitHealthy();
+  const replica = cluster.nodes.find((node) => node !== primary);
   if (primary === null || replica === undefined) throw new Error("The cluster is not healthy");
   return { primary, replica };
 }
 
 function subscribe(
-  node: LabNode,
+  node: ClusterNode,
   count: number,
   receive: (document: ClusterDocument) => void,
 ): AsyncDisposable {
@@ -99,11 +98,11 @@ async function failOver(subscribers: number, frozen: boolean) {
   if (frozen) primary.signalAgent("SIGSTOP");
   const killedAt = performance.now();
   await primary.signalServer("SIGKILL");
-  const others = lab.nodes.filter((node) => node !== primary);
+  const others = cluster.nodes.filter((node) => node !== primary);
   const endsAt = performance.now() + healthyMs;
   const waiting = () => performance.now() < endsAt;
   while (
-    waiting() && !(await Promise.all(others.map((node) => node.open(probeMs)))).includes(true)
+    waiting() && !(await Promise.all(others.map((node) => node.isWritable(probeMs)))).includes(true)
   ) {
     await pause(20);
   }

@@ -100,7 +100,7 @@ async function withXenon(
   await using runner = new LabRunner({
     ...load,
     mysqld,
-    timing: "default",
+    timing: "standard",
     program: undefined,
     keepLogsOfTrouble: false,
     watched: false,

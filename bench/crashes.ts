@@ -7,18 +7,16 @@
  *       [--timeline]
  */
 import { parseArgs } from "node:util";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
+import { waitFor } from "../lab/wait.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { failOver } from "../lab/failover.ts";
-import { Lab, poll } from "../lab/lab.ts";
 import { Ledger, median } from "../lab/ledger.ts";
-import { Locator } from "../lab/locator.ts";
 import { verifyWrites } from "../lab/verdict.ts";
-import { Workload } from "../lab/workload.ts";
 import { pause } from "../lib/real_clock.ts";
 import { conditions, medianAndMax, print, table } from "./measure.ts";
 
-const deadlineMs = 60_000;
 const warmUpMs = 3_000;
 /** A crash counts as one without lag if no more downtime than this was predicted. */
 const unlaggedMs = 500;
@@ -43,30 +41,26 @@ async function main(args: readonly string[]): Promise<void> {
   });
   const world = createWorld("bench");
   const mysqld = await findMysqld(undefined, world);
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     mysqld,
     cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
-    timing: "patient",
     edit: (config) => config.replace("[raft]\n", `$&downtime-budget = ${values.budget}\n`),
     report: print,
   });
-  await lab.open();
-  await lab.warm();
+  await cluster.start();
+  await cluster.warmLogins();
   const [ledger, writers] = [new Ledger(), Number(values.writers)];
-  await using locator = new Locator(lab.nodes.map(({ id }) => id));
-  locator.start();
-  await using workload = new Workload({ locator, ledger, account: lab.account, writers });
-  workload.start();
+  await using workload = cluster.startWorkload({ ledger, writers });
   const startedAt = performance.now();
   const crashes: Crash[] = [];
   let nextAt = startedAt + warmUpMs;
   while (crashes.length < Number(values.crashes)) {
     await pause(Math.max(0, nextAt - performance.now()));
-    const predictedMs = await prediction(lab);
+    const predictedMs = await prediction(cluster);
     nextAt = performance.now() + 1_000 * Number(values.seconds);
     const { outageMs } = await failOver({
-      lab,
+      cluster,
       ledger,
       report: values.timeline ? print : () => {},
       what: "kill -9 of mysqld",
@@ -79,19 +73,18 @@ async function main(args: readonly string[]): Promise<void> {
   const rate = Math.round(1_000 * ledger.acknowledged.length / (performance.now() - startedAt));
   print(await conditions(mysqld, `${writers} writers, ${rate} writes/s, budget ${values.budget}`));
   print(report(crashes));
-  await lab.waitHealthy(deadlineMs);
-  const { lost } = await verifyWrites(lab, ledger);
+  await cluster.waitHealthy();
+  const { lost } = await verifyWrites(cluster, ledger);
   if (lost > 0) throw new Error(`${lost} acknowledged writes were lost`);
 }
 
 /** Waits until the last server has rejoined, because no failover is possible before. */
-async function prediction(lab: Lab): Promise<number> {
-  if (!await lab.waitHealthy(deadlineMs)) throw new Error("The cluster did not become healthy");
-  const ms = await poll(deadlineMs, async () => {
-    const status = await (await lab.leader())?.status();
+async function prediction(cluster: Cluster): Promise<number> {
+  await cluster.waitHealthy();
+  const ms = await waitFor(async () => {
+    const status = await (await cluster.primary())?.status();
     return status?.away?.crashMs ?? null;
-  });
-  if (ms === undefined) throw new Error("The primary predicts no downtime");
+  }, "The primary predicts no downtime");
   return ms;
 }
 

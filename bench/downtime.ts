@@ -11,15 +11,14 @@
  *       [--case NAME]... [--timeline]
  */
 import { parseArgs } from "node:util";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { failOver, waitForRejoin } from "../lab/failover.ts";
-import { Lab } from "../lab/lab.ts";
 import { Ledger, median } from "../lab/ledger.ts";
-import { Locator } from "../lab/locator.ts";
 import { withDefaultApplier } from "../lab/sandbox_options.ts";
 import { readLogs } from "../lab/timeline.ts";
-import { tableName, Workload } from "../lab/workload.ts";
+import { tableName } from "../lab/workload.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
 
@@ -63,55 +62,55 @@ async function main(args: readonly string[]): Promise<void> {
   const [writers, seconds] = [Number(values.writers), Number(values.seconds)];
   const plan = { writers, seconds, budgetMs: Number(values.budget), timeline: values.timeline };
   const world = createWorld("bench");
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
-    timing: "default",
+    timing: "fast",
     editServer: withDefaultApplier,
     report: print,
   });
-  await lab.open();
-  await lab.warm();
+  await cluster.start();
+  await cluster.warmLogins();
   const ledger = new Ledger();
   const results = new Map(values.case.map((name) => [name, [] as Result[]]));
   for (let run = 1; run <= Number(values.runs); run++) {
     for (const [name, list] of results) {
       if (performance.now() > lastStartMs) break;
-      await configure(lab, name, plan);
-      const result = await measure(lab, ledger, name === "idle" ? { ...plan, ...idle } : plan);
+      await configure(cluster, name, plan);
+      const result = await measure(cluster, ledger, name === "idle" ? { ...plan, ...idle } : plan);
       list.push(result);
       print(`run ${run}, ${name}: ${JSON.stringify(result)}`);
     }
   }
-  await requireAllWrites(lab, ledger);
+  await requireAllWrites(cluster, ledger);
   print(report(results, plan));
 }
 
-async function configure(lab: Lab, name: string, { budgetMs }: Plan): Promise<void> {
+async function configure(cluster: Cluster, name: string, { budgetMs }: Plan): Promise<void> {
   const budget = `[raft]\ndowntime-budget = ${name === "budget" ? budgetMs : 0}\n`;
-  await Promise.all(lab.nodes.map(async (node) => {
+  await Promise.all(cluster.nodes.map(async (node) => {
     const text = Deno.readTextFileSync(node.configPath);
     const changed = text.replace(/\[raft]\n(downtime-budget.*\n)?/, budget);
     if (changed === text) return;
     Deno.writeTextFileSync(node.configPath, changed);
-    const result = await lab.xenon(node, ["config", "reload"]);
+    const result = await node.xenon(["config", "reload"]);
     if (!succeeded(result)) throw new Error(describeResult(result));
   }));
-  if (name === "unsized") await setWorkers(lab, { from: 16, to: 4 });
-  else await setWorkers(lab, { from: 4, to: 16 }, "AND SET_USER IS NOT NULL");
-  if (!await lab.waitHealthy(deadlineMs)) throw new Error("The cluster did not become healthy");
+  if (name === "unsized") await setWorkers(cluster, { from: 16, to: 4 });
+  else await setWorkers(cluster, { from: 4, to: 16 }, "AND SET_USER IS NOT NULL");
+  await cluster.waitHealthy();
 }
 
 /** Only the `unsized` case sets the variable by hand; the next case undoes that. */
 async function setWorkers(
-  lab: Lab,
+  cluster: Cluster,
   { from, to }: { readonly from: number; readonly to: number },
   condition = "",
 ): Promise<void> {
-  const leader = await lab.leader();
-  for (const node of lab.nodes) {
-    await using root = await node.root(deadlineMs);
+  const leader = await cluster.primary();
+  for (const node of cluster.nodes) {
+    await using root = await node.root();
     const query = (sql: string) => root.query(sql, { deadlineMs });
     const rows = await query(
       "SELECT 1 FROM performance_schema.variables_info WHERE VARIABLE_NAME = " +
@@ -125,21 +124,18 @@ async function setWorkers(
   }
 }
 
-async function measure(lab: Lab, ledger: Ledger, plan: Plan): Promise<Result> {
+async function measure(cluster: Cluster, ledger: Ledger, plan: Plan): Promise<Result> {
   const { writers, seconds } = plan;
-  await using locator = new Locator(lab.nodes.map(({ id }) => id));
-  locator.start();
   // With 0, a writer that knows no primary would never yield to the locator.
   const everyMs = writers === 1 ? 5 : 1;
-  await using workload = new Workload({ locator, ledger, account: lab.account, writers, everyMs });
-  workload.start();
+  await using workload = cluster.startWorkload({ ledger, writers, everyMs });
   await pause(500 * seconds);
   const [before, fromAt] = [ledger.acknowledged.length, performance.now()];
   await pause(500 * seconds);
   const rate = (ledger.acknowledged.length - before) / (performance.now() - fromAt) * 1_000;
   const faultAt = Date.now();
   const { former, leader, outageMs } = await failOver({
-    lab,
+    cluster,
     ledger,
     report: () => {},
     what: "kill -9 of mysqld",
@@ -150,17 +146,18 @@ async function measure(lab: Lab, ledger: Ledger, plan: Plan): Promise<Result> {
   const lines = readLogs([leader], faultAt);
   const timeOf = (step: RegExp) => lines.find(({ sentence }) => step.test(sentence))?.at ?? NaN;
   const applyMs = timeOf(/^stop the applier/) - timeOf(/received transactions? .*applied/) || 0;
-  for (const { at, node, sentence } of plan.timeline ? readLogs(lab.nodes, faultAt) : []) {
+  for (const { at, node, sentence } of plan.timeline ? readLogs(cluster.nodes, faultAt) : []) {
     if (at - faultAt <= outageMs) print(`${at - faultAt} ms, ${node}: ${sentence}`);
   }
-  if (await waitForRejoin(lab, former, () => {}) !== "following") await former.resetDataDirectory();
+  if (await waitForRejoin(cluster, former, () => {}) !== "following") {
+    await former.resetDataDirectory();
+  }
   return { downtimeMs: Math.round(outageMs), applyMs, rate: Math.round(rate) };
 }
 
-async function requireAllWrites(lab: Lab, { acknowledged }: Ledger): Promise<void> {
-  const leader = await lab.waitForLeader(deadlineMs);
-  if (leader === null) throw new Error("The cluster has no primary");
-  await using root = await leader.root(deadlineMs);
+async function requireAllWrites(cluster: Cluster, { acknowledged }: Ledger): Promise<void> {
+  const leader = await cluster.waitForPrimary();
+  await using root = await leader.root();
   const rows = await root.query(`SELECT number FROM ${tableName}`, { deadlineMs });
   const present = new Set(rows.map(({ number }) => Number(number)));
   const lost = acknowledged.filter(({ integer }) => !present.has(integer));

@@ -1,13 +1,13 @@
 /** The benchmarked faults, and how to inject and heal each. */
+import type { Cluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import { readConfig } from "../cmd/real/cluster.ts";
 import { openCluster } from "../cmd/real/cluster.ts";
-import type { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
 import { pause } from "../lib/real_clock.ts";
 
 export interface Scene {
-  readonly lab: Lab;
-  readonly leader: LabNode;
+  readonly cluster: Cluster;
+  readonly leader: ClusterNode;
   readonly freezeMs: number;
 }
 
@@ -55,7 +55,7 @@ const faults: readonly Fault[] = [
     name: "mysqladmin-shutdown",
     title: "SHUTDOWN (as by mysqladmin shutdown) under load",
     make: async ({ leader }) => {
-      await using connection = await leader.root(statementMs);
+      await using connection = await leader.root();
       await connection.query("SHUTDOWN", { deadlineMs: statementMs });
     },
     heal: justWait,
@@ -98,22 +98,24 @@ const faults: readonly Fault[] = [
   {
     name: "trytoleader",
     title: "switchover: raft trytoleader on a replica",
-    make: ({ lab, leader }) => tryToLeader(candidatesOf(lab, leader)[0]),
+    make: ({ cluster, leader }) => tryToLeader(candidatesOf(cluster, leader)[0]),
     heal: justWait,
   },
   {
     name: "trytoleader-last",
     title: "switchover to the only replica, while the third node is down",
-    make: async ({ lab, leader }) => {
-      const [candidate, dead] = candidatesOf(lab, leader);
+    make: async ({ cluster, leader }) => {
+      const [candidate, dead] = candidatesOf(cluster, leader);
       dead?.signalAgent("SIGKILL");
       await dead?.signalServer("SIGKILL");
       await pause(settleMs);
       await tryToLeader(candidate);
     },
-    heal: async ({ lab }) => {
+    heal: async ({ cluster }) => {
       await pause(awayMs);
-      for (const node of lab.nodes.filter(({ agentAlive }) => !agentAlive)) await node.startAgent();
+      for (const node of cluster.nodes.filter(({ agentAlive }) => !agentAlive)) {
+        await node.startAgent();
+      }
       await pause(settleMs);
     },
   },
@@ -127,12 +129,12 @@ export function faultNamed(name: string): Fault {
   throw new RangeError(`Unknown fault "${name}": expected one of ${faultNames.join(", ")}`);
 }
 
-function candidatesOf(lab: Lab, leader: LabNode): readonly LabNode[] {
-  return lab.nodes.filter((node) => node !== leader);
+function candidatesOf(cluster: Cluster, leader: ClusterNode): readonly ClusterNode[] {
+  return cluster.nodes.filter((node) => node !== leader);
 }
 
 /** Calls the RPC method directly, to exclude the command's start time from the measurement. */
-async function tryToLeader(candidate: LabNode | undefined): Promise<void> {
+async function tryToLeader(candidate: ClusterNode | undefined): Promise<void> {
   if (candidate === undefined) return;
   const found = { path: candidate.configPath, text: Deno.readTextFileSync(candidate.configPath) };
   const cluster = await openCluster(found);

@@ -3,7 +3,7 @@
  * acknowledged writes, and whether two servers were ever writable at once.
  *
  *     deno run -A bench/faults.ts [--fault NAME] [--runs 5] [--freeze-ms 20000]
- *         [--timing default|guide] [--writers 1] [--program dist/xenon] [--json FILE] [--keep] [--unwatched] [--mixed]
+ *         [--timing standard|fast|guide] [--writers 1] [--program dist/xenon] [--json FILE] [--keep] [--unwatched] [--mixed]
  *
  * `--keep` keeps the agent logs of failed runs. `--unwatched` disables the watchers, which slow
  * down a small machine. `--mixed` adds 1 MB rows and long transactions.
@@ -13,7 +13,7 @@ import { median } from "../lab/ledger.ts";
 import { describePhases } from "../lab/timeline.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { findMysqld } from "../cmd/demo/find_mysqld.ts";
-import type { Timing } from "../lab/node_config.ts";
+import { timingNamed } from "../lab/node_config.ts";
 import { faultNamed, faultNames } from "./fault_list.ts";
 import { LabRunner, type RunnerOptions, type RunResult } from "./runner.ts";
 
@@ -62,7 +62,7 @@ function optionsOf(words: readonly string[]): BenchOptions {
       fault: { type: "string", multiple: true, default: [] },
       runs: { type: "string", default: "5" },
       "freeze-ms": { type: "string", default: "20000" },
-      timing: { type: "string", default: "default" },
+      timing: { type: "string", default: "standard" },
       writers: { type: "string", default: "1" },
       program: { type: "string" },
       json: { type: "string" },
@@ -71,7 +71,7 @@ function optionsOf(words: readonly string[]): BenchOptions {
       mixed: { type: "boolean", default: false },
     },
   });
-  const timing: Timing = values.timing === "guide" ? "guide" : "default";
+  const timing = timingNamed(values.timing);
   return {
     faults: values.fault.length === 0 ? faultNames : values.fault,
     runs: Number(values.runs),

@@ -2,9 +2,9 @@
  * A local three-member Group Replication, the baseline for xenon's failover times. It is tuned for
  * speed: an unreachable member is expelled as soon as it is detected, after five seconds.
  */
-import { poll } from "../lab/lab.ts";
+import { waitFor } from "../lab/wait.ts";
 import { Locator, type Target } from "../lab/locator.ts";
-import { type Account, tableName } from "../lab/workload.ts";
+import { type Account, workloadSchema } from "../lab/workload.ts";
 import type { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import {
@@ -17,7 +17,6 @@ import {
   startSandbox,
 } from "../lab/sandbox.ts";
 import { pause } from "../lib/real_clock.ts";
-import { largeRowsTable } from "./heavy_load.ts";
 
 const memberCount = 3;
 const startMs = 60_000;
@@ -59,11 +58,10 @@ export class GroupLab implements AsyncDisposable {
 
   /** The writable member. Throws on timeout. */
   async primary(): Promise<Sandbox> {
-    const found = await poll(joinMs, async () => {
+    const found = await waitFor(async () => {
       const open = await Promise.all(this.#members.map(takesWrites));
       return this.#members.find((_, index) => open[index]) ?? null;
-    });
-    if (found === undefined) throw new Error("The group has no primary");
+    }, "The group has no primary");
     return found;
   }
 
@@ -84,14 +82,13 @@ export class GroupLab implements AsyncDisposable {
         await startSandbox(member, { deadlineMs: startMs });
       }
     }
-    const whole = await poll(joinMs, async () => {
+    await waitFor(async () => {
       const sql = "SELECT COUNT(*) AS said FROM performance_schema.replication_group_members " +
         "WHERE MEMBER_STATE = 'ONLINE'";
       if (await ask(primary, sql) === String(memberCount)) return true;
       for (const member of this.#members) if (member !== primary) await rejoin(member);
       return null;
-    });
-    if (whole !== true) throw new Error("Not all members rejoined the group");
+    }, "Not all members rejoined the group");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -133,14 +130,7 @@ export class GroupLab implements AsyncDisposable {
 
   async #createTables(primary: Sandbox): Promise<void> {
     await this.primary();
-    const { user, password } = this.account;
-    await tell(primary, [
-      `CREATE DATABASE ${tableName.replace(/\..*/, "")}`,
-      `CREATE TABLE ${tableName} (number BIGINT NOT NULL PRIMARY KEY)`,
-      largeRowsTable,
-      `CREATE USER ${user} IDENTIFIED BY '${password}'`,
-      `GRANT SELECT, INSERT ON xenon_demo.* TO ${user}`,
-    ]);
+    await tell(primary, workloadSchema(this.account));
   }
 }
 

@@ -3,16 +3,10 @@
  * small rows are the ones that are verified.
  */
 import type { Locator } from "../lab/locator.ts";
-import type { Account } from "../lab/workload.ts";
+import { type Account, largeRowsTableName } from "../lab/workload.ts";
 import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import { pause } from "../lib/real_clock.ts";
-
-export const largeRowsTableName = "xenon_demo.papers";
-
-/** The caller creates this table along with its others. */
-export const largeRowsTable =
-  `CREATE TABLE ${largeRowsTableName} (number BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, body LONGBLOB)`;
 
 const connectMs = 200;
 const statementMs = 2_000;

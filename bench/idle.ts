@@ -5,16 +5,15 @@
  *     deno run -A bench/idle.ts [--commit 4012f69] [--program dist/xenon] [--voters 3,9] [--seconds 60]
  */
 import { parseArgs } from "node:util";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
 import { median } from "../lab/ledger.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { pause } from "../lib/real_clock.ts";
 import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-const wholeMs = 120_000;
 /** Time for one-off startup work, such as login checks, to finish. */
 const settledMs = 30_000;
 const sampleMs = 1_000;
@@ -90,23 +89,21 @@ async function measure(
   },
 ): Promise<void> {
   const world = createWorld("bench");
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [program.path],
-    timing: "default",
-    voters,
-    report: () => {},
+    timing: "fast",
+    size: voters,
   });
-  await lab.open();
-  if (!await lab.waitHealthy(wholeMs)) throw new Error("The cluster did not become healthy");
+  await cluster.start();
   await pause(settleMs);
   for (let round = 0; round < roundsMax; round++) {
-    const leader = await lab.waitForLeader(wholeMs);
-    const meters = await metersOf(lab, seconds);
+    const leader = await cluster.waitForPrimary();
+    const meters = await metersOf(cluster, seconds);
     // A busy machine can cause an election, which invalidates the round.
-    if (leader === null || await lab.waitForLeader(wholeMs) !== leader) continue;
-    const uses = (wanted: (node: LabNode) => boolean) =>
+    if (leader === null || await cluster.waitForPrimary() !== leader) continue;
+    const uses = (wanted: (node: ClusterNode) => boolean) =>
       [...meters].filter(([node]) => wanted(node)).map(([, seen]) => useOf(seen));
     const place = `${program.name.padEnd(9)}${String(voters).padEnd(8)}`;
     print(place + describe("leader", uses((node) => node === leader)));
@@ -116,8 +113,11 @@ async function measure(
   throw new Error(`The leader changed in each of ${roundsMax} rounds`);
 }
 
-async function metersOf(lab: Lab, seconds: number): Promise<ReadonlyMap<LabNode, Meter[]>> {
-  const meters = new Map(lab.nodes.map((node) => [node, [meterOf(node)]]));
+async function metersOf(
+  cluster: Cluster,
+  seconds: number,
+): Promise<ReadonlyMap<ClusterNode, Meter[]>> {
+  const meters = new Map(cluster.nodes.map((node) => [node, [meterOf(node)]]));
   for (let second = 0; second < seconds; second++) {
     await pause(sampleMs);
     for (const [node, seen] of meters) seen.push(meterOf(node));
@@ -125,7 +125,7 @@ async function metersOf(lab: Lab, seconds: number): Promise<ReadonlyMap<LabNode,
   return meters;
 }
 
-function meterOf({ agentPid }: LabNode): Meter {
+function meterOf({ agentPid }: ClusterNode): Meter {
   if (agentPid === null) throw new Error("An agent was not started");
   return readMeter(agentPid);
 }

@@ -5,7 +5,7 @@
  *
  * CLONE discards the recipient's data immediately, so this does less than a rebuild.
  */
-import type { LabNode } from "../lab/lab_node.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import type { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import {
@@ -29,8 +29,8 @@ const goneMs = 60_000;
 export interface ManualRebuildOptions {
   /** Directory for the recipient's temporary files. */
   readonly directory: string;
-  readonly donor: LabNode;
-  readonly leader: LabNode;
+  readonly donor: ClusterNode;
+  readonly leader: ClusterNode;
 }
 
 /** Clones the donor into a temporary server, which is started before the timing begins. */
@@ -60,13 +60,13 @@ async function cloneInto(
   const { server } = receiver;
   const process = await server.identify();
   {
-    await using source = await donor.root(statementMs);
+    await using source = await donor.root();
     await loadClone(source);
     await using connection = await connectAsRoot(receiver, statementMs);
     await loadClone(connection);
   }
   const startedAt = performance.now();
-  const wanted = await executedOver(leader.root(statementMs));
+  const wanted = await executedOver(leader.root());
   {
     await using connection = await connectAsRoot(receiver, statementMs);
     await clone(connection, donor);
@@ -92,7 +92,7 @@ async function loadClone(connection: Connection): Promise<void> {
   if (Number(server?.["closed"]) === 1) await ask("SET GLOBAL super_read_only = ON");
 }
 
-async function clone(receiver: Connection, donor: LabNode): Promise<void> {
+async function clone(receiver: Connection, donor: ClusterNode): Promise<void> {
   const [host = "", port = ""] = donor.mysql.split(":");
   const donors = `SET GLOBAL clone_valid_donor_list = '${donor.mysql}'`;
   await receiver.query(donors, { deadlineMs: statementMs });

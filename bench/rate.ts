@@ -5,17 +5,14 @@
  *     deno run -A bench/rate.ts [--writers 8] [--seconds 10] [--runs 5]
  */
 import { parseArgs } from "node:util";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger, median } from "../lab/ledger.ts";
-import { FixedLocator } from "../lab/locator.ts";
-import { Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
 
-const wholeMs = 60_000;
 /** Warm-up time for sessions and caches. */
 const warmMs = 1_000;
 /** Warm-up time for a new agent's compilation and login checks. */
@@ -45,24 +42,24 @@ async function main(words: readonly string[]): Promise<void> {
     ledger: new Ledger(),
   };
   const world = createWorld("bench");
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
-    timing: "default",
+    timing: "fast",
     report: print,
   });
-  await lab.open();
+  await cluster.start();
   const ratios: number[] = [];
-  const leader = await paused(lab);
-  await rateOf(lab, leader, { ...load, seconds: youngSeconds });
-  let before = await rateOf(lab, leader, load);
+  const leader = await paused(cluster);
+  await rateOf(cluster, leader, { ...load, seconds: youngSeconds });
+  let before = await rateOf(cluster, leader, load);
   for (let run = 1; run <= Number(values.runs); run++) {
-    for (const node of lab.nodes) node.signalAgent("SIGSTOP");
-    const byHand = await rateOf(lab, leader, load);
-    for (const node of lab.nodes) node.signalAgent("SIGCONT");
-    if (!await lab.waitHealthy(wholeMs)) throw new Error("The cluster did not become healthy");
-    const after = await rateOf(lab, leader, load);
+    for (const node of cluster.nodes) node.signalAgent("SIGSTOP");
+    const byHand = await rateOf(cluster, leader, load);
+    for (const node of cluster.nodes) node.signalAgent("SIGCONT");
+    await cluster.waitHealthy();
+    const after = await rateOf(cluster, leader, load);
     // Measure before and after, to cancel out drift in disk speed.
     const withAgents = (before + after) / 2;
     before = after;
@@ -76,20 +73,16 @@ async function main(words: readonly string[]): Promise<void> {
 }
 
 /** Returns the primary, which from now on stays writable even if the agents are frozen. */
-async function paused(lab: Lab): Promise<LabNode> {
-  const whole = await lab.waitHealthy(wholeMs);
-  const leader = await lab.leader();
-  if (!whole || leader === null) throw new Error("The cluster did not become healthy");
-  const result = await lab.xenon(leader, ["cluster", "pause"]);
+async function paused(cluster: Cluster): Promise<ClusterNode> {
+  const leader = await cluster.waitHealthy();
+  const result = await leader.xenon(["cluster", "pause"]);
   if (!succeeded(result)) throw new Error(describeResult(result));
   return leader;
 }
 
-async function rateOf({ account }: Lab, leader: LabNode, load: Load): Promise<number> {
+async function rateOf(cluster: Cluster, leader: ClusterNode, load: Load): Promise<number> {
   const { ledger } = load;
-  await using locator = new FixedLocator(leader.mysql);
-  await using workload = new Workload({ ...load, locator, account, everyMs: 0 });
-  workload.start();
+  await using workload = cluster.startWorkload({ endpoint: leader.mysql, ...load, everyMs: 0 });
   await pause(warmMs);
   const [before, fromAt] = [ledger.acknowledged.length, performance.now()];
   await pause(1_000 * load.seconds);

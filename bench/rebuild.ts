@@ -9,13 +9,11 @@
  * server. Removing the old data directory counts only towards the total time.
  */
 import { parseArgs } from "node:util";
+import { loopbackCluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger } from "../lab/ledger.ts";
-import { Locator } from "../lab/locator.ts";
-import { Workload } from "../lab/workload.ts";
 import { describeResult, type ProcessResult, succeeded } from "../lib/process.ts";
 import {
   caughtUpAfter,
@@ -43,35 +41,35 @@ const { values } = parseArgs({
 });
 
 const world = createWorld("bench");
-const lab = new Lab({
+const cluster = loopbackCluster({
   mysqld: await findMysqld(undefined, world),
   cacheDirectory: templateDirectory(world),
   program: [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`],
-  timing: "default",
+  timing: "fast",
   report: tell,
 });
 const ledger = new Ledger();
 try {
-  await lab.open();
+  await cluster.start();
   await measureAll(Number(values.gigabytes), Number(values.runs));
 } finally {
-  await lab.close();
+  await cluster.close();
 }
 
 async function measureAll(gigabytes: number, runs: number): Promise<void> {
-  const leader = await need(await lab.waitForLeader(patienceMs), "the cluster has no primary");
-  const [joiner, donor] = lab.nodes.filter((node) => node !== leader);
+  const leader = await need(
+    await cluster.waitForPrimary({ deadlineMs: patienceMs }),
+    "the cluster has no primary",
+  );
+  const [joiner, donor] = cluster.nodes.filter((node) => node !== leader);
   if (joiner === undefined || donor === undefined) throw new Error("Two replicas are required");
   tell(`Filling ${gigabytes} GB`);
   await fillFrom(leader, gigabytes);
-  await whole();
-  await using locator = new Locator(lab.nodes.map(({ id }) => id));
-  locator.start();
-  await using workload = new Workload({ locator, ledger, account: lab.account, writers: 4 });
-  workload.start();
+  await cluster.waitHealthy();
+  await using _workload = cluster.startWorkload({ ledger, writers: 4 });
   const bench = new CopyBench({
     ledger,
-    donorExecuted: () => executedOver(donor.root(statementMs)),
+    donorExecuted: () => executedOver(donor.root()),
     tell,
   });
   await bench.calm();
@@ -79,32 +77,32 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
     await stopped(joiner, async () => {
       await bench.measure(
         "by hand",
-        () => rebuildManually({ directory: lab.directory, donor, leader }),
+        () => rebuildManually({ directory: cluster.directory, donor, leader }),
       );
     });
     await bench.measure("rebuildme", () => rebuild(joiner, donor));
-    await whole();
+    await cluster.waitHealthy();
   }
   bench.report().forEach(tell);
 }
 
-async function fillFrom(leader: LabNode, gigabytes: number): Promise<void> {
-  await using connection = await leader.root(statementMs);
+async function fillFrom(leader: ClusterNode, gigabytes: number): Promise<void> {
+  await using connection = await leader.root();
   await fill(connection, gigabytes);
 }
 
 /**
  * The manual recipient replaces the rebuilt node for this run, so that they do not share the disk.
  */
-async function stopped(joiner: LabNode, work: () => Promise<void>): Promise<void> {
+async function stopped(joiner: ClusterNode, work: () => Promise<void>): Promise<void> {
   await command(joiner, ["mysql", "shutdown"]);
   await work();
   await command(joiner, ["mysql", "start"]);
-  await whole();
+  await cluster.waitHealthy();
 }
 
 /** Times the whole command, up to "completed OK!", and its copy step. */
-async function rebuild(joiner: LabNode, donor: LabNode): Promise<Timed> {
+async function rebuild(joiner: ClusterNode, donor: ClusterNode): Promise<Timed> {
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, `--method=${values.method}`];
   const result = await command(joiner, [...words, "--force"]);
   const lines = timeline(joiner.logPath);
@@ -112,14 +110,10 @@ async function rebuild(joiner: LabNode, donor: LabNode): Promise<Timed> {
   return { seconds: caughtUpAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
 }
 
-async function command(node: LabNode, words: readonly string[]): Promise<ProcessResult> {
-  const result = await lab.xenon(node, words, { deadlineMs: statementMs });
+async function command(node: ClusterNode, words: readonly string[]): Promise<ProcessResult> {
+  const result = await node.xenon(words, { deadlineMs: statementMs });
   if (!succeeded(result)) throw new Error(describeResult(result));
   return result;
-}
-
-async function whole(): Promise<void> {
-  if (!await lab.waitHealthy(patienceMs)) throw new Error("The cluster did not become healthy");
 }
 
 function need<T>(value: T | null, why: string): Promise<T> {

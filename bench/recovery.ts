@@ -5,15 +5,14 @@
  *       [--gigabytes 1,10] [--seconds 20] [--runs 3]
  */
 import { parseArgs } from "node:util";
+import { loopbackCluster } from "../lab/cluster.ts";
+import { waitFor } from "../lab/wait.ts";
 import { compareReplay } from "./recovery_replay.ts";
 import { compareTransfer } from "./recovery_transfer.ts";
 import { withRepository } from "../cmd/demo/recovery_act.ts";
 import { findMysqld, programOf, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { Lab, poll } from "../lab/lab.ts";
 import { Ledger, median } from "../lab/ledger.ts";
-import { FixedLocator } from "../lab/locator.ts";
-import { Workload } from "../lab/workload.ts";
 import { pause } from "../lib/real_clock.ts";
 
 const { values: options } = parseArgs({
@@ -61,44 +60,43 @@ function report(what: string, pairs: readonly (readonly [number, number])[]): vo
 
 /** Alternates between archiving and not archiving on one cluster. */
 async function compareRate(): Promise<void> {
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: programOf(world),
     timing: "guide",
-    report: () => {},
   });
-  await lab.open();
-  await lab.warm();
-  const primary = (await lab.waitForLeader(patienceMs))!;
-  const plain = lab.nodes.map(({ configPath }) => Deno.readTextFileSync(configPath));
+  await cluster.start();
+  await cluster.warmLogins();
+  const primary = await cluster.waitForPrimary({ deadlineMs: patienceMs });
+  const plain = cluster.nodes.map(({ configPath }) => Deno.readTextFileSync(configPath));
   const ledger = new Ledger();
   const rateWith = async (archiving: boolean): Promise<number> => {
-    for (const [index, node] of lab.nodes.entries()) {
+    for (const [index, node] of cluster.nodes.entries()) {
       const text = archiving
-        ? withRepository(plain[index]!, `${lab.directory}/repository`, 5_000)
+        ? withRepository(plain[index]!, `${cluster.directory}/repository`, 5_000)
         : plain[index]!;
       Deno.writeTextFileSync(node.configPath, text);
       node.signalAgent("SIGHUP");
     }
     // The first backup, and the transactions of the run without archiving, are not part of the measurement.
-    const ready = await poll(patienceMs, async () => {
-      const { repository } = await primary.status() ?? {};
-      return (archiving ? repository?.lastBackupAt && repository.lagSeconds === 0 : !repository) ||
-        null;
-    });
-    if (!ready || !await lab.waitApplied(patienceMs)) throw new Error("The cluster did not settle");
+    await waitFor(
+      async () => {
+        const { repository } = await primary.status() ?? {};
+        return (archiving ? repository?.lastBackupAt && repository.lagSeconds === 0 : !repository);
+      },
+      "the archive has not settled",
+      patienceMs,
+    );
+    await cluster.waitApplied(patienceMs);
     await pause(6_000);
     const before = ledger.acknowledged.length;
-    const locator = new FixedLocator(primary.mysql);
-    await using workload = new Workload({
-      locator,
+    await using _workload = cluster.startWorkload({
+      endpoint: primary.mysql,
       ledger,
-      account: lab.account,
       writers: 8,
       everyMs: 0,
     });
-    workload.start();
     await pause(1_000 * Number(options.seconds));
     return (ledger.acknowledged.length - before) / Number(options.seconds);
   };

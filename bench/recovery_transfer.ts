@@ -2,11 +2,11 @@
  * Stores and reads a backup with xenon and with a shell pipeline of the same compressor and cipher, in a directory.
  * xenon's side runs in a child process, which is this file, so that its peak memory can be read.
  */
+import { v8Flags } from "../lab/checkout.ts";
 import { encodeManifest } from "../backup/local/manifest.ts";
 import { downloadBackup, uploadBackup } from "../backup/repository/backups.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
-import { v8Flags } from "./v8_flags.ts";
 
 type Direction = "upload" | "download";
 

@@ -1,17 +1,15 @@
 /**
  * Injects one fault into a healthy cluster under write load, measures it, and heals the cluster.
  */
-import { Lab } from "../lab/lab.ts";
-import { poll } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
+import { nullOnTimeout, waitFor } from "../lab/wait.ts";
 import { Ledger, longestGap } from "../lab/ledger.ts";
-import { Locator } from "../lab/locator.ts";
 import type { Timing } from "../lab/node_config.ts";
 import { type Phase, phasesOf, readLogs } from "../lab/timeline.ts";
 import { verifyWrites } from "../lab/verdict.ts";
-import { Workload } from "../lab/workload.ts";
 import type { Fault } from "./fault_list.ts";
-import { HeavyLoad, largeRowsTable } from "./heavy_load.ts";
+import { HeavyLoad } from "./heavy_load.ts";
 import { type Place, Watchers } from "./watchers.ts";
 import { messageOf } from "../lib/message_of.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -57,15 +55,13 @@ const calmMs = 1_500;
 /** Log lines from shortly before the downtime may explain it. */
 const aroundMs = 300;
 const duringMax = 30;
-const healMs = 60_000;
 const leaderMs = 60_000;
 const root = new URL("../", import.meta.url).pathname;
 
 /** Reuses one cluster across runs, and replaces it if it does not heal. */
 export class LabRunner implements AsyncDisposable {
   readonly #options: RunnerOptions;
-  #lab: Lab | null = null;
-  #ledger = new Ledger();
+  #cluster: Cluster | null = null;
 
   constructor(options: RunnerOptions) {
     this.#options = options;
@@ -82,25 +78,24 @@ export class LabRunner implements AsyncDisposable {
   }
 
   async close(): Promise<void> {
-    const lab = this.#lab;
-    this.#lab = null;
-    await lab?.close();
+    const cluster = this.#cluster;
+    this.#cluster = null;
+    await cluster?.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  async #run(fault: Fault, lab: Lab): Promise<RunResult> {
-    const leader = await lab.waitForLeader(leaderMs);
-    if (leader === null) throw new Error("Cannot start the run: the cluster has no primary");
-    await lab.warm();
-    const seen = await this.#watch(fault, { lab, leader });
-    const whole = await lab.waitHealthy(healMs);
-    const verdict = await verifyWrites(lab, this.#ledger);
+  async #run(fault: Fault, cluster: Cluster): Promise<RunResult> {
+    const leader = await cluster.waitForPrimary();
+    await cluster.warmLogins();
+    const seen = await this.#watch(fault, { cluster, leader });
+    const whole = await nullOnTimeout(cluster.waitHealthy()) !== null;
+    const verdict = await verifyWrites(cluster, cluster.ledger);
     const behind = verdict.behind.map((server) => `; ${server} did not catch up`).join("");
     const rejoined = `${await describeReturn(leader, whole)}${behind}`;
-    const after = (await lab.leader())?.mysql ?? "nobody";
+    const after = (await cluster.primary())?.mysql ?? "nobody";
     const healthy = whole && verdict.lost === 0 && verdict.behind.length === 0;
     if (!healthy) await this.#giveUp(fault.name);
     return {
@@ -118,22 +113,20 @@ export class LabRunner implements AsyncDisposable {
   /** The part under write load: steady state, fault, recovery. */
   async #watch(
     fault: Fault,
-    { lab, leader }: { readonly lab: Lab; readonly leader: LabNode },
+    { cluster, leader }: { readonly cluster: Cluster; readonly leader: ClusterNode },
   ): Promise<Watched> {
-    const ledger = this.#ledger;
+    const ledger = cluster.ledger;
     const { writers, freezeMs, watched, mixed = false } = this.#options;
-    await using locator = new Locator(lab.nodes.map(({ id }) => id));
-    locator.start();
-    await using watchers = new Watchers(watched ? lab.nodes.map(placeOf) : [], lab.account);
-    await using workload = new Workload({ locator, ledger, account: lab.account, writers });
-    await using heavy = new HeavyLoad({ locator, account: lab.account });
-    workload.start();
+
+    await using watchers = new Watchers(watched ? cluster.nodes.map(placeOf) : [], cluster.account);
+    await using workload = cluster.startWorkload({ writers });
+    await using heavy = new HeavyLoad({ locator: workload.locator, account: cluster.account });
     if (mixed) heavy.start();
     const calmFrom = await firstWriteAfter(ledger, performance.now());
     await pause(calmMs);
     const faultAt = performance.now();
     const wallAt = performance.timeOrigin + faultAt;
-    const scene = { lab, leader, freezeMs };
+    const scene = { cluster, leader, freezeMs };
     await fault.make(scene);
     await fault.heal(scene);
     // The downtime may outlast the fault, so wait a limited time for it to end.
@@ -142,7 +135,7 @@ export class LabRunner implements AsyncDisposable {
     await workload.stop();
     const gap = longestGap(ledger.acknowledged, { fromAt: faultAt, untilAt });
     const calm = longestGap(ledger.acknowledged, { fromAt: calmFrom, untilAt: faultAt });
-    const lines = readLogs(lab.nodes, wallAt);
+    const lines = readLogs(cluster.nodes, wallAt);
     const during = lines.filter(({ at }) =>
       at - performance.timeOrigin >= gap.fromAt - aroundMs &&
       at - performance.timeOrigin <= gap.untilAt
@@ -166,12 +159,13 @@ export class LabRunner implements AsyncDisposable {
     };
   }
 
-  async #healthyLab(): Promise<Lab> {
-    if (this.#lab !== null && await this.#lab.waitHealthy(healMs)) return this.#lab;
+  async #healthyLab(): Promise<Cluster> {
+    if (this.#cluster !== null && await nullOnTimeout(this.#cluster.waitHealthy())) {
+      return this.#cluster;
+    }
     await this.close();
-    this.#ledger = new Ledger();
     const { mysqld, timing, report, program } = this.#options;
-    this.#lab = new Lab({
+    this.#cluster = loopbackCluster({
       mysqld,
       cacheDirectory: `${root}.cache/templates`,
       program: program === undefined
@@ -180,20 +174,16 @@ export class LabRunner implements AsyncDisposable {
       timing,
       report: (sentence) => report(`   ${sentence}`),
     });
-    await this.#lab.open();
-    const leader = await this.#lab.waitForLeader(leaderMs);
-    await using connection = await leader?.root(calmMs);
-    await connection?.query(largeRowsTable, { deadlineMs: calmMs });
-    if (await this.#lab.waitHealthy(healMs)) return this.#lab;
-    throw new Error("Cannot start the run: the new cluster did not become healthy");
+    await this.#cluster.start();
+    return this.#cluster;
   }
 
   /** Discards the cluster. */
   async #giveUp(name: string): Promise<void> {
-    const lab = this.#lab;
-    if (lab === null) return;
+    const cluster = this.#cluster;
+    if (cluster === null) return;
     if (this.#options.keepLogsOfTrouble) {
-      for (const node of lab.nodes) {
+      for (const node of cluster.nodes) {
         const copy = `trouble-${name}-${Date.now()}-${node.id.split(":").at(-1)}.log`;
         await Deno.copyFile(node.logPath, copy).catch(() => {});
       }
@@ -222,12 +212,12 @@ type Watched = Pick<
   "fault" | "outageMs" | "calmMs" | "flagsMs" | "acknowledgedMs" | "phases" | "during"
 >;
 
-function placeOf({ mysql }: LabNode): Place {
+function placeOf({ mysql }: ClusterNode): Place {
   const [host = "", port = ""] = mysql.split(":");
   return () => ({ host, port: Number(port) });
 }
 
-async function describeReturn(former: LabNode, whole: boolean): Promise<string> {
+async function describeReturn(former: ClusterNode, whole: boolean): Promise<string> {
   const status = await former.status();
   if (status === null) return "the old primary does not respond";
   const complete = whole ? "3 of 3 healthy" : "NOT healthy";
@@ -235,10 +225,9 @@ async function describeReturn(former: LabNode, whole: boolean): Promise<string> 
 }
 
 async function firstWriteAfter(ledger: Ledger, fromAt: number): Promise<number> {
-  const found = await poll(leaderMs, () => {
+  const found = await waitFor(() => {
     const last = ledger.acknowledged.at(-1);
-    return Promise.resolve(last !== undefined && last.at > fromAt ? last.at : null);
-  });
-  if (found === undefined) throw new Error(`Nothing was written for ${leaderMs / 1000} s`);
+    return last !== undefined && last.at > fromAt ? last.at : null;
+  }, () => `Nothing was written for ${leaderMs / 1000} s`);
   return found;
 }

@@ -80,13 +80,13 @@ async function main(words: readonly string[]): Promise<void> {
   });
   const load = { writers: Number(values.writers), seconds: Number(values.seconds) };
   await using resources = new AsyncDisposableStack();
-  const lab = await openLab(resources);
+  const cluster = await openLab(resources);
   const found = new Map(values.case.map((name) => [name, [] as Found[]]));
   for (let run = 0; run < Number(values.runs); run++) {
     for (const [name, list] of found) {
       const chosen = cases[name];
       if (chosen === undefined) throw new Error(`Unknown case ${JSON.stringify(name)}`);
-      const one = await measure(lab, chosen, load);
+      const one = await measure(cluster, chosen, load);
       list.push(one);
       print(`${name}: ${JSON.stringify(one)}`);
     }

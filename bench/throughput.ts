@@ -7,11 +7,11 @@
  *       [--mysqld-option sync_relay_log=1]...
  */
 import { parseArgs } from "node:util";
+import { FixedLocator } from "../lab/locator.ts";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { Lab } from "../lab/lab.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
-import { FixedLocator } from "../lab/locator.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
 import { type Account, Workload } from "../lab/workload.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
@@ -53,15 +53,14 @@ async function main(args: readonly string[]): Promise<void> {
   const mysqld = await findMysqld(undefined, world);
   const servers = { mysqld, cacheDirectory: templateDirectory(world), serverLines: memoryLines };
   await using group = await GroupLab.open(servers);
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     ...servers,
     serverLines: [...memoryLines, ...values["mysqld-option"]],
     program: [new URL("../dist/xenon", import.meta.url).pathname],
-    timing: "patient",
     report: print,
   });
-  await lab.open();
-  const systems = [await xenonSystem(lab), await groupSystem(group)];
+  await cluster.start();
+  const systems = [await xenonSystem(cluster), await groupSystem(group)];
   for (const system of systems) await prepare(system);
   const [runs, ledger] = [Number(values.runs), new Ledger()];
   const rates = await compare(systems, runs, async (system) => {
@@ -80,10 +79,9 @@ async function main(args: readonly string[]): Promise<void> {
   ]));
 }
 
-async function xenonSystem(lab: Lab): Promise<System> {
-  const primary = await lab.waitForLeader(deadlineMs);
-  if (primary === null) throw new Error("The cluster has no primary");
-  return { name: "xenon", primary, servers: lab.nodes, account: lab.account };
+async function xenonSystem(cluster: Cluster): Promise<System> {
+  const primary = await cluster.waitForPrimary({ deadlineMs });
+  return { name: "xenon", primary, servers: cluster.nodes, account: cluster.account };
 }
 
 async function groupSystem(group: GroupLab): Promise<System> {
@@ -145,11 +143,10 @@ async function sysbench({ primary, account }: System, args: readonly string[]): 
 async function stallMs(system: System, ledger: Ledger, megabytes: number): Promise<number> {
   const { primary, account } = system;
   await using root = await primary.root(deadlineMs);
-  const locator = new FixedLocator(primary.mysql);
   await using workload = new Workload({
-    locator,
-    ledger,
+    locator: new FixedLocator(primary.mysql),
     account,
+    ledger,
     writers: 1,
     everyMs: 50,
     patient: true,

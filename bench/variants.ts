@@ -6,11 +6,11 @@
  *     deno run -A bench/variants.ts [--variants 3,500,5000,tls] [--failovers 10] [--seconds 60]
  */
 import { parseArgs } from "node:util";
+import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
+import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { failOver, waitForRejoin } from "../lab/failover.ts";
-import { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { Locator } from "../lab/locator.ts";
 import { requireTls } from "../lab/tls.ts";
@@ -34,12 +34,11 @@ const report = () => {};
 print("variant  leader CPU %  follower CPU %  downtime ms (median)  all downtimes");
 let first: readonly number[] | undefined;
 for (const variant of options.variants.split(",")) {
-  await using lab = await createLab(variant);
-  await lab.open();
-  if (!await lab.waitHealthy(healthyMs)) throw new Error("The cluster did not become healthy");
+  await using cluster = await createLab(variant);
+  await cluster.start();
   await pause(1_000 * Number(options.settle));
-  const cpu = await idleCpu(lab);
-  const downtimes = await failoverDowntimes(lab);
+  const cpu = await idleCpu(cluster);
+  const downtimes = await failoverDowntimes(cluster);
   const figures = [...cpu, median(downtimes)];
   const base = first ??= figures;
   const cells = figures.map((value, at) =>
@@ -48,56 +47,56 @@ for (const variant of options.variants.split(",")) {
   print(`${variant.padEnd(9)}${cells.join("")}       ${downtimes.map(Math.round).join(" ")}`);
 }
 
-async function createLab(variant: string): Promise<Lab> {
+async function createLab(variant: string): Promise<Cluster> {
   const world = createWorld("bench");
-  return new Lab({
+  return loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [Deno.realPathSync(options.program)],
-    timing: "default",
+    timing: "fast",
     report,
     prepare: variant === "tls" ? requireTls() : (node) => addHistory(node, Number(variant)),
   });
 }
 
 /** The history is both executed and purged, as on a server that has run for years. */
-async function addHistory(node: LabNode, uuids: number): Promise<void> {
+async function addHistory(node: ClusterNode, uuids: number): Promise<void> {
   const set = Array.from(
     { length: uuids },
     (_, n) => `${(n * 800_011).toString(16).padStart(8, "0")}-0000-4000-8000-000000000000:1-1234`,
   );
-  await using connection = await node.root(healthyMs);
+  await using connection = await node.root();
   await connection.query(`SET GLOBAL gtid_purged = '${set.join()}'`, { deadlineMs: healthyMs });
 }
 
 /** Percent of a core, for the leader and for the average follower. */
-async function idleCpu(lab: Lab): Promise<readonly number[]> {
-  const leader = await lab.waitForLeader(healthyMs);
-  const meter = ({ agentPid }: LabNode) => readMeter(agentPid ?? 0);
-  const before = lab.nodes.map((node) => ({ node, start: meter(node) }));
+async function idleCpu(cluster: Cluster): Promise<readonly number[]> {
+  const leader = await cluster.waitForPrimary();
+  const meter = ({ agentPid }: ClusterNode) => readMeter(agentPid ?? 0);
+  const before = cluster.nodes.map((node) => ({ node, start: meter(node) }));
   await pause(1_000 * Number(options.seconds));
   const uses = before.map(({ node, start }) => ({ node, ...useOf([start, meter(node)]) }));
-  if (await lab.leader() !== leader) throw new Error("The leader changed in an idle cluster");
+  if (await cluster.primary() !== leader) throw new Error("The leader changed in an idle cluster");
   return [true, false].map((leads) => {
     const some = uses.filter(({ node }) => (node === leader) === leads);
     return some.reduce((sum, use) => sum + use.processorPercent, 0) / some.length;
   });
 }
 
-async function failoverDowntimes(lab: Lab): Promise<readonly number[]> {
+async function failoverDowntimes(cluster: Cluster): Promise<readonly number[]> {
   const ledger = new Ledger();
-  await using locator = new Locator(lab.nodes.map(({ id }) => id));
+  await using locator = new Locator(cluster.nodes.map(({ id }) => id));
   locator.start();
-  const { account } = lab;
+  const { account } = cluster;
   await using workload = new Workload({ locator, ledger, account, writers: 2, everyMs: 10 });
-  await lab.warm();
+  await cluster.warmLogins();
   workload.start();
   const downtimes: number[] = [];
   while (downtimes.length < Number(options.failovers)) {
     await pause(3_000);
-    const fault = (leader: LabNode) => leader.signalServer("SIGKILL");
+    const fault = (leader: ClusterNode) => leader.signalServer("SIGKILL");
     const { former, leader, outageMs } = await failOver({
-      lab,
+      cluster,
       ledger,
       report,
       fault,
@@ -105,8 +104,8 @@ async function failoverDowntimes(lab: Lab): Promise<readonly number[]> {
     });
     if (leader === null) throw new Error("No new primary was elected");
     downtimes.push(outageMs);
-    await waitForRejoin(lab, former, report);
-    if (!await lab.waitHealthy(healthyMs)) throw new Error("The old primary did not rejoin");
+    await waitForRejoin(cluster, former, report);
+    await cluster.waitHealthy();
   }
   return downtimes;
 }

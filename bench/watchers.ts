@@ -7,7 +7,7 @@ import { Connection, type Endpoint } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import { pause } from "../lib/real_clock.ts";
 import { overlapMs, runsOf } from "../lab/ledger.ts";
-import type { Account } from "../lab/workload.ts";
+import { type Account, probesName } from "../lab/workload.ts";
 
 const everyMs = 20;
 const connectMs = 200;
@@ -16,7 +16,6 @@ const answerMs = 500;
 const gapMaxMs = 200;
 
 /** The table for the probe writes. */
-export const probesName = "xenon_demo.probes";
 
 /** Looked up each time, because a rebuilt server may have a different socket. */
 export type Place = () => Pick<Endpoint, "socketPath" | "host" | "port">;

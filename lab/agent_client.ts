@@ -13,7 +13,7 @@ export const probeMs = 500;
 /** After a refused login, so that polling does not fill the audit log. */
 const anonymousMs = 10_000;
 
-export abstract class AgentClient {
+export class AgentClient {
   /** `host:port` of the agent. */
   readonly id: string;
   #anonymousUntil = 0;
@@ -53,7 +53,7 @@ export abstract class AgentClient {
   }
 
   /** True if this node is the primary and writable. */
-  async open(deadlineMs = answerMs): Promise<boolean> {
+  async isWritable(deadlineMs = answerMs): Promise<boolean> {
     return (await this.#page("primary", deadlineMs))?.ok ?? false;
   }
 

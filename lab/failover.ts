@@ -1,24 +1,24 @@
 /** Injects a fault on the primary, waits for the failover and reports its timing. */
-import type { Lab } from "./lab.ts";
-import { poll } from "./lab.ts";
-import type { LabNode } from "./lab_node.ts";
+import type { Cluster } from "./cluster.ts";
+import type { ClusterNode } from "./cluster_node.ts";
+import { nullOnTimeout, waitFor } from "./wait.ts";
 import { type Ledger, longestGap } from "./ledger.ts";
 import { describePhases, phasesOf, readLogs } from "./timeline.ts";
 import { pause } from "../lib/real_clock.ts";
 
 export interface FailoverOptions {
-  readonly lab: Lab;
+  readonly cluster: Cluster;
   readonly ledger: Ledger;
   readonly report: (sentence: string) => void;
-  readonly fault: (leader: LabNode) => Promise<void>;
+  readonly fault: (leader: ClusterNode) => Promise<void>;
   /** Short description of the fault. */
   readonly what: string;
 }
 
 /** The new primary, or null if none was elected in time. */
 export interface Failover {
-  readonly former: LabNode;
-  readonly leader: LabNode | null;
+  readonly former: ClusterNode;
+  readonly leader: ClusterNode | null;
   /** Write downtime: the longest gap between two acknowledged writes. */
   readonly outageMs: number;
 }
@@ -29,29 +29,29 @@ const writeMs = 10_000;
 
 /** Injects the fault, waits for the new primary's first write, and prints the timeline. */
 export async function failOver(options: FailoverOptions): Promise<Failover> {
-  const { lab, ledger, report, fault, what } = options;
-  const former = await lab.waitForLeader(failoverMs);
-  if (former === null) throw new Error("Cannot start a failover: the cluster has no primary");
+  const { cluster, ledger, report, fault, what } = options;
+  const former = await cluster.waitForPrimary();
   const firstAt = performance.now();
   report(`${what} on the primary ${former.id} (MySQL at ${former.mysql})`);
   const faultAt = performance.now();
   await fault(former);
-  const leader = await lab.waitForLeader(failoverMs, [former]);
+  const leader = await nullOnTimeout(
+    cluster.waitForPrimary({ except: former, deadlineMs: failoverMs }),
+  );
   if (leader === null) {
     report(`No new primary after ${failoverMs / 1000} s`);
     return { former, leader: null, outageMs: performance.now() - faultAt };
   }
-  const first = await poll(writeMs, () => {
-    const found = ledger.acknowledged.findLast(({ at, server }) =>
-      at > faultAt && server === leader.mysql
-    );
-    return Promise.resolve(found === undefined ? null : firstWrite(ledger, leader, faultAt));
-  });
+  const first = await nullOnTimeout(
+    waitFor(() => firstWrite(ledger, leader, faultAt), "no write", writeMs),
+  );
   await pause(settleMs);
   const gap = longestGap(ledger.acknowledged, { fromAt: firstAt, untilAt: performance.now() });
   const wallAt = performance.timeOrigin + faultAt;
-  for (const line of describePhases(phasesOf(readLogs(lab.nodes, wallAt), wallAt))) report(line);
-  const outcome = first === undefined
+  for (const line of describePhases(phasesOf(readLogs(cluster.nodes, wallAt), wallAt))) {
+    report(line);
+  }
+  const outcome = first === null
     ? "No write was acknowledged after the fault"
     : `First write acknowledged ${Math.round(first - faultAt)} ms after the fault`;
   report(
@@ -63,7 +63,7 @@ export async function failOver(options: FailoverOptions): Promise<Failover> {
 }
 
 /** Monotonic time of the first write that the given primary acknowledged after a given time. */
-export function firstWrite(ledger: Ledger, leader: LabNode, afterAt: number): number | null {
+export function firstWrite(ledger: Ledger, leader: ClusterNode, afterAt: number): number | null {
   const found = ledger.acknowledged.find(({ at, server }) =>
     at > afterAt && server === leader.mysql
   );
@@ -78,19 +78,20 @@ const appliedMs = 12_000;
 
 /** Waits until the old primary is a replica, or reports why it cannot become one. */
 export async function waitForRejoin(
-  lab: Lab,
-  former: LabNode,
+  cluster: Cluster,
+  former: ClusterNode,
   report: (sentence: string) => void,
 ): Promise<"following" | "invalid" | "absent"> {
-  const found = await poll(rejoinMs, async () => {
+  const rejoined = async () => {
     const status = await former.status();
     if (status?.role === "INVALID") return { kind: "invalid", sentence: status.sentence } as const;
     const threads = status?.mysql.receiverRunning && status.mysql.applierRunning;
     return status?.role === "FOLLOWER" && status.leader !== "" && threads
       ? { kind: "following", sentence: status.sentence } as const
       : null;
-  });
-  if (found === undefined) {
+  };
+  const found = await nullOnTimeout(waitFor(rejoined, "no rejoin", rejoinMs));
+  if (found === null) {
     const status = await former.status();
     report(
       `${former.id} has not rejoined after ${rejoinMs / 1000} s: ${
@@ -101,8 +102,8 @@ export async function waitForRejoin(
   }
   report(`${former.id} restarted: ${found.sentence}`);
   if (found.kind === "following") {
-    await lab.waitHealthy(rejoinMs);
-    await lab.waitApplied(appliedMs);
+    await nullOnTimeout(cluster.waitHealthy(rejoinMs));
+    await nullOnTimeout(cluster.waitApplied(appliedMs));
   }
   return found.kind;
 }

@@ -5,6 +5,8 @@ export interface NodeConfig {
   readonly id: string;
   readonly stateDirectory: string;
   readonly mysqlPort: number;
+  /** Without it, the agent logs in over TCP, which needs name resolution for root@localhost. */
+  readonly socket?: string | undefined;
   readonly mysqld: string;
   readonly defaultsFile: string;
   readonly mysqlPasswordFile: string;
@@ -15,14 +17,12 @@ export interface NodeConfig {
 }
 
 export const timings = {
-  default: { raft: [], mysql: [] },
-  /** Tolerates pauses of an overloaded machine. The default max-missed values allow only 2 s. */
-  patient: {
-    raft: ["election-timeout = 3000", "max-missed-heartbeats = 15"],
-    mysql: ["max-missed-pings = 3"],
-  },
-  /** Recommended by radondb/xenon, for comparison. */
-  guide: { raft: ["heartbeat-timeout = 1000", "election-timeout = 3000"], mysql: [] },
+  /** What `xenon init` writes. */
+  standard: { raft: ["election-timeout = 3000"], vip: ["lease = 2000"] },
+  /** The built-in defaults. */
+  fast: { raft: [], vip: [] },
+  /** Recommended by radondb/xenon: for comparisons, and for releases without the standard timing. */
+  guide: { raft: ["heartbeat-timeout = 1000", "election-timeout = 3000"], vip: [] },
 } as const;
 
 export type Timing = keyof typeof timings;
@@ -39,11 +39,11 @@ export function nodeConfigText(config: NodeConfig): string {
     // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",
     "[mysql]",
-    ...timings[config.timing].mysql,
     'admin = "root"',
     `passwd-file = ${text(config.mysqlPasswordFile)}`,
     'host = "localhost"',
     `port = ${config.mysqlPort}`,
+    ...config.socket === undefined ? [] : [`socket = ${text(config.socket)}`],
     // Both are explicit because several servers share this machine. The rest is read from MySQL.
     `mysqld = ${text(config.mysqld)}`,
     `defaults-file = ${text(config.defaultsFile)}`,
@@ -57,4 +57,10 @@ export function nodeConfigText(config: NodeConfig): string {
     'format = "json"',
     "",
   ].join("\n");
+}
+
+/** Parses the value of a `--timing` option. */
+export function timingNamed(name: string): Timing {
+  if (Object.hasOwn(timings, name)) return name as Timing;
+  throw new RangeError(`Unknown timing "${name}": use one of ${Object.keys(timings).join(", ")}`);
 }

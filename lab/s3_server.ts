@@ -1,9 +1,9 @@
 /** A real S3 server for tests and benchmarks: SeaweedFS on loopback, with authentication and without telemetry. */
 import { AwsClient } from "aws4fetch";
+import { nullOnTimeout, waitFor } from "./wait.ts";
 import type { RepositoryOptions } from "../backup/repository/settings.ts";
 import { run, succeeded } from "../lib/process.ts";
 import { AgentProcess } from "./agent_process.ts";
-import { poll } from "./lab.ts";
 import { findFreePorts } from "./sandbox.ts";
 
 const script = new URL("../packaging/fetch_seaweedfs.sh", import.meta.url).pathname;
@@ -94,11 +94,11 @@ export class S3Server implements AsyncDisposable {
       ...ports.map((name, index) => `-${name}=${this.#ports[index]}`),
     ], { outputFile: `${directory}/log` });
     // The server listens before it can store anything.
-    const ready = await poll(startMs, async () => {
-      if (!this.#process?.alive) return false;
+    const ready = await nullOnTimeout(waitFor(async () => {
+      if (!this.#process?.alive) return "exited";
       await this.#put(bucket, null);
-      return await this.#put(`${bucket}/ready`, "x".repeat(4_096)) || null;
-    });
+      return await this.#put(`${bucket}/ready`, "x".repeat(4_096));
+    }));
     if (ready === true) return;
     const log = await Deno.readTextFile(`${directory}/log`);
     throw new Deno.errors.TimedOut(`SeaweedFS did not start: ${log.slice(-1_000)}`);

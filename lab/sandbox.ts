@@ -5,7 +5,8 @@
  * copy. All files of a server are in one directory.
  */
 
-import { Connection } from "../mysql/client/client.ts";
+import { defaultDeadlineMs } from "./wait.ts";
+import { Connection, type Row } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { redoLogLine, sandboxOptionFile } from "./sandbox_options.ts";
@@ -127,7 +128,10 @@ export async function removeSandbox(sandbox: Sandbox): Promise<void> {
 }
 
 /** Connects to a server as root through its socket. */
-export function connectAsRoot(sandbox: Sandbox, connectMs: number): Promise<Connection> {
+export function connectAsRoot(
+  sandbox: Sandbox,
+  connectMs = defaultDeadlineMs,
+): Promise<Connection> {
   const { socket, rootPassword } = sandbox;
   return Connection.connect({
     user: "root",
@@ -137,6 +141,19 @@ export function connectAsRoot(sandbox: Sandbox, connectMs: number): Promise<Conn
     programName: "xenon-sandbox",
     connectMs,
   });
+}
+
+/** Runs statements on a new connection, closes it, and returns the rows of the last one. */
+export async function runStatements(
+  connecting: Promise<Connection>,
+  ...statements: readonly string[]
+): Promise<readonly Row[]> {
+  await using connection = await connecting;
+  let rows: readonly Row[] = [];
+  for (const sql of statements) {
+    rows = await connection.query(sql, { deadlineMs: defaultDeadlineMs });
+  }
+  return rows;
 }
 
 /** Makes a server writable, for tests that need a replication source without a cluster. */

@@ -49,6 +49,17 @@ export function sandboxOptionFile(options: SandboxOptions): string {
   ].join("\n");
 }
 
+/** The rest of the settings in docs/requirements.md, for a server that an agent manages. */
+export function memberLines(version: Version): readonly string[] {
+  const renamed = has(version, "variables with replica and source");
+  return [
+    "skip_name_resolve=ON",
+    "log_error_verbosity=2",
+    renamed ? "skip_replica_start=ON" : "skip_slave_start=ON",
+    "super_read_only=ON",
+  ];
+}
+
 /** Removes the applier settings, as on a server that was installed with MySQL's defaults. */
 export function withDefaultApplier(optionFile: string): string {
   return optionFile.replaceAll(/^\w+_(parallel_workers|parallel_type|commit_order)=.*\n/gm, "");
@@ -89,6 +100,6 @@ function replicationLines(version: Version): readonly string[] {
     renamed ? "replica_parallel_workers=16" : "slave_parallel_workers=16",
     ...(ordered ? [] : ["slave_parallel_type=LOGICAL_CLOCK"]),
     renamed ? "replica_preserve_commit_order=ON" : "slave_preserve_commit_order=ON",
-    renamed ? "replica_net_timeout=10" : "slave_net_timeout=10",
+    renamed ? "replica_net_timeout=4" : "slave_net_timeout=4",
   ];
 }

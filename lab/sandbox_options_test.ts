@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { sandboxOptionFile, type SandboxOptions } from "./sandbox_options.ts";
+import { documentedOptions } from "./hosts/packaged_files.ts";
+import { memberLines, sandboxOptionFile, type SandboxOptions } from "./sandbox_options.ts";
 import type { Version } from "../mysql/version.ts";
 
 function version(major: number, minor: number, patch: number): Version {
@@ -45,4 +46,11 @@ Deno.test("sandboxOptionFile() uses the old variable names before 8.0.26", () =>
   assert.match(text, /\nlog_slave_updates=ON\n/);
   assert.match(text, /\nslave_parallel_type=LOGICAL_CLOCK\nslave_preserve_commit_order=ON\n/);
   assert.doesNotMatch(text, /replica|redo_log_capacity/);
+});
+
+Deno.test("a cluster's servers have the settings that the manual recommends", () => {
+  const lines = [...sandboxOptionFile(options).split("\n"), ...memberLines(options.version)];
+  const documented = documentedOptions(options.serverId).replaceAll(/#.*| /g, "").split("\n");
+  // Loopback servers must not listen on the machine's other addresses.
+  assert.deepEqual(documented.filter((line) => !lines.includes(line)), ["bind-address=*"]);
 });

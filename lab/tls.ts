@@ -1,13 +1,13 @@
 /** Certificates for a lab cluster, in a directory beside each node's configuration. */
+import type { ClusterNode } from "./cluster_node.ts";
 import { createAuthority, issueCertificate, type KeyPair } from "../agent/tls/authority.ts";
-import type { LabNode } from "./lab_node.ts";
 
-export function tlsDirectory({ configPath }: LabNode): string {
+export function tlsDirectory({ configPath }: ClusterNode): string {
   return configPath.replace(/\.toml$/, "-tls");
 }
 
 /** Appends a [tls] section that names the files in `tlsDirectory`. */
-export function configureTls(node: LabNode, mode: string): void {
+export function configureTls(node: ClusterNode, mode: string): void {
   const dir = tlsDirectory(node);
   const section = `[tls]\nmode = "${mode}"\nca-file = "${dir}/ca.pem"\n` +
     `cert-file = "${dir}/node.pem"\nkey-file = "${dir}/node.key"\n`;
@@ -15,7 +15,7 @@ export function configureTls(node: LabNode, mode: string): void {
 }
 
 /** A `prepare` function for a lab whose agents require mutual TLS. */
-export function requireTls(): (node: LabNode) => Promise<void> {
+export function requireTls(): (node: ClusterNode) => Promise<void> {
   let authority: KeyPair | undefined;
   return async (node) => {
     authority ??= await createAuthority(365);

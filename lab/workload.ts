@@ -2,6 +2,7 @@
  * The set workload: writers insert unique integers on the current primary and record each outcome.
  * At the end, every acknowledged integer must be present.
  */
+import { waitFor } from "./wait.ts";
 import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import type { Ledger } from "./ledger.ts";
@@ -16,16 +17,35 @@ export interface Account {
 
 export interface WorkloadOptions {
   readonly locator: Locator;
+  /** The locator starts and stops with the writers. */
+  readonly ownsLocator?: boolean;
   readonly ledger: Ledger;
   readonly account: Account;
   readonly writers: number;
   /** Milliseconds between a writer's inserts. Default: 5. */
   readonly everyMs?: number;
+  /** The timeout of a login and of a write. The defaults are short, to measure downtime. */
+  readonly timeoutMs?: number;
   /** Reconnects for each write and has no timeouts, like many web applications. */
   readonly patient?: true;
 }
 
 export const tableName = "xenon_demo.numbers";
+export const probesName = "xenon_demo.probes";
+export const largeRowsTableName = "xenon_demo.papers";
+
+/** The statements that create the tables and the account of the writers. */
+export function workloadSchema({ user, password }: Account): readonly string[] {
+  const key = "number BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY";
+  return [
+    "CREATE DATABASE xenon_demo",
+    `CREATE TABLE ${tableName} (number BIGINT NOT NULL PRIMARY KEY)`,
+    `CREATE TABLE ${probesName} (${key})`,
+    `CREATE TABLE ${largeRowsTableName} (${key}, body LONGBLOB)`,
+    `CREATE USER ${user} IDENTIFIED BY '${password}'`,
+    `GRANT SELECT, INSERT ON xenon_demo.* TO ${user}`,
+  ];
+}
 
 const defaultEveryMs = 5;
 const connectMs = 200;
@@ -40,28 +60,42 @@ const readMs = 500;
 
 /** Writers that run until they are stopped. */
 export class Workload implements AsyncDisposable {
+  /** The message of every failed login or write. */
+  readonly errors: string[] = [];
   readonly #options: WorkloadOptions;
   #stopped = false;
   #writers: Promise<void>[] = [];
-  #lastTrouble = "";
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
   }
 
   start(): void {
+    if (this.#options.ownsLocator) this.#options.locator.start();
     this.#writers = Array.from({ length: this.#options.writers }, () => this.#write());
   }
 
-  /** The most recent write error, for diagnosis. */
-  get lastTrouble(): string {
-    return this.#lastTrouble;
+  get locator(): Locator {
+    return this.#options.locator;
+  }
+
+  /** Waits until the ledger has `count` acknowledged writes that were sent after this call. */
+  async waitForWrites(count = 1): Promise<void> {
+    const { acknowledged } = this.#options.ledger;
+    const since = performance.now();
+    await waitFor(
+      () =>
+        acknowledged.length >= count &&
+        acknowledged.slice(-count).every(({ sentAt }) => sentAt > since),
+      () => `no write is acknowledged: ${this.errors.at(-1)}`,
+    );
   }
 
   /** Waits for the writes in progress. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#writers);
+    if (this.#options.ownsLocator) await this.#options.locator[Symbol.asyncDispose]();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -92,7 +126,7 @@ export class Workload implements AsyncDisposable {
       return session === null ? null : await this.#insert(session);
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
-      this.#noteTrouble(error);
+      this.#recordError(error);
       return null;
     }
   }
@@ -103,15 +137,15 @@ export class Workload implements AsyncDisposable {
       return null;
     }
     const { host, port } = target;
-    const { account, patient } = this.#options;
-    const limits = { connectMs: patient === undefined ? connectMs : patientMs };
+    const { account, patient, timeoutMs = connectMs } = this.#options;
+    const limits = { connectMs: patient === undefined ? timeoutMs : patientMs };
     return { target, connection: await Connection.connect({ ...account, host, port, ...limits }) };
   }
 
   async #insert(session: Session): Promise<Session | null> {
-    const { ledger, locator, patient } = this.#options;
+    const { ledger, locator, patient, timeoutMs = readMs } = this.#options;
     const { target, connection } = session;
-    const deadlineMs = patient === undefined ? readMs : patientMs;
+    const deadlineMs = patient === undefined ? timeoutMs : patientMs;
     const integer = ledger.draw();
     const sentAt = performance.now();
     try {
@@ -125,7 +159,7 @@ export class Workload implements AsyncDisposable {
       return null;
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
-      this.#noteTrouble(error);
+      this.#recordError(error);
       // Only an error from the server is definite. After a broken connection the outcome is
       // unknown.
       const refused = error.kind === "sql" && !amidCommit.has(error.errno);
@@ -135,8 +169,8 @@ export class Workload implements AsyncDisposable {
     }
   }
 
-  #noteTrouble(error: DatabaseError): void {
-    this.#lastTrouble = error.message;
+  #recordError(error: DatabaseError): void {
+    this.errors.push(error.message);
     this.#options.locator.hungry();
   }
 }

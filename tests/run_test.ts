@@ -16,8 +16,8 @@ class Sample implements Disposable {
     Deno.mkdirSync(`${this.#directory}/tests/live`, { recursive: true });
     Deno.writeTextFileSync(
       this.#path,
-      `import { assertSafe } from "${root}tests/live/support/safety.ts";
-      import { setupError } from "${root}tests/live/support/setup_timeout.ts";
+      `import { assertSafe } from "${root}lab/safety.ts";
+      import { setupError } from "${root}lab/setup_timeout.ts";
       import { whyOnlyInAll } from "${root}tests/live/support/thorough.ts";
       Deno.writeTextFileSync("${this.#counter}", "x", { append: true });
       const first = Deno.readTextFileSync("${this.#counter}").length === 1;

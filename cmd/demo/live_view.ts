@@ -2,10 +2,10 @@
  * The demo's output. On a terminal, progress lines scroll above a status table that is refreshed in
  * place. Otherwise only lines are printed.
  */
+import type { Cluster } from "../../lab/cluster.ts";
 import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import { statusBrief } from "../cluster/brief.ts";
 import { probeMs } from "../../lab/agent_client.ts";
-import type { Lab } from "../../lab/lab.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { writeOut } from "../real/terminal.ts";
 import { pause } from "../../lib/real_clock.ts";
@@ -29,13 +29,13 @@ export class LiveView implements AsyncDisposable {
   }
 
   /** Starts refreshing the table, if the output is a terminal. */
-  watch(lab: Lab, ledger: Ledger): void {
-    if (this.#terminal) this.#loop = this.#redraw(lab, ledger);
+  watch(cluster: Cluster, ledger: Ledger): void {
+    if (this.#terminal) this.#loop = this.#redraw(cluster, ledger);
   }
 
   /** Prints the table once, as `xenon cluster status` would. */
-  async table(lab: Lab): Promise<void> {
-    const table = await tableOf(lab);
+  async table(cluster: Cluster): Promise<void> {
+    const table = await tableOf(cluster);
     writeOut(`${this.#erase()}${table}`);
   }
 
@@ -45,9 +45,9 @@ export class LiveView implements AsyncDisposable {
     writeOut(this.#erase());
   }
 
-  async #redraw(lab: Lab, ledger: Ledger): Promise<void> {
+  async #redraw(cluster: Cluster, ledger: Ledger): Promise<void> {
     while (!this.#stopped) {
-      const table = await tableOf(lab);
+      const table = await tableOf(cluster);
       const { acknowledged, failed, unknown } = ledger;
       const counts = `${acknowledged.length} acknowledged, ${failed.length} rejected, ` +
         `${unknown.length} with unknown outcome`;
@@ -76,8 +76,8 @@ export class LiveView implements AsyncDisposable {
   }
 }
 
-async function tableOf(lab: Lab): Promise<string> {
-  const answers = await Promise.all(lab.nodes.map(async (node): Promise<NodeAnswer> => {
+async function tableOf(cluster: Cluster): Promise<string> {
+  const answers = await Promise.all(cluster.nodes.map(async (node): Promise<NodeAnswer> => {
     const status = await node.status(probeMs);
     return status === null
       ? { kind: "missing", id: node.id, because: "no response" }

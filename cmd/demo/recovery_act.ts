@@ -1,7 +1,8 @@
 /** The last act of the demo: drop the writers' table, and get it back with the commands that an operator would type. */
+import type { Cluster } from "../../lab/cluster.ts";
+import type { ClusterNode } from "../../lab/cluster_node.ts";
+import { waitFor } from "../../lab/wait.ts";
 import { connectToRestored } from "../../lab/archived_server.ts";
-import { type Lab, poll } from "../../lab/lab.ts";
-import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import type { Connection } from "../../mysql/client/client.ts";
@@ -20,25 +21,23 @@ export function withRepository(config: string, directory: string, intervalMs = 1
     'schedule = ""\ndrill-schedule = ""\n';
 }
 
-export async function untilFirstBackup(lab: Lab, report: Say): Promise<void> {
+export async function untilFirstBackup(cluster: Cluster, report: Say): Promise<void> {
   report(
     "A replica takes the first backup; the primary's agent archives the binary log from now on",
   );
-  const taken = await poll(limits.deadlineMs, async () => {
-    const status = await (await lab.leader())?.status();
+  await waitFor(async () => {
+    const status = await (await cluster.primary())?.status();
     const failure = status?.troubles.find(({ name }) => name === "backup_overdue");
     if (failure !== undefined) throw new Error(failure.sentence);
     return status?.repository?.lastBackupAt ?? null;
-  });
-  if (taken === undefined) throw new Error("The first backup did not finish in time");
+  }, "The first backup did not finish in time");
 }
 
 /** True if the table has the same rows afterwards. */
-export async function dropAndRecover(lab: Lab, report: Say): Promise<boolean> {
-  const primary = await lab.waitForLeader(limits.deadlineMs);
-  if (primary === null) return false;
-  const xenon = (...words: string[]) => runShown(lab, primary, { words, report });
-  await using production = await primary.root(limits.deadlineMs);
+export async function dropAndRecover(cluster: Cluster, report: Say): Promise<boolean> {
+  const primary = await cluster.waitForPrimary();
+  const xenon = (...words: string[]) => runShown(primary, { words, report });
+  await using production = await primary.root();
   const before = await numbersOn(production);
   report(
     `Now a mistake: DROP TABLE ${tableName}, with ${before.length} rows. Every replica repeats it`,
@@ -46,12 +45,12 @@ export async function dropAndRecover(lab: Lab, report: Say): Promise<boolean> {
   await production.query(`DROP TABLE ${tableName}`, limits);
   const search = ["backup", "find", "--table", tableName, "--text", "drop"];
   // The archive trails by up to a second.
-  const gtid = await poll(limits.deadlineMs, async () => {
-    const { stdoutTail } = await lab.xenon(primary, search);
-    return /xenon restore --before (\S+)/.exec(stdoutTail)?.[1] ?? null;
-  });
+  const gtid = await waitFor(async () => {
+    const { stdoutTail } = await primary.xenon(search);
+    return /xenon restore --before (\S+)/.exec(stdoutTail)?.[1];
+  }, "the DROP TABLE is not in the archive");
   await xenon(...search);
-  const printed = await xenon("restore", "--before", gtid ?? "");
+  const printed = await xenon("restore", "--before", gtid);
   {
     await using restored = await connectToRestored(
       /--defaults-file=(\S+)/.exec(printed)?.[1] ?? "",
@@ -65,12 +64,11 @@ export async function dropAndRecover(lab: Lab, report: Say): Promise<boolean> {
 }
 
 async function runShown(
-  lab: Lab,
-  node: LabNode,
+  node: ClusterNode,
   { words, report }: { readonly words: readonly string[]; readonly report: Say },
 ): Promise<string> {
   report(`$ xenon ${words.join(" ")}`);
-  const result = await lab.xenon(node, words, limits);
+  const result = await node.xenon(words, limits);
   if (!succeeded(result)) throw new Error(describeResult(result));
   for (const line of result.stdoutTail.trimEnd().split("\n")) report(`  ${line}`);
   return result.stdoutTail;

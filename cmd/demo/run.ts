@@ -3,15 +3,13 @@
  * twice under write load, and checks that every acknowledged write is on every server. Then it drops
  * the table and restores it.
  */
+import { type Cluster, loopbackCluster } from "../../lab/cluster.ts";
+import type { ClusterNode } from "../../lab/cluster_node.ts";
 import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";
 import { findMysqld, programOf, templateDirectory } from "./find_mysqld.ts";
-import { Lab } from "../../lab/lab.ts";
-import type { LabNode } from "../../lab/lab_node.ts";
 import { Ledger } from "../../lab/ledger.ts";
 import { LiveView } from "./live_view.ts";
-import { Locator } from "../../lab/locator.ts";
 import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
-import { Workload } from "../../lab/workload.ts";
 import { killOrphans } from "../../backup/orphan_processes.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { versionOf } from "../../mysql/server/server.ts";
@@ -34,18 +32,17 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
   const program = programOf(world);
   // Older servers need XtraBackup and ssh for a backup.
   const recovers = has(await versionOf(mysqld), "the plugin clone");
-  const lab: Lab = new Lab({
+  const cluster: Cluster = loopbackCluster({
     mysqld,
     cacheDirectory: templateDirectory(world),
     program,
-    timing: "default",
-    edit: (config) => recovers ? withRepository(config, `${lab.directory}/repository`) : config,
+    edit: (config) => recovers ? withRepository(config, `${cluster.directory}/repository`) : config,
     report: (sentence) => view.report(sentence),
   });
   const interrupt = listenForStop();
   let kept = false;
   try {
-    const scenario = runScenario(lab, { view, writers: options.writers, recovers });
+    const scenario = runScenario(cluster, { view, writers: options.writers, recovers });
     // After a signal the scenario fails, because its servers are stopped below.
     scenario.catch(() => {});
     const ended = await Promise.race([scenario, interrupt.signalled]);
@@ -57,18 +54,18 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
     return ended;
   } finally {
     await view[Symbol.asyncDispose]();
-    if (kept) await printKeptCluster(lab, { view, program });
-    else await close(lab);
+    if (kept) await printKeptCluster(cluster, { view, program });
+    else await close(cluster);
     interrupt.stopListening();
   }
 }
 
 /** After a signal, the temporary server of a backup or restore may still be running. */
-async function close(lab: Lab): Promise<void> {
+async function close(cluster: Cluster): Promise<void> {
   const are = (words: readonly string[]) =>
-    words.some((word) => word.includes(`${lab.directory}/`));
-  await killOrphans({ are, doing: `use ${lab.directory}`, endMs: 30_000 }).finally(() =>
-    lab.close()
+    words.some((word) => word.includes(`${cluster.directory}/`));
+  await killOrphans({ are, doing: `use ${cluster.directory}`, endMs: 30_000 }).finally(() =>
+    cluster.close()
   );
 }
 
@@ -79,61 +76,57 @@ interface ScenarioOptions {
 }
 
 async function runScenario(
-  lab: Lab,
+  cluster: Cluster,
   { view, writers, recovers }: ScenarioOptions,
 ): Promise<number> {
   const report = (sentence: string) => view.report(sentence);
-  await lab.open();
-  await lab.waitHealthy(20_000);
-  await lab.warm();
-  if (recovers) await untilFirstBackup(lab, report);
-  await view.table(lab);
-  const ledger = new Ledger();
+  await cluster.start();
+  await cluster.warmLogins();
+  if (recovers) await untilFirstBackup(cluster, report);
+  await view.table(cluster);
+  const { ledger } = cluster;
   const failovers: Failover[] = [];
   {
-    await using locator = new Locator(lab.nodes.map(({ id }) => id));
-    locator.start();
-    await using workload = new Workload({ locator, ledger, account: lab.account, writers });
-    workload.start();
+    await using _workload = cluster.startWorkload({ writers });
     await using table = view;
-    table.watch(lab, ledger);
+    table.watch(cluster, ledger);
     view.report(`Started ${writers} writers; each inserts a unique integer every 5 ms`);
     await pause(steadyMs);
-    failovers.push(await killServer(lab, ledger, view));
+    failovers.push(await killServer(cluster, ledger, view));
     await pause(steadyMs);
-    failovers.push(await killNode(lab, ledger, view));
+    failovers.push(await killNode(cluster, ledger, view));
     await pause(steadyMs);
   }
-  await view.table(lab);
+  await view.table(cluster);
   view.report("Writers stopped; checking every acknowledged write on every server");
-  const verdict = await verifyWrites(lab, ledger);
+  const verdict = await verifyWrites(cluster, ledger);
   if (!recovers) {
     report("Skipping the restore of a dropped table, which needs MySQL 8.0.17 or later here");
   }
-  const recovered = !recovers || await dropAndRecover(lab, report);
+  const recovered = !recovers || await dropAndRecover(cluster, report);
   const code = reportResult(verdict, failovers, view);
   return recovered ? code : exitCodes.failed;
 }
 
 /** First fault: the primary's mysqld crashes while its agent keeps running. */
-async function killServer(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failover> {
+async function killServer(cluster: Cluster, ledger: Ledger, view: LiveView): Promise<Failover> {
   const report = (sentence: string) => view.report(sentence);
   const failover = await failOver({
-    lab,
+    cluster,
     ledger,
     report,
     what: "kill -9 of mysqld",
     fault: (leader) => leader.signalServer("SIGKILL"),
   });
-  await rejoin(lab, failover.former, view);
+  await rejoin(cluster, failover.former, view);
   return failover;
 }
 
 /** Second fault: the primary's mysqld and agent die together, as in a host failure. */
-async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failover> {
+async function killNode(cluster: Cluster, ledger: Ledger, view: LiveView): Promise<Failover> {
   const report = (sentence: string) => view.report(sentence);
   const failover = await failOver({
-    lab,
+    cluster,
     ledger,
     report,
     what: "kill -9 of mysqld and agent",
@@ -145,19 +138,19 @@ async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failo
   await pause(nodeDownMs);
   report(`Restarting agent ${failover.former.id}, which starts its MySQL server`);
   await failover.former.startAgent();
-  await rejoin(lab, failover.former, view);
+  await rejoin(cluster, failover.former, view);
   return failover;
 }
 
 /** Waits for the old primary to become a replica. Rebuilds it if it has diverged. */
-async function rejoin(lab: Lab, former: LabNode, view: LiveView): Promise<void> {
+async function rejoin(cluster: Cluster, former: ClusterNode, view: LiveView): Promise<void> {
   const report = (sentence: string) => view.report(sentence);
-  if (await waitForRejoin(lab, former, report) !== "invalid") return;
+  if (await waitForRejoin(cluster, former, report) !== "invalid") return;
   report(
     `${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`,
   );
   await former.resetDataDirectory();
-  await waitForRejoin(lab, former, report);
+  await waitForRejoin(cluster, former, report);
 }
 
 function reportResult(
@@ -173,7 +166,7 @@ function reportResult(
   for (const server of verdict.behind) view.report(`${server} did not catch up with the primary`);
   const outages = failovers.map(({ outageMs }) => `${Math.round(outageMs)} ms`).join(" and ");
   view.report(`${seen} of ${failovers.length} failovers completed. Write downtime: ${outages}`);
-  const examples = verdict.lost === 0 ? "" : `, for example ${verdict.examples.join(", ")}`;
+  const examples = verdict.lost === 0 ? "" : `: ${verdict.missing.join("; ")}`;
   view.report(`${verdict.acknowledged} acknowledged, ${verdict.lost} lost${examples}`);
   const complete = verdict.lost === 0 && verdict.behind.length === 0;
   const good = complete && verdict.acknowledged > 0 && seen === failovers.length;
@@ -181,24 +174,24 @@ function reportResult(
 }
 
 async function printKeptCluster(
-  lab: Lab,
+  cluster: Cluster,
   output: { view: LiveView; program: readonly string[] },
 ): Promise<void> {
   const { view, program } = output;
-  const [node] = lab.nodes;
+  const [node] = cluster.nodes;
   if (node === undefined) return;
   const xenon = program.join(" ");
-  view.report(`The cluster is still running in ${lab.directory}`);
-  for (const { configPath, mysql, sandbox } of lab.nodes) {
+  view.report(`The cluster is still running in ${cluster.directory}`);
+  for (const { configPath, mysql, sandbox } of cluster.nodes) {
     view.report(`  config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
   }
   view.report(`Status:  ${xenon} --config ${node.configPath} cluster status`);
-  const link = (await lab.xenon(node, ["ui"])).stdoutTail.trim();
+  const link = (await node.xenon(["ui"])).stdoutTail.trim();
   view.report(
     `Dashboard:  ${link} (works once; ${xenon} --config ${node.configPath} ui prints another)`,
   );
-  view.report(`The root password is in ${lab.directory}/root.password`);
-  view.report(`To stop it:  pkill -9 -f ${lab.directory}; rm -r ${lab.directory}`);
+  view.report(`The root password is in ${cluster.directory}/root.password`);
+  view.report(`To stop it:  pkill -9 -f ${cluster.directory}; rm -r ${cluster.directory}`);
 }
 
 /** Resolves on the first stop signal. Later signals are ignored so that cleanup can finish. */

@@ -1,25 +1,21 @@
 /** Runs one fault under write load (steady state, fault, healing, recovery) and measures it. */
-import { poll } from "../../lab/lab.ts";
+import type { Cluster } from "../../lab/cluster.ts";
+import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { type Ledger, longestGap } from "../../lab/ledger.ts";
 import { type LogLine, readLogs } from "../../lab/timeline.ts";
-import { Workload } from "../../lab/workload.ts";
 import { HeavyLoad } from "../../bench/heavy_load.ts";
 import { Watchers } from "../../bench/watchers.ts";
-import { AddressSampler } from "../live/support/address_sampler.ts";
-import { FixedLocator } from "../../lab/locator.ts";
-import type { Cluster } from "../live/support/hosts_cluster.ts";
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
-import { type Member, mysqlPort } from "../live/support/hosts_member.ts";
+import { AddressSampler } from "../../lab/hosts/address_sampler.ts";
 import { type Fault, type Scene } from "./fault.ts";
 import type { Outcome } from "./outcome.ts";
 import { converge } from "./converge.ts";
-import { countLost } from "./count.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { assertSameData } from "../live/support/safety.ts";
+import { assertSameData } from "../../lab/safety.ts";
 
-export interface Stage<Node extends Member = HostNode> {
-  readonly lab: Cluster<Node>;
-  readonly ledger: Ledger;
+export interface Stage {
+  readonly cluster: NamespaceCluster;
   readonly awayMs: number;
   /** Pause between a writer's inserts. */
   readonly writeEveryMs?: number;
@@ -31,7 +27,6 @@ export interface Stage<Node extends Member = HostNode> {
 }
 
 const calmMsDefault = 500;
-const patienceMs = 60_000;
 const patientEveryMs = 20;
 const superviseEveryMs = 1_000;
 /** Log lines from shortly before the downtime may explain it. */
@@ -41,36 +36,43 @@ const saidMax = 40;
 const asks = /^Candidate in term \d+, requesting pre-votes$/;
 
 /** Rejects if the run cannot be completed. The cluster must then be discarded. */
-export async function act<Node extends Member>(
-  stage: Stage<Node>,
-  fault: Fault<Node>,
+export async function act(
+  stage: Stage,
+  fault: Fault,
 ): Promise<Outcome> {
-  const { lab, ledger, awayMs } = stage;
-  const leader = await lab.leader(patienceMs);
-  const followers = lab.nodes.filter((node) => node !== leader);
-  const scene: Scene<Node> = { lab, leader, followers, awayMs };
-  const before = await countTerms(lab);
+  const { cluster, cluster: { ledger }, awayMs } = stage;
+  const leader = await cluster.waitForPrimary();
+  const followers = cluster.nodes.filter((node) => node !== leader);
+  const scene: Scene = { cluster, leader, followers, awayMs };
+  const before = await countTerms(cluster);
   const first = ledger.draw();
   const counts = countsOf(ledger);
   const seen = await watch(stage, { fault, scene });
-  const { where, lost, ghosts } = await countLost(lab, ledger, first);
-  const after = await lab.leader(patienceMs);
+  const { missing, lost, ghosts } = await verifyAllNodes(cluster, first);
+  const after = await cluster.waitForPrimary();
   // Lost writes are reported in the outcome, with their numbers.
-  if (lost === 0) await assertSameData([after, ...lab.nodes.filter((node) => node !== after)]);
+  if (lost === 0) await assertSameData([after, ...cluster.nodes.filter((node) => node !== after)]);
   return {
     ...seen,
     lost,
     ghosts,
-    said: [...seen.said, ...where],
+    said: [...seen.said, ...missing],
     fault: fault.name,
     awayMs,
     acknowledged: ledger.acknowledged.length - counts.acknowledged,
     failed: ledger.failed.length - counts.failed,
     unknown: ledger.unknown.length - counts.unknown,
     leader: after === leader ? "same" : "another",
-    terms: await countTerms(lab) - before,
+    terms: await countTerms(cluster) - before,
     trouble: null,
   };
+}
+
+/** Checks the writes from `first` on, after the writers have stopped. Every node must catch up. */
+export async function verifyAllNodes(cluster: Cluster, first = 0): Promise<Verdict> {
+  const verdict = await verifyWrites(cluster, cluster.ledger, { nodes: cluster.nodes, first });
+  if (verdict.behind.length > 0) throw new Error(`${verdict.behind} did not catch up`);
+  return verdict;
 }
 
 type Seen = Pick<
@@ -89,26 +91,28 @@ type Seen = Pick<
 >;
 
 /** The part under write load. */
-async function watch<Node extends Member>(
-  stage: Stage<Node>,
-  { fault, scene }: { readonly fault: Fault<Node>; readonly scene: Scene<Node> },
+async function watch(
+  stage: Stage,
+  { fault, scene }: { readonly fault: Fault; readonly scene: Scene },
 ): Promise<Seen> {
-  const { lab, ledger, awayMs, calmMs = calmMsDefault } = stage;
+  const { cluster, cluster: { ledger }, awayMs, calmMs = calmMsDefault } = stage;
   const { writeEveryMs: everyMs = 5, writers = 4, mixed = false } = stage;
-  await using sampler = await AddressSampler.start(lab.network.hosts, lab.address);
-  const places = lab.nodes.map((node) => () => node.localServer);
-  await using watchers = new Watchers(places, lab.account);
-  const locator = new FixedLocator(`${lab.address}:${mysqlPort}`);
-  await using workload = new Workload({ locator, ledger, account: lab.account, writers, everyMs });
-  await using heavy = new HeavyLoad({ locator, account: lab.account });
-  const ordinary = { locator, ledger, account: lab.account, writers: 1, patient: true } as const;
-  await using patient = new Workload({ ...ordinary, everyMs: patientEveryMs });
-  workload.start();
-  patient.start();
+  await using sampler = await AddressSampler.start(cluster.network.hosts, cluster.vip);
+  const places = cluster.nodes.map((node) => () => ({ socketPath: node.socket }));
+  await using watchers = new Watchers(places, cluster.account);
+  const endpoint = cluster.vipEndpoint;
+  await using workload = cluster.startWorkload({ endpoint, writers, everyMs });
+  await using patient = cluster.startWorkload({
+    endpoint,
+    writers: 1,
+    patient: true,
+    everyMs: patientEveryMs,
+  });
+  await using heavy = new HeavyLoad({ locator: workload.locator, account: cluster.account });
   if (mixed) heavy.start();
-  await written(ledger, performance.now());
+  await workload.waitForWrites();
   await pause(calmMs);
-  const supervision = supervise(lab.nodes);
+  const supervision = supervise(cluster.nodes);
   const foretoldMs = (await scene.leader.status())?.away?.ms ?? null;
   const faultAt = performance.now();
   const wallAt = performance.timeOrigin + faultAt;
@@ -116,12 +120,12 @@ async function watch<Node extends Member>(
     await fault.make(scene);
     let endedAt = performance.now();
     if (fault.lasts === "a while") await pause(awayMs);
-    if (fault.expect.leader === "another") await lab.leader(patienceMs, scene.leader);
-    if (fault.expect.writes !== "afterwards") await written(ledger, performance.now());
+    if (fault.expect.leader === "another") await cluster.waitForPrimary({ except: scene.leader });
+    if (fault.expect.writes !== "afterwards") await workload.waitForWrites();
     await fault.heal(scene);
     if (fault.lasts === "a while") endedAt = performance.now();
-    await written(ledger, performance.now());
-    const { invalid, wholeAt } = await converge(lab);
+    await workload.waitForWrites();
+    const { invalid, wholeAt } = await converge(cluster);
     await heavy.stop();
     await patient.stop();
     await workload.stop();
@@ -129,7 +133,7 @@ async function watch<Node extends Member>(
     const time = { fromAt: faultAt, untilAt: performance.now() };
     const gap = longestGap(ledger.acknowledged, time);
     const ofPatient = ledger.acknowledged.filter((one) => one.patient === true);
-    const lines = readLogs(lab.nodes, wallAt);
+    const lines = readLogs(cluster.nodes, wallAt);
     return {
       outageMs: gap.ms,
       patientMs: longestGap(ofPatient, time).ms,
@@ -161,7 +165,7 @@ function during(
 /**
  * Restarts exited agents once per second, as systemd would. `end` returns the number of restarts.
  */
-function supervise(nodes: readonly Member[]): { readonly end: () => Promise<number> } {
+function supervise(nodes: readonly NamespaceNode[]): { readonly end: () => Promise<number> } {
   let [stopped, revived] = [false, 0];
   let wake = () => {};
   const loop = async () => {
@@ -187,16 +191,8 @@ function supervise(nodes: readonly Member[]): { readonly end: () => Promise<numb
   };
 }
 
-async function written(ledger: Ledger, afterAt: number): Promise<void> {
-  const found = await poll(patienceMs, () => {
-    const last = ledger.acknowledged.at(-1);
-    return Promise.resolve(last !== undefined && last.sentAt > afterAt ? true : null);
-  });
-  if (found !== true) throw new Error(`Nothing was written for ${patienceMs / 1000} s`);
-}
-
-async function countTerms(lab: Cluster): Promise<number> {
-  const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+async function countTerms(cluster: NamespaceCluster): Promise<number> {
+  const statuses = await Promise.all(cluster.nodes.map((node) => node.status()));
   return Math.max(...statuses.map((status) => status?.term ?? 0));
 }
 

@@ -1,9 +1,9 @@
 /**
  * Waits until a cluster is healthy again after a fault, with as little intervention as possible.
  */
-import { poll } from "../../lab/lab.ts";
-import type { Cluster } from "../live/support/hosts_cluster.ts";
-import type { Member } from "../live/support/hosts_member.ts";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { waitFor } from "../../lab/wait.ts";
 import { contains, parse, union } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 
@@ -24,33 +24,39 @@ export interface Convergence {
 }
 
 /** Rebuilds INVALID members. Everything else must recover automatically. */
-export async function converge(lab: Cluster): Promise<Convergence> {
+export async function converge(cluster: NamespaceCluster): Promise<Convergence> {
   const said: string[] = [];
   let endsAt = performance.now() + wholeMs;
-  const since = new Map<Member, number>();
-  const caughtUp = catchingUp(lab);
+  const since = new Map<NamespaceNode, number>();
+  const caughtUp = catchingUp(cluster);
   let wholeSince = Infinity;
-  const whole = await poll(wholeMs + rebuildMs, async () => {
-    const now = performance.now();
-    wholeSince = await lab.whole(0) && await caughtUp() ? Math.min(wholeSince, now) : Infinity;
-    // A status may be stale, from before the member noticed that it has diverged.
-    if (now - wholeSince >= stableMs) return true;
-    for (const { node, sentence } of await invalidOf(lab, since)) {
-      said.push(sentence);
-      await rebuild(node);
-      // A rebuild has its own timeout, so the time to catch up starts after it.
-      endsAt = performance.now() + wholeMs;
-    }
-    return performance.now() > endsAt ? false : null;
-  });
+  const whole = await waitFor(
+    async () => {
+      const now = performance.now();
+      wholeSince = await cluster.isHealthy() && await caughtUp()
+        ? Math.min(wholeSince, now)
+        : Infinity;
+      // A status may be stale, from before the member noticed that it has diverged.
+      if (now - wholeSince >= stableMs) return true;
+      for (const { node, sentence } of await invalidOf(cluster, since)) {
+        said.push(sentence);
+        await rebuild(node);
+        // A rebuild has its own timeout, so the time to catch up starts after it.
+        endsAt = performance.now() + wholeMs;
+      }
+      return performance.now() > endsAt && "late";
+    },
+    undefined,
+    wholeMs + rebuildMs,
+  );
   if (whole === true) return { invalid: said, wholeAt: wholeSince };
-  const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+  const statuses = await Promise.all(cluster.nodes.map((node) => node.status()));
   const replication = statuses.map((status) => {
     const { receiverRunning, applierRunning, lastError } = status?.mysql ?? {};
     return `${status?.id} receiver ${receiverRunning}, applier ${applierRunning}: ${lastError}`;
   });
   throw new Error(
-    `The cluster is not healthy after ${wholeMs / 1000} s: ${await lab.sentences()}; ` +
+    `The cluster is not healthy after ${wholeMs / 1000} s: ${await cluster.describe()}; ` +
       replication.join("; "),
   );
 }
@@ -59,10 +65,10 @@ export async function converge(lab: Cluster): Promise<Convergence> {
  * True once all replicas have received what the primary had at the first call. A running receiver
  * thread may still be stalled, for example after a full disk.
  */
-function catchingUp(lab: Cluster): () => Promise<boolean> {
+function catchingUp(cluster: NamespaceCluster): () => Promise<boolean> {
   let written: string | undefined;
   return async () => {
-    const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+    const statuses = await Promise.all(cluster.nodes.map((node) => node.status()));
     written ??= statuses.find((status) => status?.role === "LEADER")?.mysql.executed;
     return statuses.every((status) => {
       if (status === null || written === undefined) return false;
@@ -73,18 +79,18 @@ function catchingUp(lab: Cluster): () => Promise<boolean> {
 }
 
 /** Rebuilds as an operator would who has reviewed the transactions to be discarded. */
-async function rebuild(node: Member): Promise<void> {
-  const result = await node.xenon(["mysql", "rebuildme", "--force"], rebuildMs);
+async function rebuild(node: NamespaceNode): Promise<void> {
+  const result = await node.xenon(["mysql", "rebuildme", "--force"]);
   if (!succeeded(result)) throw new Error(describeResult(result));
 }
 
 async function invalidOf(
-  lab: Cluster,
-  since: Map<Member, number>,
-): Promise<readonly { readonly node: Member; readonly sentence: string }[]> {
-  const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+  cluster: NamespaceCluster,
+  since: Map<NamespaceNode, number>,
+): Promise<readonly { readonly node: NamespaceNode; readonly sentence: string }[]> {
+  const statuses = await Promise.all(cluster.nodes.map((node) => node.status()));
   const now = performance.now();
-  return lab.nodes.flatMap((node, index) => {
+  return cluster.nodes.flatMap((node, index) => {
     const status = statuses[index];
     if (status?.role !== "INVALID") {
       since.delete(node);

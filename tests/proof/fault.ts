@@ -1,19 +1,17 @@
 /** The definition of a fault: what happens, how it is injected, and the expected result. */
-import type { Cluster } from "../live/support/hosts_cluster.ts";
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
-import type { Member } from "../live/support/hosts_member.ts";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 
 /** A healthy cluster under load, just before the fault. */
-export interface Scene<Node extends Member = HostNode> {
-  readonly lab: Cluster<Node>;
-  readonly leader: Node;
-  readonly followers: readonly Node[];
+export interface Scene {
+  readonly cluster: NamespaceCluster;
+  readonly leader: NamespaceNode;
+  readonly followers: readonly NamespaceNode[];
   /** Duration of the faults that last "a while". */
   readonly awayMs: number;
 }
 
-/** Most faults need the namespace hosts of `hosts_lab_node.ts`. */
-export interface Fault<Node extends Member = HostNode> {
+export interface Fault {
   /** The name for `--fault`. */
   readonly name: string;
   /** Human-readable description. */
@@ -27,8 +25,8 @@ export interface Fault<Node extends Member = HostNode> {
   readonly needs?: "disk" | "clock";
   readonly lasts: "a moment" | "a while";
   readonly expect: Expectation;
-  readonly make: (scene: Scene<Node>) => Promise<void>;
-  readonly heal: (scene: Scene<Node>) => Promise<void>;
+  readonly make: (scene: Scene) => Promise<unknown>;
+  readonly heal: (scene: Scene) => Promise<unknown>;
 }
 
 export interface Expectation {
@@ -49,7 +47,7 @@ export interface Expectation {
 }
 
 /** The first two nodes other than the leader. */
-export function pairOf({ followers }: Scene): readonly [HostNode, HostNode] {
+export function pairOf({ followers }: Scene): readonly [NamespaceNode, NamespaceNode] {
   const [one, two] = followers;
   if (one === undefined || two === undefined) throw new Error("This fault needs two followers");
   return [one, two];

@@ -1,15 +1,14 @@
 /** Consecutive faults, faults during an operation, and planned operations. */
 import assert from "node:assert/strict";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { isolated } from "../live/support/hosts_faults.ts";
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import { isolated } from "../../lab/hosts/network_faults.ts";
 import { withPatientSessions } from "./patient.ts";
 import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
 
 const patienceMs = 30_000;
-const commandMs = 30_000;
 const statementMs = 5_000;
 /** A membership change may be rejected until a concurrent fault is over. */
 const changeMs = 60_000;
@@ -27,7 +26,7 @@ const switchover: Fault = {
   expect: { leader: "another", writes: "return" },
   make: (scene) => {
     const [candidate] = pairOf(scene);
-    return withPatientSessions(scene.lab, () => command(candidate, ["raft", "trytoleader"]));
+    return withPatientSessions(scene.cluster, () => candidate.xenonOk("raft", "trytoleader"));
   },
   heal: nothing,
 };
@@ -55,7 +54,7 @@ export const clusterFaults: readonly Fault[] = [
       dead.signalAgent("SIGKILL");
       await dead.signalServer("SIGKILL");
       await pause(deadMs);
-      await withPatientSessions(scene.lab, () => command(candidate, ["raft", "trytoleader"]));
+      await withPatientSessions(scene.cluster, () => candidate.xenonOk("raft", "trytoleader"));
     },
     heal: (scene) => pairOf(scene)[1].startAgent(),
   },
@@ -78,10 +77,10 @@ export const clusterFaults: readonly Fault[] = [
     hosts: 3,
     lasts: "a moment",
     expect: { leader: "another", writes: "return", handoversMax: 1 },
-    make: async ({ lab, leader, followers }) => {
+    make: async ({ cluster, leader, followers }) => {
       for (const node of [...followers, leader]) {
         await restartAgent(node);
-        assert.ok(await lab.whole(patienceMs), await lab.sentences());
+        await cluster.waitHealthy();
       }
     },
     heal: nothing,
@@ -94,9 +93,9 @@ export const clusterFaults: readonly Fault[] = [
     hosts: 3,
     lasts: "a moment",
     expect: { leader: "any", writes: "return" },
-    make: async ({ lab, leader }) => {
+    make: async ({ cluster, leader }) => {
       await leader.signalServer("SIGKILL");
-      await (await lab.leader(patienceMs, leader)).signalServer("SIGKILL");
+      await (await cluster.waitForPrimary({ except: leader })).signalServer("SIGKILL");
     },
     heal: nothing,
   },
@@ -110,8 +109,8 @@ export const clusterFaults: readonly Fault[] = [
     lasts: "a while",
     expect: { leader: "another", writes: "return", extra: true },
     make: writeExtra,
-    heal: async ({ lab, leader }) => {
-      await lab.network.heal();
+    heal: async ({ cluster, leader }) => {
+      await cluster.network.heal();
       await leader.startAgent();
     },
   },
@@ -124,29 +123,24 @@ export const clusterFaults: readonly Fault[] = [
     lasts: "a moment",
     expect: { leader: "any", writes: "return" },
     make: removeUnderFault,
-    heal: async ({ lab, followers: [member] }) => {
-      await lab.network.heal();
-      if (member !== undefined) await changeMember(lab.nodes, ["cluster", "add", member.id]);
+    heal: async ({ cluster, followers: [member] }) => {
+      await cluster.network.heal();
+      if (member !== undefined) await changeMember(cluster.nodes, ["cluster", "add", member.id]);
     },
   },
 ];
 
-async function command(node: HostNode, words: readonly string[]): Promise<void> {
-  const result = await node.xenon(words, commandMs);
-  assert.ok(succeeded(result), describeResult(result));
-}
-
-async function restartAgent(node: HostNode): Promise<void> {
+async function restartAgent(node: NamespaceNode): Promise<void> {
   node.signalAgent("SIGTERM");
   assert.ok(await node.agentGone(patienceMs), `the agent of ${node.id} ends`);
   await node.startAgent();
 }
 
 /** Simulates a careless operator who writes on a partitioned primary. */
-async function writeExtra({ lab, leader }: Scene): Promise<void> {
+async function writeExtra({ cluster, leader }: Scene): Promise<void> {
   leader.signalAgent("SIGKILL");
-  await lab.network.fault(isolated(leader.host.name));
-  await using connection = await leader.root(statementMs);
+  await cluster.network.fault(isolated(leader.host.name));
+  await using connection = await leader.root();
   const statements = [
     // Disconnect the clients first, so that none of their commits is acknowledged without a
     // replica.
@@ -157,10 +151,10 @@ async function writeExtra({ lab, leader }: Scene): Promise<void> {
   for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });
 }
 
-async function removeUnderFault({ lab, leader, followers: [member] }: Scene): Promise<void> {
+async function removeUnderFault({ cluster, leader, followers: [member] }: Scene): Promise<void> {
   if (member === undefined) return;
-  await lab.network.fault(isolated(member.host.name));
-  const removed = changeMember(lab.nodes, ["cluster", "remove", member.id]);
+  await cluster.network.fault(isolated(member.host.name));
+  const removed = changeMember(cluster.nodes, ["cluster", "remove", member.id]);
   await pause(againMs);
   await leader.signalServer("SIGKILL");
   await removed;
@@ -174,12 +168,15 @@ function removedBefore(words: readonly string[], result: ProcessResult): boolean
 }
 
 /** Retries a command on different members until it succeeds. */
-async function changeMember(nodes: readonly HostNode[], words: readonly string[]): Promise<void> {
+async function changeMember(
+  nodes: readonly NamespaceNode[],
+  words: readonly string[],
+): Promise<void> {
   const endsAt = performance.now() + changeMs;
   const id = words.at(-1) ?? "";
   for (let tries = 0;; tries++) {
     const node = nodes.filter((one) => one.id !== id)[tries % (nodes.length - 1)];
-    const result = await node?.xenon(words, commandMs);
+    const result = await node?.xenon(words);
     if (result !== undefined && (succeeded(result) || removedBefore(words, result))) return;
     if (performance.now() > endsAt) assert.fail(result && describeResult(result));
     await pause(againMs);

@@ -1,5 +1,5 @@
 /** Host and disk faults: power loss, full disks and device errors. */
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 import { pause } from "../../lib/real_clock.ts";
 
@@ -28,9 +28,10 @@ export const hostFaults: readonly Fault[] = [
     needs: "disk",
     lasts: "a moment",
     expect: { leader: "any", writes: "afterwards" },
-    make: async ({ lab }) => void await Promise.all(lab.nodes.map((node) => node.losePower())),
-    heal: async ({ lab }) => {
-      for (const node of shuffled(lab.nodes)) {
+    make: async ({ cluster }) =>
+      void await Promise.all(cluster.nodes.map((node) => node.losePower())),
+    heal: async ({ cluster }) => {
+      for (const node of shuffled(cluster.nodes)) {
         await node.returnPower();
         await pause(betweenBootsMs);
       }
@@ -98,11 +99,11 @@ function disk(kind: "full" | "read-only"): Pick<
   };
 }
 
-async function fill(node: HostNode | undefined): Promise<void> {
+async function fill(node: NamespaceNode | undefined): Promise<void> {
   await node?.disk?.fill();
 }
 
-function empty(node: HostNode | undefined): Promise<void> {
+function empty(node: NamespaceNode | undefined): Promise<void> {
   node?.disk?.empty();
   return nothing();
 }
@@ -110,9 +111,8 @@ function empty(node: HostNode | undefined): Promise<void> {
 /**
  * After an error, a file system stays read-only until it is checked, which requires unmounting it.
  */
-async function replaceDisk(node: HostNode): Promise<void> {
-  node.signalAgent("SIGKILL");
-  await node.agentGone();
+async function replaceDisk(node: NamespaceNode): Promise<void> {
+  await node.stopAgent("SIGKILL");
   await node.host.powerOff();
   await node.returnPower();
 }
@@ -122,7 +122,7 @@ async function loseRelayLog({ leader, followers: [follower] }: Scene): Promise<v
   await follower?.signalServer("SIGKILL");
   leader.signalAgent("SIGKILL");
   await leader.signalServer("SIGKILL");
-  await follower?.serverBack();
+  await follower?.waitForServer();
   restore?.();
 }
 

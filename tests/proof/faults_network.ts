@@ -1,8 +1,7 @@
 /** Network faults: partitions and packet loss. */
-import { isolated, lossy, parted, portCut } from "../live/support/hosts_faults.ts";
-import type { Fault as Cut } from "../live/support/hosts_faults.ts";
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
-import { agentPort, mysqlPort } from "../live/support/hosts_member.ts";
+import { agentPort, mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { isolated, lossy, parted, portCut } from "../../lab/hosts/network_faults.ts";
+import type { Fault as Cut } from "../../lab/hosts/network_faults.ts";
 import type { Fault, Scene } from "./fault.ts";
 
 const rule = "nftables rule of the switch";
@@ -29,7 +28,7 @@ export const networkFaults: readonly Fault[] = [
     expect: { leader: "another", writes: "return" },
   },
   {
-    ...cut("agents-cut", ({ lab }) => portCut(lab.nodes.map(nameOf), agentPort)),
+    ...cut("agents-cut", ({ cluster }) => portCut(cluster.nodes.map(nameOf), agentPort)),
     title: "all agents are partitioned from each other; replication works",
     expect: { leader: "any", writes: "afterwards" },
   },
@@ -76,15 +75,15 @@ function cut(
     healed: "rule removed",
     hosts: 3,
     lasts: "a while",
-    make: (scene) => scene.lab.network.fault(faults(scene)),
-    heal: ({ lab }) => lab.network.heal(),
+    make: (scene) => scene.cluster.network.fault(faults(scene)),
+    heal: ({ cluster }) => cluster.network.heal(),
   };
 }
 
 /** Blocks one port between the leader's host and all others, in both directions. */
 function between(
-  leader: HostNode,
-  followers: readonly HostNode[],
+  leader: NamespaceNode,
+  followers: readonly NamespaceNode[],
   tcpPort: number,
 ): readonly Cut[] {
   const here = nameOf(leader);
@@ -94,6 +93,6 @@ function between(
   ]);
 }
 
-function nameOf({ host }: HostNode): string {
+function nameOf({ host }: NamespaceNode): string {
   return host.name;
 }

@@ -1,6 +1,6 @@
 /** Process faults: kill, freeze, clean shutdown and reboot. */
 import assert from "node:assert/strict";
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 
 const statementMs = 5_000;
@@ -107,7 +107,7 @@ export const processFaults: readonly Fault[] = [
     lasts: "a moment",
     expect: { leader: "another", writes: "return" },
     make: async ({ leader }) => {
-      await using connection = await leader.root(statementMs);
+      await using connection = await leader.root();
       await connection.query("SHUTDOWN", { deadlineMs: statementMs });
     },
     heal: nothing,
@@ -156,7 +156,7 @@ export const processFaults: readonly Fault[] = [
   },
 ];
 
-function signalAgent(node: HostNode, signal: Deno.Signal): Promise<void> {
+function signalAgent(node: NamespaceNode, signal: Deno.Signal): Promise<void> {
   node.signalAgent(signal);
   return Promise.resolve();
 }

@@ -1,18 +1,16 @@
 /** Timing faults: clock jumps and network latency. */
 import assert from "node:assert/strict";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import { agentPort, mysqlPort } from "../../lab/hosts/namespace_node.ts";
 import { startDetached } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { must, signalOne } from "../live/support/hosts_sweep.ts";
-import type { Cluster } from "../live/support/hosts_cluster.ts";
-import { agentPort, mysqlPort } from "../live/support/hosts_member.ts";
+import { must, signalOne } from "../../lab/hosts/cleanup.ts";
 import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
 import { delayRules, relayWords, type Way } from "./relay.ts";
 
 const hourSeconds = 3_600;
 /** Each offset outlasts the election timeout, so that a missing heartbeat would show. */
 const offsetMsMin = 4_000;
-const wholeMs = 60_000;
-const commandMs = 30_000;
 /** One way. The round trip takes 200 ms. */
 const oneWayMs = 100;
 const relayPortFirst = 20_000;
@@ -62,13 +60,12 @@ async function jump(scene: Scene): Promise<void> {
   assert.ok(library !== null, "libfaketime is installed");
   const [node] = pairOf(scene);
   node.fakeClock(library);
-  node.signalAgent("SIGKILL");
-  await node.agentGone();
+  await node.stopAgent("SIGKILL");
   await node.startAgent();
-  const { lab, awayMs } = scene;
-  assert.ok(await lab.whole(wholeMs), await lab.sentences());
-  const handed = await node.xenon(["raft", "trytoleader"], commandMs);
-  assert.equal(await lab.leader(wholeMs), node, handed.stderrTail);
+  const { cluster, awayMs } = scene;
+  await cluster.waitHealthy();
+  const handed = await node.xenon(["raft", "trytoleader"]);
+  assert.equal(await cluster.waitForPrimary(), node, handed.stderrTail);
   for (const seconds of [hourSeconds, -hourSeconds, 0]) {
     node.setClock(seconds);
     await pause(Math.max(awayMs / 3, offsetMsMin));
@@ -78,17 +75,17 @@ async function jump(scene: Scene): Promise<void> {
 }
 
 /** The relay routes from each host to every other host's agent and server. */
-function waysOf(lab: Cluster): readonly Way[] {
-  return lab.nodes.flatMap(({ host }, index) =>
+function waysOf(cluster: NamespaceCluster): readonly Way[] {
+  return cluster.nodes.flatMap(({ host }, index) =>
     [agentPort, mysqlPort].map((toPort, which) => {
       return { port: relayPortFirst + 2 * index + which, toHost: host.address, toPort };
     })
   );
 }
 
-async function delay({ lab }: Scene): Promise<void> {
-  const { client } = lab.network;
-  const ways = waysOf(lab);
+async function delay({ cluster }: Scene): Promise<void> {
+  const { client } = cluster.network;
+  const ways = waysOf(cluster);
   const program = [Deno.execPath(), "run", "--quiet", "-A", relayProgram];
   const command = client.command([...program, ...relayWords(oneWayMs, ways)]);
   await startDetached(command, { outputFile: "/dev/null" });
@@ -97,7 +94,7 @@ async function delay({ lab }: Scene): Promise<void> {
     return ways.every(({ port }) => table.includes(`:${port} `));
   };
   while (!await listens()) await pause(oneWayMs);
-  for (const { host } of lab.nodes) {
+  for (const { host } of cluster.nodes) {
     const others = ways.filter(({ toHost }) => toHost !== host.address);
     await must(host.command(["nft", "-f", "-"]), delayRules(client.address, others));
   }
@@ -107,9 +104,9 @@ async function delay({ lab }: Scene): Promise<void> {
  * Kills the relay first, so that both ends of its connections are reset while the rules still
  * apply.
  */
-async function endDelay({ lab }: Scene): Promise<void> {
-  for (const pid of await lab.network.client.pids()) signalOne(pid, "SIGKILL");
-  for (const { host } of lab.nodes) {
+async function endDelay({ cluster }: Scene): Promise<void> {
+  for (const pid of await cluster.network.client.pids()) signalOne(pid, "SIGKILL");
+  for (const { host } of cluster.nodes) {
     await must(host.command(["nft", "delete", "table", "ip", "delay"]));
   }
 }

@@ -4,14 +4,15 @@
  *
  *     deno run -A tests/proof/main.ts [--fault NAME]... [--runs 5] [--seconds 20] [--results FILE]
  *         [--writers 4] [--calm 0.5] [--disk own|shared] [--mysqld-option 'sync_relay_log=1']...
- *         [--mixed]
+ *         [--mixed] [--timing standard|fast]
  *
  * With --results, outcomes are appended to a file and the table is built from the whole file, so a
  * long measurement can be split up. `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
+import { timingNamed } from "../../lab/node_config.ts";
+import { findMysqld } from "../../lab/checkout.ts";
 import { whyNoHosts } from "../live/support/hosts.ts";
-import { findMysqld } from "../live/support/lab.ts";
 import { run } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import type { Fault } from "./fault.ts";
@@ -28,7 +29,7 @@ interface Options {
   readonly runs: number;
   readonly seconds: number;
   readonly results: string | undefined;
-  readonly load: Pick<ProofOptions, "writers" | "calmMs" | "sharedDisk" | "serverLines" | "mixed">;
+  readonly load: Omit<ProofOptions, "awayMs">;
 }
 
 if (import.meta.main) Deno.exit(await main(Deno.args));
@@ -63,6 +64,7 @@ function optionsOf(words: readonly string[]): Options {
       writers: { type: "string", default: "4" },
       calm: { type: "string", default: "0.5" },
       disk: { type: "string", default: "own" },
+      timing: { type: "string", default: "standard" },
       mixed: { type: "boolean", default: false },
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
@@ -78,6 +80,7 @@ function optionsOf(words: readonly string[]): Options {
       sharedDisk: values.disk === "shared",
       serverLines: values["mysqld-option"],
       mixed: values.mixed,
+      timing: timingNamed(values.timing),
     },
   };
 }
@@ -122,7 +125,7 @@ async function writeTable(outcomes: readonly Outcome[], options: Options): Promi
 }
 
 async function occasion(options: Options): Promise<Occasion> {
-  const { runs, seconds, results, load: { writers, sharedDisk, mixed } } = options;
+  const { runs, seconds, results, load: { writers, sharedDisk, mixed, timing } } = options;
   const { major, minor, patch } = await versionOf(await findMysqld());
   // The file may contain runs from several invocations.
   const how = results === undefined ? `RUNS=${runs}` : "RUNS=N RESULTS=FILE, in pieces:";
@@ -132,7 +135,7 @@ async function occasion(options: Options): Promise<Occasion> {
     machine: `${navigator.hardwareConcurrency} cores (load average ${load} at the end), Linux ` +
       Deno.osRelease(),
     versions: `MySQL ${major}.${minor}.${patch}`,
-    command: `make proof ${how} SECONDS=${seconds} WRITERS=${writers}` +
+    command: `make proof ${how} SECONDS=${seconds} WRITERS=${writers} TIMING=${timing}` +
       (sharedDisk ? " DISK=shared" : "") + (mixed ? " MIXED=1" : ""),
   };
 }

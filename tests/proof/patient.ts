@@ -3,12 +3,12 @@
  * fenced: if the virtual IP moved away first, they would wait for a response forever.
  */
 import assert from "node:assert/strict";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { pause } from "../../lib/real_clock.ts";
-import type { Cluster } from "../live/support/hosts_cluster.ts";
-import { mysqlPort } from "../live/support/hosts_member.ts";
 
 const sessionCount = 8;
 const connectMs = 30_000;
@@ -20,10 +20,10 @@ let next = 1_000_000_000;
 
 /** Runs `work` while the clients write, and asserts that each of them gets an error. */
 export async function withPatientSessions(
-  lab: Cluster,
-  work: () => Promise<void>,
+  cluster: NamespaceCluster,
+  work: () => Promise<unknown>,
 ): Promise<void> {
-  const target = { ...lab.account, host: lab.address, port: mysqlPort, connectMs };
+  const target = { ...cluster.account, host: cluster.vip, port: mysqlPort, connectMs };
   const sessions = await Promise.all(
     Array.from({ length: sessionCount }, () => Connection.connect(target)),
   );

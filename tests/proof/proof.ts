@@ -1,19 +1,17 @@
 /** Runs faults in sequence, each on a healthy cluster of the size that it needs. */
 import { isDeepStrictEqual } from "node:util";
-import { Ledger } from "../../lab/ledger.ts";
+import { verifyWrites } from "../../lab/verdict.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { whyNoBreaking } from "../live/support/hosts.ts";
 import type { Timing } from "../../lab/node_config.ts";
-import { whyNoBreaking } from "../live/support/hosts_disk.ts";
-import { HostsLab } from "../live/support/hosts_lab.ts";
-import { act, type Stage } from "./act.ts";
-import { countLost, countLostBy } from "./count.ts";
+import { act, type Stage, verifyAllNodes } from "./act.ts";
 import type { Fault } from "./fault.ts";
 import { fakeClockLibrary } from "./faults_time.ts";
 import type { Outcome } from "./outcome.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { assertSafe, SafetyError } from "../live/support/safety.ts";
-import { SetupTimeout } from "../live/support/setup_timeout.ts";
+import { assertSafe, SafetyError } from "../../lab/safety.ts";
+import { SetupTimeout } from "../../lab/setup_timeout.ts";
 
-const wholeMs = 60_000;
 const leaderMs = 10_000;
 
 export interface ProofOptions
@@ -25,7 +23,7 @@ export interface ProofOptions
   readonly sharedDisk?: boolean;
   /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
-  /** See `HostNodeOptions.timing`. */
+  /** Default: standard. */
   readonly timing?: Timing;
 }
 
@@ -64,7 +62,7 @@ export class Proof implements AsyncDisposable {
         throw error;
       }
       const trouble = messageOf(error);
-      const said = this.#stage?.lab.nodes.map((node) => node.lastWords()) ?? [];
+      const said = this.#stage?.cluster.nodes.map((node) => node.logTail()) ?? [];
       const lost = await this.#lostByLeader();
       await this.#giveUp();
       const { awayMs } = this.#options;
@@ -80,8 +78,8 @@ export class Proof implements AsyncDisposable {
     const stage = this.#stage;
     if (stage === null) return;
     try {
-      const { lost, where } = await countLost(stage.lab, stage.ledger, 0);
-      assertSafe(lost === 0, `${lost} acknowledged writes are lost in the end: ${where}`);
+      const { lost, missing } = await verifyAllNodes(stage.cluster);
+      assertSafe(lost === 0, `${lost} acknowledged writes are lost in the end: ${missing}`);
     } finally {
       await this.#giveUp();
     }
@@ -97,25 +95,26 @@ export class Proof implements AsyncDisposable {
 
   async #open(place: Place): Promise<Stage> {
     const { serverLines = [], timing } = this.#options;
-    const lab = await HostsLab.open(place.hosts, {
+    const cluster = await startCluster({
+      hosts: "namespace",
+      size: place.hosts,
       ownDisks: place.ownDisks,
       serverLines,
       timing,
     });
-    this.#stage = { lab, ledger: new Ledger(), ...this.#options };
+    this.#stage = { cluster, ...this.#options };
     this.#place = place;
-    if (await lab.whole(wholeMs)) return this.#stage;
-    throw new SetupTimeout(
-      `Cannot start: the new cluster did not become healthy: ${await lab.sentences()}`,
-    );
+    return this.#stage;
   }
 
   /** Acknowledged writes missing on the leader of a broken cluster. NaN if no leader responds. */
   async #lostByLeader(): Promise<number> {
     const stage = this.#stage;
-    if (stage === null || stage.ledger.acknowledged.length === 0) return 0;
+    if (stage === null || stage.cluster.ledger.acknowledged.length === 0) return 0;
     try {
-      return await countLostBy(await stage.lab.leader(leaderMs), stage.ledger);
+      const { cluster } = stage;
+      const nodes = [await cluster.waitForPrimary({ deadlineMs: leaderMs })];
+      return (await verifyWrites(cluster, cluster.ledger, { nodes })).lost;
     } catch {
       return NaN;
     }
@@ -124,7 +123,7 @@ export class Proof implements AsyncDisposable {
   async #giveUp(): Promise<void> {
     const stage = this.#stage;
     this.#stage = null;
-    await stage?.lab[Symbol.asyncDispose]();
+    await stage?.cluster[Symbol.asyncDispose]();
   }
 }
 

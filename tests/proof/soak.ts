@@ -5,9 +5,10 @@
  *     deno run -A tests/proof/soak.ts [--minutes 20]
  */
 import { parseArgs } from "node:util";
-import { Ledger } from "../../lab/ledger.ts";
-import { HostsLab } from "../live/support/hosts_lab.ts";
-import type { HostNode } from "../live/support/hosts_lab_node.ts";
+import { nullOnTimeout } from "../../lab/wait.ts";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
 import { act } from "./act.ts";
 import { faultNamed } from "./menu.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
@@ -15,7 +16,6 @@ import { describeUse, type Sample, usesOf } from "./soak_use.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { pause } from "../../lib/real_clock.ts";
 
-const wholeMs = 90_000;
 const awayMs = 5_000;
 const sampleMs = 5_000;
 /** Faults that do not kill agents, so that memory can be tracked per process. */
@@ -38,12 +38,11 @@ async function main(words: readonly string[]): Promise<number> {
     options: { minutes: { type: "string", default: "20" } },
   });
   const endsAt = performance.now() + 60_000 * Number(values.minutes);
-  await using lab = await HostsLab.open(3);
-  if (!await lab.whole(wholeMs)) throw new Error(await lab.sentences());
+  await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
   const samples: Sample[] = [];
   const played = new AbortController();
-  const sampling = sampleUntil(played.signal, lab.nodes, samples);
-  const wrong = await playUntil(endsAt, lab);
+  const sampling = sampleUntil(played.signal, cluster.nodes, samples);
+  const wrong = await playUntil(endsAt, cluster);
   played.abort();
   await sampling;
   const uses = usesOf(samples);
@@ -57,21 +56,20 @@ async function main(words: readonly string[]): Promise<number> {
  * Runs faults in sequence and returns the number of unexpected outcomes. Stops if the cluster stays
  * broken.
  */
-async function playUntil(endsAt: number, lab: HostsLab): Promise<number> {
-  const ledger = new Ledger();
+async function playUntil(endsAt: number, cluster: NamespaceCluster): Promise<number> {
   let wrong = 0;
   for (let round = 0; performance.now() < endsAt; round++) {
     const fault = faultNamed(names[round % names.length] ?? names[0]);
     try {
-      const outcome = await act({ lab, ledger, awayMs }, fault);
+      const outcome = await act({ cluster, awayMs }, fault);
       const said = complaintsOf(outcome, fault.expect, awayMs);
       if (said.length > 0) wrong++;
       print(describe(outcome, said));
     } catch (error) {
       wrong++;
       print(`${fault.name}: ${messageOf(error)}`);
-      if (await lab.whole(wholeMs)) continue;
-      print(`Ending early: ${await lab.sentences()}`);
+      if (await nullOnTimeout(cluster.waitHealthy())) continue;
+      print(`Ending early: ${await cluster.describe()}`);
       return wrong;
     }
   }
@@ -86,7 +84,7 @@ function describe(outcome: Outcome, said: readonly string[]): string {
 
 async function sampleUntil(
   ended: AbortSignal,
-  nodes: readonly HostNode[],
+  nodes: readonly NamespaceNode[],
   samples: Sample[],
 ): Promise<void> {
   while (!ended.aborted) {

@@ -3,14 +3,11 @@
  *
  *     deno run -A tests/live/adoption/adoption_bench.ts [RUNS]
  */
+import { outputOf } from "../../../lab/cluster_node.ts";
 import { print } from "../../../cmd/real/print.ts";
 import { pause } from "../../../lib/real_clock.ts";
-import { add, outputOf } from "./adoption_checks.ts";
-import {
-  ExistingTopology,
-  type TopologyOptions,
-  type WriterReport,
-} from "../support/existing_topology.ts";
+import { add } from "./adoption_checks.ts";
+import { ExistingTopology, type TopologyOptions } from "../support/existing_topology.ts";
 
 const settleMs = 3_000;
 const runs = Number(Deno.args[0] ?? 3);
@@ -21,8 +18,22 @@ const cases: Readonly<Record<string, TopologyOptions>> = {
 };
 
 const report = (stdout: string) => print({ stdout, stderr: "" });
-const shown = ({ longestStallMs, commits, errors }: WriterReport) =>
-  `longest commit ${longestStallMs.toFixed(0)} ms, ${errors.length} errors in ${commits} commits`;
+
+/** Runs `work` beside a client, and describes what that client saw. */
+async function underWrites(
+  topology: ExistingTopology,
+  work: () => Promise<unknown>,
+): Promise<string> {
+  const { acknowledged } = topology.cluster.ledger;
+  const before = acknowledged.length;
+  await using writer = await topology.startWriter();
+  await work();
+  await pause(settleMs);
+  await writer.stop();
+  const commitsMs = acknowledged.slice(before).map(({ at, sentAt }) => at - sentAt);
+  const longest = Math.max(...commitsMs).toFixed(0);
+  return `longest commit ${longest} ms, ${writer.errors.length} errors in ${commitsMs.length} commits`;
+}
 
 for (const [name, options] of Object.entries(cases)) {
   for (let run = 1; run <= runs; run++) {
@@ -31,13 +42,11 @@ for (const [name, options] of Object.entries(cases)) {
     if (run === 1) {
       report(`$ xenon cluster add --dry-run\n${outputOf(await add(topology, "--dry-run"))}`);
     }
-    await using before = await topology.startWriter();
-    await pause(settleMs);
-    const usual = await before.stop();
-    await using during = await topology.startWriter();
-    const printed = outputOf(await add(topology, "--wait"));
-    await pause(settleMs);
-    if (run === 1) report(`$ xenon cluster add --wait\n${printed}`);
-    report(`${name}: before: ${shown(usual)}; adoption: ${shown(await during.stop())}\n`);
+    const before = await underWrites(topology, async () => {});
+    const during = await underWrites(topology, async () => {
+      const printed = outputOf(await add(topology, "--wait"));
+      if (run === 1) report(`$ xenon cluster add --wait\n${printed}`);
+    });
+    report(`${name}: before: ${before}; adoption: ${during}\n`);
   }
 }

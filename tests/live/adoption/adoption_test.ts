@@ -1,23 +1,16 @@
 /** Replication that was set up by hand is observed, then adopted under writes. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import {
-  add,
-  assertAdopted,
-  assertFailover,
-  outputOf,
-  refusalOf,
-  settingsOf,
-  until,
-} from "./adoption_checks.ts";
-import { ExistingTopology, replicationOf, sql } from "../support/existing_topology.ts";
-import { assertSameData } from "../support/safety.ts";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { add, assertAdopted, assertFailover, refusalOf, settingsOf } from "./adoption_checks.ts";
+import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 const limit = { deadlineMs: 30_000 };
 
-async function delay(replica: LabNode, seconds: number): Promise<void> {
+async function delay(replica: ClusterNode, seconds: number): Promise<void> {
   const change = `CHANGE REPLICATION SOURCE TO SOURCE_DELAY = ${seconds}`;
-  await sql(replica, "STOP REPLICA SQL_THREAD", change, "START REPLICA SQL_THREAD");
+  await replica.sql("STOP REPLICA SQL_THREAD", change, "START REPLICA SQL_THREAD");
 }
 
 Deno.test("a running topology is observed, and adopted without a client error", async (t) => {
@@ -53,7 +46,7 @@ Deno.test("a running topology is observed, and adopted without a client error", 
     await using lock = await topology.connect(db1);
     await lock.query("BEGIN", limit);
     await lock.query("SELECT * FROM shop.items WHERE id = 1 LOCK IN SHARE MODE", limit);
-    await sql(primary, "UPDATE shop.items SET name = 'late' WHERE id = 1");
+    await primary.sql("UPDATE shop.items SET name = 'late' WHERE id = 1");
     const refusal = refusalOf(await add(topology, "--timeout", "10"));
     assert.match(refusal, new RegExp(`${db1.id}: a running statement or a lock`));
     await lock.query("COMMIT", limit);
@@ -62,13 +55,13 @@ Deno.test("a running topology is observed, and adopted without a client error", 
 
   await t.step("the primary stays, with a lagging applier and a reader on a replica", async () => {
     const account = "SELECT * FROM mysql.user WHERE User = 'repl'";
-    const repl = await sql(primary, account);
+    const repl = await primary.sql(account);
     await using reader = await topology.connect(db1);
     await delay(db3, 3);
     assert.match(outputOf(await add(topology)), /is still the primary/);
     await assertAdopted(topology, writer);
     assert.equal((await reader.query("SELECT 1", limit)).length, 1);
-    assert.deepEqual(await sql(primary, account), repl);
+    assert.deepEqual(await primary.sql(account), repl);
     await assertSameData([primary, db1, db3]);
     await delay(db3, 0);
   });
@@ -83,42 +76,40 @@ Deno.test("errant rows stay on their replica, and a replica joins under writes",
   const rows = async () =>
     await Promise.all(
       topology.nodes.map(async (node) =>
-        Number((await sql(node, "SELECT COUNT(*) AS n FROM shop.items"))[0]?.["n"])
+        Number((await node.sql("SELECT COUNT(*) AS n FROM shop.items"))[0]?.["n"])
       ),
     );
-  await sql(db1, "DELETE FROM shop.items WHERE id <= 100");
+  await db1.sql("DELETE FROM shop.items WHERE id <= 100");
   await topology.startAgents();
   await using writer = await topology.startWriter();
 
   await t.step("the replica with the largest GTID set does not become the primary", async () => {
-    const printed = outputOf(
-      await topology.xenon(db3, "cluster", "add", `${db1.id},${primary.id}`),
-    );
+    const printed = await db3.xenonOk("cluster", "add", `${db1.id},${primary.id}`);
     assert.match(printed, new RegExp(`Warning: ${db1.id} has errant transactions`));
     assert.match(printed, /Warning: the unmanaged replica/);
-    await until("db1 follows", async () => (await db1.status())?.leader === primary.id);
+    await waitFor(async () => (await db1.status())?.leader === primary.id, "db1 follows");
     assert.equal((await db1.status())?.role, "FOLLOWER");
   });
 
   await t.step("a replica with its old account joins at the first attempt", async () => {
-    outputOf(await topology.xenon(db3, "cluster", "add", db4.id, "--wait"));
+    await db3.xenonOk("cluster", "add", db4.id, "--wait");
     await assertAdopted(topology, writer);
-    await until("db4 uses its own account", async () => {
+    await waitFor(async () => {
       return (await replicationOf(db4)).channels[0]?.user.startsWith("repl_") === true;
-    });
+    }, "db4 uses its own account");
     await assertSameData([primary, db3, db4]);
     assert.deepEqual(await rows(), [900, 1_000, 1_000, 1_000]);
   });
 
   await t.step("a server that was found running is not restarted outside a cluster", async () => {
     await topology.stopAgents([db4], "SIGKILL");
-    await Deno.remove(`${topology.lab.directory}/meta4/state.json`);
+    await Deno.remove(`${topology.cluster.directory}/meta4/state.json`);
     await topology.stopAgents([primary, db1, db3], "SIGKILL");
     await topology.startAgents([db4]);
     await db4.signalServer("SIGKILL");
-    await until(
-      "the crash is seen",
+    await waitFor(
       async () => ((await db4.status())?.mysqld.running ?? "RUNNING") !== "RUNNING",
+      "the crash is seen",
     );
     assert.equal((await db4.status())?.mysqld.monitor, "OFF");
   });

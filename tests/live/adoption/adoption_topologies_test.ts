@@ -1,21 +1,14 @@
 /** Existing topologies other than one primary with two direct replicas, and adoptions that fail halfway. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import {
-  add,
-  assertAdopted,
-  assertFailover,
-  outputOf,
-  refusalOf,
-  until,
-  waitMs,
-} from "./adoption_checks.ts";
-import { ExistingTopology, replicationOf, sql } from "../support/existing_topology.ts";
-import { assertSameData } from "../support/safety.ts";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { add, assertAdopted, assertFailover, refusalOf } from "./adoption_checks.ts";
+import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
-const channelOf = async (node: LabNode) => (await replicationOf(node)).channels[0];
+const channelOf = async (node: ClusterNode) => (await replicationOf(node)).channels[0];
 
-function primaryFirst({ primary, nodes }: ExistingTopology): readonly LabNode[] {
+function primaryFirst({ primary, nodes }: ExistingTopology): readonly ClusterNode[] {
   return [primary, ...nodes.filter((node) => node !== primary)];
 }
 
@@ -25,10 +18,9 @@ Deno.test("a writable pair with a chained replica by file position needs --prima
   const [db1, db3] = [topology.db(1), topology.db(3)];
   await topology.replicate(primary, db1);
   const { binlogEnd } = await replicationOf(db1);
-  await sql(db1, "SET GLOBAL read_only = OFF");
+  await db1.sql("SET GLOBAL read_only = OFF");
   await topology.replicate(db3, db1);
-  await sql(
-    db3,
+  await db3.sql(
     "STOP REPLICA",
     "CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION = 0, " +
       `SOURCE_LOG_FILE = '${binlogEnd?.file}', SOURCE_LOG_POS = ${binlogEnd?.position}`,
@@ -41,7 +33,7 @@ Deno.test("a writable pair with a chained replica by file position needs --prima
   await assertAdopted(topology, writer);
   const { sourcePort, autoPosition } = await channelOf(db3) ?? {};
   assert.deepEqual([sourcePort, autoPosition], [primary.sandbox.port, true]);
-  await until("the reverse channel is gone", async () => await channelOf(primary) === undefined);
+  await waitFor(async () => await channelOf(primary) === undefined, "the reverse channel is gone");
   await assertFailover(topology);
 });
 
@@ -58,19 +50,14 @@ Deno.test("empty hosts are rebuilt if the binary logs lack some of the live serv
   await using topology = await ExistingTopology.open({ servers: 4, empty: [1, 3, 4] });
   const { primary } = topology;
   const [db1, db3, db4] = [topology.db(1), topology.db(3), topology.db(4)];
-  await sql(primary, "SET sql_log_bin = 0", "CREATE TABLE shop.old AS SELECT * FROM shop.items");
+  await primary.sql("SET sql_log_bin = 0", "CREATE TABLE shop.old AS SELECT * FROM shop.items");
   await topology.startAgents();
   await using writer = await topology.startWriter();
   /** Runs the remedy of each refusal until the command succeeds; returns the rebuilt nodes. */
-  const addWithRemedies = async (...nodes: readonly LabNode[]) => {
-    const rebuilt: LabNode[] = [];
+  const addWithRemedies = async (...nodes: readonly ClusterNode[]) => {
+    const rebuilt: ClusterNode[] = [];
     while (true) {
-      const result = await topology.xenon(
-        primary,
-        "cluster",
-        "add",
-        nodes.map(({ id }) => id).join(),
-      );
+      const result = await primary.xenon(["cluster", "add", nodes.map(({ id }) => id).join()]);
       const [, command = "", id] = /run "xenon (.*?)" on ([\d.:]+\d)/.exec(result.stderrTail) ?? [];
       const node = nodes.find((one) => one.id === id && !rebuilt.includes(one));
       if (node === undefined) {
@@ -78,7 +65,7 @@ Deno.test("empty hosts are rebuilt if the binary logs lack some of the live serv
         return rebuilt;
       }
       assert.match(result.stderrTail, /2 of 3 tables in schema "shop"/);
-      outputOf(await topology.xenon(node, ...command.split(" ")));
+      await node.xenonOk(...command.split(" "));
       rebuilt.push(node);
     }
   };
@@ -98,7 +85,7 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   await using topology = await ExistingTopology.open({ lines });
   const { primary } = topology;
   const [db1, db3] = [topology.db(1), topology.db(3)];
-  await sql(db1, "STOP REPLICA SQL_THREAD");
+  await db1.sql("STOP REPLICA SQL_THREAD");
   await topology.startAgents();
   await using writer = await topology.startWriter();
   const printed = outputOf(await add(topology));
@@ -106,16 +93,16 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   assert.match(printed, new RegExp(`${primary.id} needs a restart later`));
   await assertAdopted(topology, writer);
   assert.equal((await channelOf(db1))?.applier, "stopped");
-  await sql(db1, "START REPLICA SQL_THREAD");
-  assert.ok(await topology.lab.waitHealthy(waitMs));
+  await db1.sql("START REPLICA SQL_THREAD");
+  await topology.cluster.waitHealthy();
   const steps = /Run (".*") there/.exec(printed)?.[1]?.matchAll(/"xenon (.*?)"/g) ?? [];
   Deno.writeTextFileSync(primary.sandbox.myCnfPath, "log_replica_updates=ON\n", { append: true });
   for (const [, command = ""] of steps) {
-    outputOf(await topology.xenon(primary, ...command.split(" ")));
+    await primary.xenonOk(...command.split(" "));
   }
   assert.equal((await replicationOf(primary)).logReplicaUpdates, true);
-  assert.ok(await topology.lab.waitHealthy(waitMs));
-  await assertSameData([await topology.lab.leader() ?? db3, ...topology.nodes]);
+  await topology.cluster.waitHealthy();
+  await assertSameData([await topology.cluster.primary() ?? db3, ...topology.nodes]);
 });
 
 Deno.test("an adoption that fails leaves the old replication working, and can be repeated", async (t) => {
@@ -126,12 +113,12 @@ Deno.test("an adoption that fails leaves the old replication working, and can be
   await using writer = await topology.startWriter();
   const timeoutMs = async () => (await replicationOf(primary)).semiSyncSource?.timeoutMs;
   const assertReplicating = async () => {
-    await until("the timeout is restored", async () => await timeoutMs() === 5_000);
+    await waitFor(async () => await timeoutMs() === 5_000, "the timeout is restored");
     for (const node of [db1, db3]) {
-      await until(`${node.id} replicates`, async () => {
+      await waitFor(async () => {
         const channel = await channelOf(node);
         return channel?.receiver === "running" && channel.applier === "running";
-      });
+      }, `${node.id} replicates`);
     }
     assert.deepEqual(await Promise.all(nodes.map(async (one) => (await one.status())?.cluster)), [
       ...nodes.map(() => null),
@@ -139,14 +126,14 @@ Deno.test("an adoption that fails leaves the old replication working, and can be
   };
 
   await t.step("two writable servers with different writes are refused", async () => {
-    await sql(db1, "SET GLOBAL read_only = OFF", "FLUSH TABLES");
+    await db1.sql("SET GLOBAL read_only = OFF", "FLUSH TABLES");
     assert.match(refusalOf(await add(topology)), /both writable and their data differs/);
-    await sql(db1, "SET GLOBAL super_read_only = ON");
+    await db1.sql("SET GLOBAL super_read_only = ON");
   });
 
   await t.step("all agents are killed after the first change", async () => {
     const adding = add(topology);
-    await until("the adoption has begun", async () => await timeoutMs() !== 5_000);
+    await waitFor(async () => await timeoutMs() !== 5_000, "the adoption has begun");
     await topology.stopAgents(nodes, "SIGKILL");
     refusalOf(await adding);
     await topology.startAgents();
@@ -162,13 +149,13 @@ Deno.test("an adoption that fails leaves the old replication working, and can be
 
 Deno.test("without a writable server, the former primary is elected and errant rows do not spread", async () => {
   await using topology = await ExistingTopology.open();
-  const { primary, lab } = topology;
+  const { primary, cluster } = topology;
   const [db1, db3] = [topology.db(1), topology.db(3)];
-  await sql(db1, "DELETE FROM shop.items WHERE id <= 100");
-  await sql(primary, "SET GLOBAL read_only = ON");
+  await db1.sql("DELETE FROM shop.items WHERE id <= 100");
+  await primary.sql("SET GLOBAL read_only = ON");
   await topology.startAgents();
   assert.match(outputOf(await add(topology)), new RegExp(`${db1.id} has errant transactions`));
-  assert.equal(await lab.waitForLeader(waitMs), primary);
+  assert.equal(await cluster.waitForPrimary(), primary);
   await assertSameData([primary, db3]);
-  assert.equal((await sql(primary, "SELECT id FROM shop.items")).length, 1_000);
+  assert.equal((await primary.sql("SELECT id FROM shop.items")).length, 1_000);
 });

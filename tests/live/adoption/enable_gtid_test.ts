@@ -2,17 +2,17 @@
 import assert from "node:assert/strict";
 import { succeeded } from "../../../lib/process.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import { ExistingTopology, replicationOf, sql } from "../support/existing_topology.ts";
+import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
 import { testWithSeries } from "../support/series.ts";
 
 /** Status, why, doctor and metrics of agents outside a cluster. */
 async function assertObservingOutput(existing: ExistingTopology): Promise<void> {
   const { primary } = existing;
-  const status = await existing.xenon(primary, "cluster", "status");
+  const status = await primary.xenon(["cluster", "status"]);
   assert.match(status.stdoutTail, /primary, writable.*\n.*server_id [13], file position/);
-  const why = await existing.xenon(existing.db(1), "why");
+  const why = await existing.db(1).xenon(["why"]);
   assert.match(why.stdoutTail, /only observes[^]*replicating[^]*--enable-gtid/);
-  const { stdoutTail: doctor } = await existing.xenon(primary, "doctor");
+  const { stdoutTail: doctor } = await primary.xenon(["doctor"]);
   assert.match(doctor, /Notes[^]*gtid_mode is OFF.*\n.*sets it online[^]*only observes/);
   const metrics = await (await fetch(`http://${primary.id}/metrics`)).text();
   assert.match(metrics, /^xenon_observing 1$/m);
@@ -21,32 +21,24 @@ async function assertObservingOutput(existing: ExistingTopology): Promise<void> 
 
 async function enableAndAdopt(mysqld?: string): Promise<void> {
   await using existing = await ExistingTopology.open({ gtid: false, ...mysqld && { mysqld } });
-  const { primary, nodes, lab } = existing;
+  const { primary, nodes, cluster } = existing;
   const [first, last] = [existing.db(1), existing.db(3)];
   const modes = async () =>
     (await Promise.all(nodes.map(replicationOf)))
       .map((one) => `${one.enforceGtidConsistency} ${one.gtidMode}`);
   const add = (...options: readonly string[]) =>
-    existing.xenon(
-      last,
-      "cluster",
-      "add",
-      `${first.id},${primary.id}`,
-      "--enable-gtid",
-      ...options,
-    );
+    last.xenon(["cluster", "add", `${first.id},${primary.id}`, "--enable-gtid", ...options]);
   await existing.startAgents();
   await using writer = await existing.startWriter();
 
   await assertObservingOutput(existing);
-  const blocked = await existing.xenon(last, "cluster", "add", primary.id, "--enable-gtid");
+  const blocked = await last.xenon(["cluster", "add", primary.id, "--enable-gtid"]);
   assert.match(blocked.stderrTail, /server_id 1\) does not use GTIDs/);
   assert.match((await add("--dry-run")).stdoutTail, /enforce_gtid_consistency = WARN/);
   assert.deepEqual(await modes(), Array(3).fill("OFF OFF"));
 
   assert.match((await add("--yes")).stderrTail, /Step 1 of 2/);
-  await sql(
-    primary,
+  await primary.sql(
     "CREATE TABLE shop.copy ENGINE = MyISAM SELECT 1 AS id",
     "DROP TABLE shop.copy",
   );
@@ -67,9 +59,10 @@ async function enableAndAdopt(mysqld?: string): Promise<void> {
     result = await add();
   }
   assert.ok(succeeded(result), result.stderrTail);
-  assert.ok(await lab.waitHealthy(60_000));
-  assert.equal(await lab.leader(), primary);
-  assert.deepEqual((await writer.stop()).errors, []);
+  await cluster.waitHealthy();
+  assert.equal(await cluster.primary(), primary);
+  await writer.stop();
+  assert.deepEqual(writer.errors, []);
   await existing.assertSameData();
 
   await existing.stopAgents([first]);

@@ -1,36 +1,28 @@
 /** `xenon cluster release` on adopted servers under writes. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { ReleasePlan } from "../../../agent/adoption/wire_release.ts";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import { callAgent } from "../support/agent_call.ts";
 import {
   ExistingTopology,
   replicationAccount,
   replicationOf,
-  sql,
 } from "../support/existing_topology.ts";
-import { assertSafe } from "../support/safety.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 import { whyNotNow } from "../support/thorough.ts";
 import { skippable } from "../../programs.ts";
 
 const waitMs = 60_000;
 
-async function xenon(existing: ExistingTopology, node: LabNode, line: string): Promise<string> {
-  const result = await existing.xenon(node, ...line.split(" "));
-  assert.ok(succeeded(result), `${line}: ${result.stdoutTail}${result.stderrTail}`);
-  return result.stdoutTail;
-}
-
 async function adopt(existing: ExistingTopology): Promise<void> {
   await existing.startAgents();
-  await xenon(existing, existing.db(3), `cluster add ${existing.db(1).id},${existing.db(2).id}`);
-  assert.ok(await existing.lab.waitHealthy(waitMs), "The cluster is not healthy");
-  assert.equal(await existing.lab.leader(), existing.primary);
+  await existing.db(3).xenonOk("cluster", "add", `${existing.db(1).id},${existing.db(2).id}`);
+  await existing.cluster.waitHealthy();
+  assert.equal(await existing.cluster.primary(), existing.primary);
 }
 
 async function assertRoles(existing: ExistingTopology, user: string): Promise<void> {
@@ -41,14 +33,14 @@ async function assertRoles(existing: ExistingTopology, user: string): Promise<vo
       const { readOnly, channels: [channel] } = await replicationOf(node);
       return [readOnly, channel?.user, channel?.receiver, channel?.applier];
     };
-    await poll(waitMs, async () => (await roleOf())[2] === "running" || null);
+    await waitFor(async () => (await roleOf())[2] === "running");
     assert.deepEqual(await roleOf(), [true, user, "running", "running"], node.name);
   }
 }
 
-async function accounts(node: LabNode): Promise<readonly unknown[]> {
+async function accounts(node: ClusterNode): Promise<readonly unknown[]> {
   const query = "SELECT User FROM mysql.user WHERE User REGEXP '^(repl|xenon)' ORDER BY User";
-  return (await sql(node, query)).map(({ User }) => User);
+  return (await node.sql(query)).map(({ User }) => User);
 }
 
 /** Does what the output leaves to the operator. */
@@ -69,34 +61,34 @@ async function releaseAndRestart(mysqld?: string): Promise<void> {
     Deno.writeTextFileSync(sandbox.myCnfPath, lines, { append: true });
   }
   await using writer = await existing.startWriter();
-  const planned = await xenon(existing, existing.db(1), "cluster release --dry-run");
+  const planned = await existing.db(1).xenonOk("cluster", "release", "--dry-run");
   assert.match(planned, /DROP USER.*\s+UNINSTALL PLUGIN/);
   assert.equal((await primary.status())?.role, "LEADER");
   assert.equal((await primary.status())?.pause, null);
 
-  const output = await xenon(existing, existing.db(1), "cluster release");
+  const output = await existing.db(1).xenonOk("cluster", "release");
   await assertRoles(existing, "repl_plain");
-  assert.equal(await primary.open(), true, "Load balancers lose the primary");
+  assert.equal(await primary.isWritable(), true, "Load balancers lose the primary");
   for (const node of nodes) {
     const { semiSyncSource, semiSyncReplica } = await replicationOf(node);
     assert.deepEqual([semiSyncSource, semiSyncReplica], [null, null], output);
     assert.equal((await node.status())?.cluster, null);
   }
   const { stopReplica } = dialectOf(primary.sandbox.version);
-  for (const node of existing.replicas) await sql(node, stopReplica);
-  const { commits } = writer.report;
-  assert.ok(await poll(waitMs, () => Promise.resolve(writer.report.commits > commits + 5 || null)));
-  assert.deepEqual((await writer.stop()).errors, []);
+  for (const node of existing.replicas) await node.sql(stopReplica);
+  await writer.waitForWrites(6);
+  await writer.stop();
+  assert.deepEqual(writer.errors, []);
 
   assert.equal(/change line/.test(output), !has(primary.sandbox.version, "SET PERSIST"), output);
   editOptionFiles(output);
   await existing.restartServer(primary);
   await Promise.all(existing.replicas.map((node) => existing.restartServer(node)));
   await assertRoles(existing, "repl_plain");
-  await sql(primary, "DELETE FROM shop.items WHERE id = 1");
+  await primary.sql("DELETE FROM shop.items WHERE id = 1");
   await existing.assertSameData();
   for (const node of nodes) assert.deepEqual(await accounts(node), ["repl", "repl_plain"]);
-  assert.match(await xenon(existing, primary, "cluster release"), /already released/);
+  assert.match(await primary.xenonOk("cluster", "release"), /already released/);
 
   if (has(primary.sandbox.version, "SET PERSIST")) await assertRestartsReadOnly(existing);
   else await adopt(existing);
@@ -107,7 +99,7 @@ async function assertRestartsReadOnly(existing: ExistingTopology): Promise<void>
   const { primary, nodes } = existing;
   // MySQL applies persisted variables in the order of their timestamps. This one is from a clock
   // that was set back afterwards.
-  await sql(primary, "SET timestamp = UNIX_TIMESTAMP() + 3600", "SET PERSIST_ONLY read_only = OFF");
+  await primary.sql("SET timestamp = UNIX_TIMESTAMP() + 3600", "SET PERSIST_ONLY read_only = OFF");
   await adopt(existing);
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.restartServer(primary);
@@ -132,43 +124,44 @@ const interrupted =
 
 Deno.test(skippable(interrupted, whyNotNow), async () => {
   await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
-  const { primary, nodes, lab } = existing;
-  Deno.writeTextFileSync(`${lab.directory}/replication.password`, replicationAccount.password);
+  const { primary, nodes, cluster } = existing;
+  Deno.writeTextFileSync(`${cluster.directory}/replication.password`, replicationAccount.password);
   await adopt(existing);
   await using writer = await existing.startWriter();
 
   await existing.stopAgents([existing.db(1)], "SIGKILL");
-  const blocked = await existing.xenon(primary, "cluster", "release", "--force");
+  const blocked = await primary.xenon(["cluster", "release", "--force"]);
   assert.ok(!succeeded(blocked) && blocked.stderrTail.includes(existing.db(1).id));
   assert.equal((await primary.status())?.pause, null);
   await existing.startAgents();
-  assert.ok(await lab.waitHealthy(waitMs));
+  await cluster.waitHealthy();
 
   // The command's first two steps, after which every agent is killed.
-  const { cluster, term } = await primary.status() ?? assert.fail("No status");
+  const { cluster: uuid, term } = await primary.status() ?? assert.fail("No status");
   const plan: ReleasePlan = {
-    ...{ cluster: cluster ?? "", term, members: nodes.map(({ id }) => id), primary: primary.id },
+    ...{ cluster: uuid ?? "", term, members: nodes.map(({ id }) => id), primary: primary.id },
     ...{ user: "repl", createsAccount: false, semiSync: true },
     source: { host: "127.0.0.1", port: primary.sandbox.port },
   };
-  await xenon(existing, primary, "cluster pause");
+  await primary.xenonOk("cluster", "pause");
   for (const node of [primary, existing.db(1)]) {
-    await callAgent(lab, node, { method: "release.detach", params: { plan } });
+    await node.call("release.detach", { plan });
   }
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.startAgents();
-  const add = await existing.xenon(primary, "cluster", "add", existing.db(1).id);
+  const add = await primary.xenon(["cluster", "add", existing.db(1).id]);
   assert.match(add.stderrTail, /release is not finished/);
 
-  const resume = await existing.xenon(existing.db(3), "cluster", "resume");
+  const resume = await existing.db(3).xenon(["cluster", "resume"]);
   assert.match(resume.stderrTail, /has left the cluster/);
 
-  await xenon(existing, existing.db(3), "cluster release");
+  await existing.db(3).xenonOk("cluster", "release");
   await assertRoles(existing, "repl");
   const { enabled, timeoutMs, waitPoint } = (await replicationOf(primary)).semiSyncSource ?? {};
   assert.deepEqual([enabled, timeoutMs, waitPoint], [true, 1_000, "AFTER_COMMIT"]);
   assert.deepEqual(await accounts(primary), ["repl"]);
-  assert.deepEqual((await writer.stop()).errors, []);
+  await writer.stop();
+  assert.deepEqual(writer.errors, []);
   await existing.assertSameData();
 
   // After a reboot an agent may be the one that starts its server.

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import * as v from "valibot";
 import { collectTopology } from "../../../agent/adoption/topology.ts";
 import { topologyLines } from "../../../agent/adoption/topology_text.ts";
-import { ExistingTopology, replicationOf, sql } from "../support/existing_topology.ts";
+import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
 import { nodeReplicationSchema } from "../../../agent/adoption/wire_replication.ts";
 
 function collect(existing: ExistingTopology, numbers: readonly number[]) {
@@ -18,7 +18,7 @@ function collect(existing: ExistingTopology, numbers: readonly number[]) {
 Deno.test("semi-sync, an errant transaction and an unmanaged replica are found under writes", async () => {
   await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
   await using writer = await existing.startWriter();
-  await sql(existing.db(1), "DELETE FROM shop.items WHERE id <= 100");
+  await existing.db(1).sql("DELETE FROM shop.items WHERE id <= 100");
   const topology = await collect(existing, [1, 2]);
   const [replica, primary] = topology.servers;
   assert.equal(topology.primary, "2");
@@ -29,13 +29,14 @@ Deno.test("semi-sync, an errant transaction and an unmanaged replica are found u
     true,
   ]]);
   assert.match(topologyLines(topology).join("\n"), /AFTER_COMMIT, waits for 1 of 2 replicas/);
-  assert.deepEqual((await writer.stop()).errors, []);
+  await writer.stop();
+  assert.deepEqual(writer.errors, []);
 });
 
 Deno.test("a chain with file positions is found without GTIDs and plugins", async () => {
   await using existing = await ExistingTopology.open({ gtid: false });
   await existing.replicate(existing.db(3), existing.db(1));
-  await sql(existing.primary, "DELETE FROM shop.items WHERE id = 1");
+  await existing.primary.sql("DELETE FROM shop.items WHERE id = 1");
   await existing.assertSameData();
   const { primary, servers } = await collect(existing, [1, 2, 3]);
   assert.equal(primary, "2");

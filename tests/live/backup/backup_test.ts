@@ -4,134 +4,124 @@
  * tests/fixtures/xtrabackup.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import { Ledger } from "../../../lab/ledger.ts";
-import { Workload } from "../../../lab/workload.ts";
+import { verifyWrites } from "../../../lab/verdict.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { decodeManifest, type Manifest } from "../../../backup/local/manifest.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { commandLineOf, sampleCommandLines } from "../support/command_lines.ts";
 import { cancelHeld, holds } from "./copy_cancels.ts";
 import { fillNewHost, fillUnderData } from "./copy_disks.ts";
-import { testWithHosts } from "../support/hosts.ts";
 import { CopyLab, whyNoCopies } from "../support/hosts_copies.ts";
-import { parted } from "../support/hosts_faults.ts";
-import { FixedLocator } from "../../../lab/locator.ts";
-import { mysqlPort } from "../support/hosts_member.ts";
-import type { HostsLab } from "../support/hosts_lab.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
-import { assertSafe } from "../support/safety.ts";
+import { parted } from "../../../lab/hosts/network_faults.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 import { copyWriteEveryMs, thoroughStep } from "../support/thorough.ts";
 import { assertNothingTold } from "../support/secret_scan.ts";
 
-const patienceMs = 60_000;
 const jobMs = 180_000;
-
-interface Stage extends CopyLab {
-  readonly ledger: Ledger;
-}
 
 await testWithHosts("copies of a running cluster", async (test) => {
   await using copies = await CopyLab.open();
-  const { lab } = copies;
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  const stage = Object.assign(copies, { ledger: new Ledger() });
+  const { cluster } = copies;
   const stop = new AbortController();
   const commandLines = sampleCommandLines(stop.signal);
   for (const [name, step] of Object.entries(steps)) {
-    await test.step(name, () => whileWriting(stage, () => step(stage)));
+    await test.step(name, () => whileWriting(copies, () => step(copies)));
   }
   for (const [name, step] of Object.entries(rarer)) {
-    await thoroughStep(test, name, () => whileWriting(stage, () => step(stage)));
+    await thoroughStep(test, name, () => whileWriting(copies, () => step(copies)));
   }
   stop.abort();
   const seen = [...await commandLines];
   await test.step("no password was in a command line, a log, a table or an error", async () => {
     assert.ok(seen.some((line) => line.includes("xtrabackup/main")), "the copies were seen");
-    await assertNothingTold(lab, seen);
+    await assertNothingTold(cluster, seen);
   });
 }, await whyNoCopies());
 
-const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
-  "a replica is rebuilt by xtrabackup over ssh": async ({ lab }) => {
-    const joiner = await follower(lab);
-    const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
+const steps: Readonly<Record<string, (copies: CopyLab) => Promise<void>>> = {
+  "a replica is rebuilt by xtrabackup over ssh": async ({ cluster }) => {
+    const joiner = await follower(cluster);
+    const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"]);
     assert.ok(succeeded(result), describeResult(result));
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    await cluster.waitHealthy();
   },
-  "a missing host key is reported before anything is changed": async ({ lab, keys, sshds }) => {
-    const joiner = await follower(lab);
+  "a missing host key is reported before anything is changed": async ({ cluster, keys, sshds }) => {
+    const joiner = await follower(cluster);
     keys.forget();
-    const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
+    const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"]);
     sshds.forEach((sshd) => keys.know(sshd));
     assert.match(result.stderrTail, /run "ssh-keyscan/);
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    await cluster.waitHealthy();
   },
-  "backups by both methods match their manifests": async ({ lab }) => {
+  "backups by both methods match their manifests": async ({ cluster }) => {
     for (const method of ["xtrabackup", "clone"]) {
-      const before = await (await lab.leader(patienceMs)).executed();
-      const manifest = await backup(lab, ["--method", method]);
+      const before = await (await cluster.waitForPrimary()).executed();
+      const manifest = await backup(cluster, ["--method", method]);
       assert.equal(manifest.method, method);
-      assert.notEqual(manifest.source, (await lab.leader(patienceMs)).id);
+      assert.notEqual(manifest.source, (await cluster.waitForPrimary()).id);
       assert.ok(contains(parse(manifest.gtids), parse(before)));
     }
   },
-  "a backup refuses the data directory and a directory with other files": async ({ lab }) => {
-    const node = await lab.leader(patienceMs);
-    const foreign = `${lab.directory}/foreign`;
+  "a backup refuses the data directory and a directory with other files": async ({ cluster }) => {
+    const node = await cluster.waitForPrimary();
+    const foreign = `${cluster.directory}/foreign`;
     Deno.mkdirSync(foreign);
     Deno.writeTextFileSync(`${foreign}/letter`, "dear");
-    for (const to of [foreign, `${node.dataDirectory}/backups`]) {
-      const result = await node.xenon(["mysql", "backup", "--to", to], jobMs);
+    for (const to of [foreign, `${node.sandbox.dataDirectory}/backups`]) {
+      const result = await node.xenon(["mysql", "backup", "--to", to]);
       assert.match(result.stderrTail, /nothing was changed/);
     }
     assert.deepEqual(namesIn(foreign), ["letter"]);
   },
-  "killing the recipient's agent rolls the rebuild back": async ({ lab }) => {
-    const joiner = await follower(lab);
-    const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
-    await sending(lab, joiner);
-    joiner.signalAgent("SIGKILL");
-    await joiner.agentGone();
+  "killing the recipient's agent rolls the rebuild back": async ({ cluster }) => {
+    const joiner = await follower(cluster);
+    const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"]);
+    await sending(cluster, joiner);
+    await joiner.stopAgent("SIGKILL");
     await joiner.startAgent();
     assert.match((await rebuild).stderrTail, /rolled back to the old data/);
-    await quiet(lab);
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    await quiet(cluster);
+    await cluster.waitHealthy();
   },
-  "a network failure rolls the rebuild back": async ({ lab }) => {
-    const joiner = await follower(lab);
-    const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
-    const donor = await sending(lab, joiner);
-    await lab.network.fault(parted([joiner.host.name], [donor.host.name]));
+  "a network failure rolls the rebuild back": async ({ cluster }) => {
+    const joiner = await follower(cluster);
+    const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"]);
+    const donor = await sending(cluster, joiner);
+    await cluster.network.fault(parted([joiner.host.name], [donor.host.name]));
     const result = await rebuild;
-    await lab.network.heal();
+    await cluster.network.heal();
     assert.match(result.stderrTail, /rolled back to the old data, nothing was lost/);
-    await quiet(lab);
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    await quiet(cluster);
+    await cluster.waitHealthy();
   },
   "a full disk fails a new host's rebuild; a host restored from the newest backup joins the cluster":
-    async ({ lab }) => {
-      const leader = await lab.leader(patienceMs);
-      const node = await follower(lab);
-      const removed = await leader.xenon(["cluster", "remove", "--wait", node.id], jobMs);
+    async ({ cluster }) => {
+      const leader = await cluster.waitForPrimary();
+      const node = await follower(cluster);
+      const removed = await leader.xenon(["cluster", "remove", "--wait", node.id]);
       assert.ok(succeeded(removed), describeResult(removed));
-      const refused = await node.xenon(["mysql", "restore", "--from", backupsOf(lab)], jobMs);
+      const refused = await node.xenon(["mysql", "restore", "--from", backupsOf(cluster)]);
       assert.match(refused.stderrTail, /nothing was changed/);
-      await fillNewHost(node, { donor: leader.id, sending: (joiner) => sending(lab, joiner) });
-      await quiet(lab);
-      await node.becomeNew();
-      assert.ok(await poll(patienceMs, async () => await node.healthy() ? true : null));
-      const damaged = `${lab.directory}/damaged`;
-      const copied = await run(["cp", "-a", newestOf(lab), damaged], { deadlineMs: jobMs });
+      await fillNewHost(node, { donor: leader.id, sending: (joiner) => sending(cluster, joiner) });
+      await quiet(cluster);
+      await node.erase();
+      await node.startAgent();
+      await node.waitForAgent();
+      const damaged = `${cluster.directory}/damaged`;
+      const copied = await run(["cp", "-a", newestOf(cluster), damaged], { deadlineMs: jobMs });
       assert.ok(succeeded(copied), describeResult(copied));
       Deno.writeTextFileSync(`${damaged}/data/ibdata1`, "x", { append: true });
-      const found = await node.xenon(["mysql", "restore", "--from", damaged], jobMs);
+      const found = await node.xenon(["mysql", "restore", "--from", damaged]);
       assert.match(found.stderrTail, /is damaged, 1 file differs: ibdata1/);
-      const result = await node.xenon(["mysql", "restore", "--from", backupsOf(lab)], jobMs);
+      const result = await node.xenon(["mysql", "restore", "--from", backupsOf(cluster)]);
       assert.ok(succeeded(result), describeResult(result));
-      const added = await leader.xenon(["cluster", "add", node.id], jobMs);
+      const added = await leader.xenon(["cluster", "add", node.id]);
       assert.ok(succeeded(added), describeResult(added));
-      assert.ok(await lab.whole(patienceMs), await lab.sentences());
+      await cluster.waitHealthy();
     },
 };
 
@@ -140,125 +130,114 @@ const rarer: typeof steps = {
   ...Object.fromEntries(
     Object.entries(holds).map(([where, hold]) => [
       `a rebuild that is canceled ${where} is rolled back`,
-      async ({ lab }: Stage) => {
-        await cancelHeld(await follower(lab), hold);
-        await quiet(lab);
-        assert.ok(await lab.whole(patienceMs), await lab.sentences());
+      async ({ cluster }: CopyLab) => {
+        await cancelHeld(await follower(cluster), hold);
+        await quiet(cluster);
+        await cluster.waitHealthy();
       },
     ]),
   ),
-  "a canceled backup leaves nothing": async ({ lab }) => {
-    const node = await lab.leader(patienceMs);
-    const before = namesIn(backupsOf(lab));
-    const words = ["mysql", "backup", "--to", backupsOf(lab), "--method", "xtrabackup"];
-    const backup = node.xenon(words, jobMs);
-    await sending(lab, node);
-    const canceled = await node.xenon(["mysql", "cancelbackup"], jobMs);
+  "a canceled backup leaves nothing": async ({ cluster }) => {
+    const node = await cluster.waitForPrimary();
+    const before = namesIn(backupsOf(cluster));
+    const words = ["mysql", "backup", "--to", backupsOf(cluster), "--method", "xtrabackup"];
+    const backup = node.xenon(words);
+    await sending(cluster, node);
+    const canceled = await node.xenon(["mysql", "cancelbackup"]);
     assert.ok(succeeded(canceled), describeResult(canceled));
     assert.match((await backup).stderrTail, /\(backup\) was canceled/);
-    assert.deepEqual(namesIn(backupsOf(lab)), before);
-    await quiet(lab);
+    assert.deepEqual(namesIn(backupsOf(cluster)), before);
+    await quiet(cluster);
   },
-  "killing the donor's agent fails a backup": async ({ lab }) => {
-    const node = await lab.leader(patienceMs);
-    const before = namesIn(backupsOf(lab));
-    const words = ["mysql", "backup", "--to", backupsOf(lab), "--method", "xtrabackup"];
-    const backup = node.xenon(words, jobMs);
-    const donor = await sending(lab, node);
-    donor.signalAgent("SIGKILL");
-    await donor.agentGone();
+  "killing the donor's agent fails a backup": async ({ cluster }) => {
+    const node = await cluster.waitForPrimary();
+    const before = namesIn(backupsOf(cluster));
+    const words = ["mysql", "backup", "--to", backupsOf(cluster), "--method", "xtrabackup"];
+    const backup = node.xenon(words);
+    const donor = await sending(cluster, node);
+    await donor.stopAgent("SIGKILL");
     await donor.startAgent();
     assert.match((await backup).stderrTail, /The transfer failed.*(has restarted|is unreachable)/);
-    assert.deepEqual(namesIn(backupsOf(lab)), before);
-    await quiet(lab);
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    assert.deepEqual(namesIn(backupsOf(cluster)), before);
+    await quiet(cluster);
+    await cluster.waitHealthy();
   },
-  "a full disk on a node with data rolls the rebuild back": async ({ lab }) => {
+  "a full disk on a node with data rolls the rebuild back": async ({ cluster }) => {
     const whole = async () => {
-      await quiet(lab);
-      assert.ok(await lab.whole(patienceMs), await lab.sentences());
+      await quiet(cluster);
+      await cluster.waitHealthy();
     };
-    const node = await follower(lab);
-    const { id: donor } = await lab.leader(patienceMs);
-    await fillUnderData(node, { donor, sending: (joiner) => sending(lab, joiner), whole });
+    const node = await follower(cluster);
+    const { id: donor } = await cluster.waitForPrimary();
+    await fillUnderData(node, { donor, sending: (joiner) => sending(cluster, joiner), whole });
     await whole();
   },
 };
 
 /** Waits until another node is sending a copy to this one, and returns that node. */
-async function sending(lab: HostsLab, joiner: HostNode): Promise<HostNode> {
-  const donor = await poll(patienceMs, async () => {
-    for (const node of lab.nodes) {
+async function sending(cluster: NamespaceCluster, joiner: NamespaceNode): Promise<NamespaceNode> {
+  const donor = await waitFor(async () => {
+    for (const node of cluster.nodes) {
       if (node === joiner) continue;
       if ((await node.status())?.backup.state === "BACKUPING") return node;
     }
     return null;
-  });
-  assert.ok(donor !== undefined, "no donor is sending");
+  }, "no donor is sending");
   return donor;
 }
 
 /** Asserts that no copy process is left on any host. */
-async function quiet(lab: HostsLab): Promise<void> {
+async function quiet(cluster: NamespaceCluster): Promise<void> {
   let left: readonly string[] = [];
-  const gone = await poll(patienceMs, async () => {
-    const pids = await Promise.all(lab.nodes.map(({ host }) => host.pids()));
+  await waitFor(async () => {
+    const pids = await Promise.all(cluster.nodes.map(({ host }) => host.pids()));
     left = pids.flat().map(commandLineOf).filter((line) =>
       /xtrabackup\/main|[xm]bstream/.test(line)
     );
-    return left.length === 0 ? true : null;
-  });
-  assert.ok(gone, left.join("\n"));
+    return left.length === 0;
+  }, () => left.join("\n"));
 }
 
 function namesIn(directory: string): readonly string[] {
   return [...Deno.readDirSync(directory)].map(({ name }) => name).sort();
 }
 
-function newestOf(lab: HostsLab): string {
-  return `${backupsOf(lab)}/${namesIn(backupsOf(lab)).at(-1)}`;
+function newestOf(cluster: NamespaceCluster): string {
+  return `${backupsOf(cluster)}/${namesIn(backupsOf(cluster)).at(-1)}`;
 }
 
-function backupsOf(lab: HostsLab): string {
-  return `${lab.directory}/backups`;
+function backupsOf(cluster: NamespaceCluster): string {
+  return `${cluster.directory}/backups`;
 }
 
-async function backup(lab: HostsLab, words: readonly string[]): Promise<Manifest> {
-  const to = backupsOf(lab);
-  const node = await lab.leader(patienceMs);
-  const result = await node.xenon(["mysql", "backup", "--to", to, ...words], jobMs);
+async function backup(cluster: NamespaceCluster, words: readonly string[]): Promise<Manifest> {
+  const to = backupsOf(cluster);
+  const node = await cluster.waitForPrimary();
+  const result = await node.xenon(["mysql", "backup", "--to", to, ...words]);
   assert.ok(succeeded(result), describeResult(result));
-  return decodeManifest(Deno.readTextFileSync(`${newestOf(lab)}/manifest.json`));
+  return decodeManifest(Deno.readTextFileSync(`${newestOf(cluster)}/manifest.json`));
 }
 
-async function follower(lab: HostsLab): Promise<HostNode> {
-  const leader = await lab.leader(patienceMs);
-  const found = lab.nodes.find((node) => node !== leader);
+async function follower(cluster: NamespaceCluster): Promise<NamespaceNode> {
+  const leader = await cluster.waitForPrimary();
+  const found = cluster.nodes.find((node) => node !== leader);
   assert.ok(found !== undefined);
   return found;
 }
 
 /** Asserts that writes continue during a copy and that none is lost. */
-async function whileWriting({ lab, ledger }: Stage, work: () => Promise<void>): Promise<void> {
-  const locator = new FixedLocator(`${lab.address}:${mysqlPort}`);
-  const workload = new Workload({
-    locator,
-    ledger,
-    account: lab.account,
+async function whileWriting({ cluster }: CopyLab, work: () => Promise<void>): Promise<void> {
+  const workload = cluster.startWorkload({
+    endpoint: cluster.vipEndpoint,
     writers: 1,
     everyMs: copyWriteEveryMs,
   });
-  workload.start();
   try {
     await work();
   } finally {
     await workload.stop();
   }
-  const executed = await (await lab.leader(patienceMs)).executed();
-  for (const node of lab.nodes) {
-    const present = await node.integers(executed);
-    assert.ok(present !== null, `${node.id} catches up`);
-    const lost = ledger.acknowledged.filter(({ integer }) => !present.has(integer));
-    assertSafe(lost.length === 0, `${node.id} lost ${lost.length} acknowledged writes`);
-  }
+  const { missing, behind } = await verifyWrites(cluster, cluster.ledger, { nodes: cluster.nodes });
+  assertSafe(missing.length === 0, `Acknowledged writes are lost: ${missing}`);
+  assert.deepEqual(behind, []);
 }

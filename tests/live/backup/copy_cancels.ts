@@ -4,18 +4,16 @@
  * exactly there.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { commandLineOf } from "../support/command_lines.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
 
-const patienceMs = 60_000;
-const jobMs = 180_000;
 const statementMs = 5_000;
 const preparing = /xtrabackup\/main.* --prepare/;
 
 /** Holds a node's job in one step until it is disposed of. */
-type Hold = (joiner: HostNode) => Promise<AsyncDisposable>;
+type Hold = (joiner: NamespaceNode) => Promise<AsyncDisposable>;
 
 export const holds: Readonly<Record<string, Hold>> = {
   "while its copy is prepared": async (joiner) => {
@@ -29,15 +27,14 @@ export const holds: Readonly<Record<string, Hold>> = {
     const before = timesLogged(joiner, "Verified:");
     await pidOf(joiner, preparing);
     // The old server is stopped, so this is the new one. It responds long after its process starts.
-    assert.ok(await poll(patienceMs, async () => await joiner.serverGone(0) ? null : true));
+    await waitFor(async () => await joiner.serverGone(0) ? null : true);
     joiner.signalAgent("SIGSTOP");
     const lock = await lockPosition(joiner);
     joiner.signalAgent("SIGCONT");
-    const waits = await poll(
-      patienceMs,
-      () => Promise.resolve(timesLogged(joiner, "Verified:") > before || null),
+    await waitFor(
+      () => timesLogged(joiner, "Verified:") > before,
+      "the job waits to reset replication",
     );
-    assert.ok(waits, "the job waits to reset replication");
     const steps = () =>
       timesLogged(joiner, "Set gtid_purged") + timesLogged(joiner, "gtid_purged needs no change");
     const settings = steps();
@@ -45,40 +42,38 @@ export const holds: Readonly<Record<string, Hold>> = {
       async [Symbol.asyncDispose]() {
         await lock.close();
         const set = () => Promise.resolve(steps() > settings || null);
-        assert.ok(await poll(patienceMs, set), "the job did not finish the gtid_purged step");
+        await waitFor(set, "the job did not finish the gtid_purged step");
       },
     };
   },
 };
 
 /** Cancels the held rebuild, and asserts that the node serves its old data again. */
-export async function cancelHeld(joiner: HostNode, hold: Hold): Promise<void> {
+export async function cancelHeld(joiner: NamespaceNode, hold: Hold): Promise<void> {
   const before = (await joiner.status())?.mysql.serverUuid;
-  const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
+  const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"]);
   {
     await using held = await hold(joiner);
     void held;
-    const canceled = await joiner.xenon(["jobs", "cancel"], jobMs);
+    const canceled = await joiner.xenon(["jobs", "cancel"]);
     assert.ok(succeeded(canceled), describeResult(canceled));
   }
   assert.match((await rebuild).stderrTail, /rolled back to the old data, nothing was lost/);
-  const back = await poll(patienceMs, async () => {
-    return (await joiner.status())?.mysql.serverUuid === before ? true : null;
-  });
-  assert.ok(back, "the old server is back");
+  await waitFor(async () => {
+    return (await joiner.status())?.mysql.serverUuid === before;
+  }, "the old server is back");
 }
 
 /** Waits until a program with such a command line runs on the host. */
-async function pidOf(node: HostNode, line: RegExp): Promise<number> {
-  const found = await poll(patienceMs, async () => {
+async function pidOf(node: NamespaceNode, line: RegExp): Promise<number> {
+  const found = await waitFor(async () => {
     return (await node.host.pids()).find((pid) => line.test(commandLineOf(pid))) ?? null;
-  });
-  assert.ok(found !== undefined, `no ${line} on ${node.id}`);
+  }, `no ${line} on ${node.id}`);
   return found;
 }
 
 /** How many log messages so far begin with `start`. */
-function timesLogged({ logPath }: HostNode, start: string): number {
+function timesLogged({ logPath }: NamespaceNode, start: string): number {
   return Deno.readTextFileSync(logPath).split(`"${start}`).length;
 }
 
@@ -86,9 +81,8 @@ function timesLogged({ logPath }: HostNode, start: string): number {
  * Takes a lock, as soon as the server responds, that blocks resetting replication and the binary
  * log.
  */
-async function lockPosition(node: HostNode) {
-  const connection = await poll(patienceMs, () => node.root(statementMs).catch(() => null));
-  assert.ok(connection !== undefined, "the new server answers");
+async function lockPosition(node: NamespaceNode) {
+  const connection = await waitFor(() => node.root().catch(() => null), "the new server answers");
   await connection.query("LOCK TABLES mysql.gtid_executed READ", { deadlineMs: statementMs });
   return connection;
 }

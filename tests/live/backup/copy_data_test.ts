@@ -1,35 +1,36 @@
 /** No rebuild, backup or restore by clone loses rows of another storage engine, or files of the host. */
 import assert from "node:assert/strict";
+import { runStatements } from "../../../lab/sandbox.ts";
+import { defaultDeadlineMs } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { contentsOf } from "../../../backup/files/checksums.ts";
 import { decodeManifest, encodeManifest } from "../../../backup/local/manifest.ts";
 import { startOnce } from "../../../backup/start_once.ts";
-import type { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import { openAgents } from "../support/agents_lab.ts";
-import { emptyHost, jobLimit, namesIn, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";
+import { emptyHost, namesIn, refusal, withoutSsh } from "./copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
-import { patienceMs, uuidOf } from "../rebuild/rebuild_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { patienceMs, uuidOf } from "../rebuild/rebuild_jobs.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 interface Stage {
-  readonly lab: Lab;
-  readonly primary: LabNode;
-  readonly replica: LabNode;
+  readonly cluster: Cluster;
+  readonly primary: ClusterNode;
+  readonly replica: ClusterNode;
   readonly backups: string;
 }
 
 const rebuild = ["mysql", "rebuildme"];
 
 Deno.test("a clone loses no data silently", async (test) => {
-  await using lab = await openAgents(patienceMs, { timing: "guide", edit: withoutSsh });
+  await using cluster = await startCluster({ edit: withoutSsh });
   for (const [name, step] of Object.entries(steps)) {
     await test.step(name, async () => {
-      assert.ok(await lab.waitHealthy(patienceMs));
-      const primary = await lab.waitForLeader(patienceMs);
-      const [replica, ...others] = lab.nodes.filter((node) => node !== primary);
+      const primary = await cluster.waitHealthy();
+      const [replica, ...others] = cluster.nodes.filter((node) => node !== primary);
       assert.ok(primary !== null && replica !== undefined);
-      await step({ lab, primary, replica, backups: `${lab.directory}/backups` });
+      await step({ cluster, primary, replica, backups: `${cluster.directory}/backups` });
       await assertSameData([primary, replica, ...others]);
     });
   }
@@ -37,11 +38,10 @@ Deno.test("a clone loses no data silently", async (test) => {
 
 const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   "tables of other engines are named, and the printed statement removes the refusal": async (
-    { lab, primary, replica, backups },
+    { cluster, primary, replica, backups },
   ) => {
     const engines = { a: "ARCHIVE", c: "CSV", "m 1": "MyISAM", h: "MEMORY", b: "BLACKHOLE" };
-    await sql(
-      primary,
+    await primary.sql(
       "CREATE DATABASE shop",
       "USE shop",
       ...Object.entries(engines).flatMap(
@@ -52,10 +52,10 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       ),
       "CREATE TABLE g (n INT NOT NULL) ENGINE=MERGE UNION=(`m 1`)",
     );
-    await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
-    const { stdoutTail: findings } = await lab.xenon(replica, ["doctor"]);
+    await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+    const { stdoutTail: findings } = await replica.xenon(["doctor"]);
     assert.match(findings.replaceAll(/\s+/g, " "), /tables outside InnoDB .*shop\.h \(MEMORY\)/);
-    await using fresh = await emptyHost(lab);
+    await using fresh = await emptyHost(cluster);
     for (
       const [node, words] of [
         [replica, [...rebuild, "--force"]],
@@ -63,7 +63,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
         [fresh.node, [...rebuild, "--from", primary.id]],
       ] as const
     ) {
-      const said = refusal(await lab.xenon(node, words, jobLimit));
+      const said = refusal(await node.xenon(words));
       assert.match(said, /nothing was changed/);
       const tables = ["a (ARCHIVE)", "c (CSV)", "g (MRG_MYISAM)", "h (MEMORY)", "m 1 (MyISAM)"];
       for (const table of tables) assert.ok(said.includes(`shop.${table}`), said);
@@ -71,16 +71,16 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     }
     for (let left = 5; left > 0; left--) {
       const words = [...rebuild, "--from", primary.id, "--dry-run"];
-      const said = refusal(await lab.xenon(replica, words, jobLimit));
-      await sql(primary, /"(ALTER TABLE .*?)"/.exec(said)?.[1] ?? said);
+      const said = refusal(await replica.xenon(words));
+      await primary.sql(/"(ALTER TABLE .*?)"/.exec(said)?.[1] ?? said);
     }
-    ok(await lab.xenon(replica, [...rebuild, "--from", primary.id], jobLimit));
-    const [row] = await sql(replica, "SELECT SUM(n) AS total FROM shop.`m 1`");
+    await replica.xenonOk(...rebuild, "--from", primary.id);
+    const [row] = await replica.sql("SELECT SUM(n) AS total FROM shop.`m 1`");
     assert.equal(Number(row?.["total"]), 6);
   },
 
   "a MyISAM table that is created after the checks fails the rebuild and the backup": async (
-    { lab, primary, replica, backups },
+    { cluster, primary, replica, backups },
   ) => {
     const before = await uuidOf(replica);
     for (
@@ -89,23 +89,22 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
         [["mysql", "backup", "--to", backups], backups],
       ] as const
     ) {
-      const running = lab.xenon(replica, [...words, "--from", primary.id], jobLimit);
+      const running = replica.xenon([...words, "--from", primary.id]);
       const resume = await holdCopyBelow(directory, patienceMs);
-      await sql(
-        primary,
+      await primary.sql(
         "CREATE TABLE shop.late (n INT) ENGINE=MyISAM",
         "INSERT INTO shop.late VALUES (1)",
       ).finally(resume);
       assert.match(refusal(await running), /The copy is incomplete: .*shop\.late \(MyISAM\)/);
-      assert.ok(await lab.waitHealthy(patienceMs));
+      await cluster.waitHealthy();
       await assertSameData([primary, replica]);
-      await sql(primary, "DROP TABLE shop.late");
+      await primary.sql("DROP TABLE shop.late");
     }
     assert.equal(await uuidOf(replica), before);
     assert.deepEqual(namesIn(backups), []);
   },
 
-  "TLS files and other files of the host survive a rebuild": async ({ lab, replica }) => {
+  "TLS files and other files of the host survive a rebuild": async ({ replica }) => {
     const data = replica.sandbox.dataDirectory;
     const own = ["certs/client.key", ".ssh/authorized_keys", "notes.txt"];
     for (const path of own) {
@@ -118,48 +117,47 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
         Deno.readTextFileSync(`${data}/${path}`),
         Deno.statSync(`${data}/${path}`).mode,
       ]);
-    const certificate = () => sql(replica, "SHOW GLOBAL STATUS LIKE 'Ssl_server_not_before'");
+    const certificate = () => replica.sql("SHOW GLOBAL STATUS LIKE 'Ssl_server_not_before'");
     const [files, served] = [look(), await certificate()];
-    ok(await lab.xenon(replica, rebuild, jobLimit));
+    outputOf(await replica.xenon(rebuild));
     assert.deepEqual([look(), await certificate()], [files, served]);
     assert.ok(!namesIn(data).includes("dropped_schema"));
   },
 
   "an agent that cannot see all tables refuses, and the printed GRANT helps": async (
-    { lab, primary, replica },
+    { primary, replica },
   ) => {
-    await sql(primary, "CREATE TABLE shop.hidden (n INT) ENGINE=MyISAM");
+    await primary.sql("CREATE TABLE shop.hidden (n INT) ENGINE=MyISAM");
     // The revoked account could not restore its own privileges.
     const local = ["SET sql_log_bin = 0", "SET GLOBAL partial_revokes = ON"];
-    await sql(
-      primary,
+    await primary.sql(
       ...local,
       "CREATE USER dba@localhost",
       "GRANT ALL ON *.* TO dba@localhost WITH GRANT OPTION",
       "REVOKE ALL ON shop.* FROM root@localhost",
     );
     const words = [...rebuild, "--from", primary.id, "--method=clone", "--dry-run"];
-    const said = refusal(await lab.xenon(replica, words, jobLimit));
+    const said = refusal(await replica.xenon(words));
     const grant = /cannot see all tables.*?"(GRANT .*?)"/.exec(said)?.[1] ?? said;
     const login = { user: "dba", password: "", socketPath: primary.sandbox.socket };
-    const dba = { root: (connectMs: number) => Connection.connect({ ...login, connectMs }) };
-    await sql(dba, ...local, grant);
-    assert.match(refusal(await lab.xenon(replica, words, jobLimit)), /shop\.hidden \(MyISAM\)/);
-    await sql(dba, ...local, "GRANT ALL ON *.* TO root@localhost WITH GRANT OPTION");
-    await sql(primary, "DROP TABLE shop.hidden");
+    const dba = () => Connection.connect({ ...login, connectMs: defaultDeadlineMs });
+    await runStatements(dba(), ...local, grant);
+    assert.match(refusal(await replica.xenon(words)), /shop\.hidden \(MyISAM\)/);
+    await runStatements(dba(), ...local, "GRANT ALL ON *.* TO root@localhost WITH GRANT OPTION");
+    await primary.sql("DROP TABLE shop.hidden");
   },
 
   "an older backup with an empty MyISAM table is restored only with --force": async (
-    { lab, replica, backups },
+    { cluster, replica, backups },
   ) => {
-    ok(await lab.xenon(replica, ["mysql", "backup", "--to", backups], jobLimit));
+    await replica.xenonOk("mysql", "backup", "--to", backups);
     await addEmptyTable(`${backups}/${namesIn(backups)[0]}`, replica.sandbox.mysqld);
-    await using fresh = await emptyHost(lab);
+    await using fresh = await emptyHost(cluster);
     const restore = ["mysql", "restore", "--from", backups];
-    const said = refusal(await lab.xenon(fresh.node, restore, jobLimit));
+    const said = refusal(await fresh.node.xenon(restore));
     assert.match(said, /is incomplete: it has no rows of shop\.old \(MyISAM\)\. Use --force/);
     assert.deepEqual(namesIn(fresh.node.sandbox.dataDirectory).filter((n) => n.includes("ib")), []);
-    const forced = ok(await lab.xenon(fresh.node, [...restore, "--force"], jobLimit));
+    const forced = outputOf(await fresh.node.xenon([...restore, "--force"]));
     assert.match(forced, /warning: incomplete backup: .*shop\.old/);
   },
 };

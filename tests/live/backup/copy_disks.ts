@@ -1,12 +1,10 @@
 /** Disks that fill up during a copy over ssh, on an empty host and on one with data. */
 import assert from "node:assert/strict";
 import { statfsSync } from "node:fs";
-import { poll } from "../../../lab/lab.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
-import { must, unmount } from "../support/hosts_sweep.ts";
+import { must, unmount } from "../../../lab/hosts/cleanup.ts";
 
-const patienceMs = 60_000;
 const jobMs = 180_000;
 const fillMs = 60_000;
 /** More than a whole copy, because a tmpfs cannot shrink below what it holds. */
@@ -15,15 +13,17 @@ const spareBytes = 150 * 2 ** 20;
 /** The context of these tests; it can wait until a copy is in progress. */
 export interface Filling {
   readonly donor: string;
-  readonly sending: (joiner: HostNode) => Promise<unknown>;
+  readonly sending: (joiner: NamespaceNode) => Promise<unknown>;
 }
 
 /** A new host's disk fills up after the preflight checks. */
-export async function fillNewHost(node: HostNode, filling: Filling): Promise<void> {
-  await node.becomeNew((directory) => mountMemory(directory));
-  const { dataDirectory } = node;
+export async function fillNewHost(node: NamespaceNode, filling: Filling): Promise<void> {
+  const { dataDirectory } = node.sandbox;
+  await node.erase();
+  await mountMemory(dataDirectory);
+  await node.startAgent();
   try {
-    assert.ok(await poll(patienceMs, async () => await node.healthy() ? true : null));
+    await node.waitForAgent();
     await fillDuringRebuild(node, filling);
     assert.deepEqual(namesIn(dataDirectory), [".xenon-filler"]);
   } finally {
@@ -33,10 +33,10 @@ export async function fillNewHost(node: HostNode, filling: Filling): Promise<voi
 
 /** The same for a node with data. `whole` waits until it is a healthy member again. */
 export async function fillUnderData(
-  node: HostNode,
+  node: NamespaceNode,
   filling: Filling & { readonly whole: () => Promise<void> },
 ): Promise<void> {
-  const { dataDirectory } = node;
+  const { dataDirectory } = node.sandbox;
   const away = `${dataDirectory}.away`;
   await ended(node);
   Deno.renameSync(dataDirectory, away);
@@ -63,19 +63,19 @@ export async function fillUnderData(
   }
 }
 
-async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): Promise<void> {
+async function fillDuringRebuild(node: NamespaceNode, { donor, sending }: Filling): Promise<void> {
   const words = ["mysql", "rebuildme", "--method=xtrabackup", "--from", donor];
-  const rebuild = node.xenon(words, jobMs);
+  const rebuild = node.xenon(words);
   await Promise.race([
     sending(node),
     rebuild.then((result) => assert.fail(`it ended before: ${describeResult(result)}`)),
   ]);
   // Writing gigabytes can take longer than the rebuild, so the disk shrinks first.
-  const { blocks, bfree, bsize } = statfsSync(node.dataDirectory);
+  const { blocks, bfree, bsize } = statfsSync(node.sandbox.dataDirectory);
   const resize = (bytes: number) =>
-    must(["mount", "-o", `remount,size=${bytes}`, node.dataDirectory]);
+    must(["mount", "-o", `remount,size=${bytes}`, node.sandbox.dataDirectory]);
   await resize((blocks - bfree) * bsize + spareBytes);
-  const filler = `${node.dataDirectory}/.xenon-filler`;
+  const filler = `${node.sandbox.dataDirectory}/.xenon-filler`;
   await run(["dd", "if=/dev/zero", `of=${filler}`, "bs=1M", "status=none"], { deadlineMs: fillMs });
   assert.match(
     (await rebuild).stderrTail,
@@ -95,9 +95,8 @@ async function copy(from: string, to: string): Promise<void> {
   assert.ok(succeeded(result), describeResult(result));
 }
 
-async function ended(node: HostNode): Promise<void> {
-  node.signalAgent("SIGKILL");
-  await node.agentGone();
+async function ended(node: NamespaceNode): Promise<void> {
+  await node.stopAgent("SIGKILL");
   await node.signalServer("SIGTERM");
   await node.serverGone();
 }

@@ -1,14 +1,15 @@
 /** Encrypted tables with component_keyring_file: rebuilds keep them readable, and backups refuse them. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../../lab/lab.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import { outputOf } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { connectAsRoot, runStatements } from "../../../lab/sandbox.ts";
 import { argumentsOf } from "../../../mysql/server/server_process.ts";
-import { openAgents } from "../support/agents_lab.ts";
-import { beforeFirstStart, jobLimit, namesIn, ok, refusal, sql } from "./copy_data_lab.ts";
+import { beforeFirstStart, namesIn, refusal } from "./copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { LabServer, TemporaryDirectory } from "../support/lab.ts";
-import { patienceMs } from "../rebuild/rebuild_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { patienceMs } from "../rebuild/rebuild_jobs.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 Deno.test("temporary servers leave the keyring of the real server alone", async (test) => {
   using installation = new TemporaryDirectory();
@@ -25,19 +26,18 @@ Deno.test("temporary servers leave the keyring of the real server alone", async 
     Deno.writeTextFileSync(`${directory}/plugins/component_keyring_file.cnf`, config);
     return [`basedir=${basedir}`, `plugin_dir=${directory}/plugins`];
   });
-  await using lab = await openAgents(patienceMs, { timing: "guide", mysqld, edit });
-  const primary = await lab.waitForLeader(patienceMs);
-  const [replica, other] = lab.nodes.filter((node) => node !== primary);
+  await using cluster = await startCluster({ mysqld, edit });
+  const primary = await cluster.waitForPrimary();
+  const [replica, other] = cluster.nodes.filter((node) => node !== primary);
   assert.ok(primary !== null && replica !== undefined && other !== undefined);
   const keys = () => Deno.readTextFileSync(`${replica.sandbox.directory}/keyring`);
-  const backups = `${lab.directory}/backups`;
+  const backups = `${cluster.directory}/backups`;
   const backup = ["mysql", "backup", "--to", backups];
 
   await test.step("a table that is encrypted during a backup fails it", async () => {
-    const running = lab.xenon(replica, [...backup, "--from", other.id], jobLimit);
+    const running = replica.xenon([...backup, "--from", other.id]);
     const resume = await holdCopyBelow(backups, patienceMs);
-    await sql(
-      primary,
+    await primary.sql(
       "CREATE TABLE xenon_demo.secret (n INT PRIMARY KEY) ENCRYPTION='Y'",
       "INSERT INTO xenon_demo.secret VALUES (1), (2), (3)",
     );
@@ -49,36 +49,36 @@ Deno.test("temporary servers leave the keyring of the real server alone", async 
     assert.deepEqual(namesIn(backups), []);
   });
   await test.step("a backup of encrypted data is refused before it begins", async () => {
-    const said = refusal(await lab.xenon(replica, backup, jobLimit));
+    const said = refusal(await replica.xenon(backup));
     assert.match(said, /nothing was changed: clone: encrypted data \(xenon_demo\.secret\)/);
   });
   await test.step("a rebuilt replica reads them, also after a key rotation and a restart", async () => {
-    ok(await lab.xenon(replica, ["mysql", "rebuildme"], jobLimit));
-    await sql(primary, "ALTER INSTANCE ROTATE INNODB MASTER KEY");
+    await replica.xenonOk("mysql", "rebuildme");
+    await primary.sql("ALTER INSTANCE ROTATE INNODB MASTER KEY");
     await assertSameData([primary, replica, other]);
-    await restart(lab, replica);
+    await restart(cluster, replica);
     await assertSameData([primary, replica, other]);
   });
   await test.step("without encryption the backup works", async () => {
-    await sql(primary, "ALTER TABLE xenon_demo.secret ENCRYPTION='N'");
+    await primary.sql("ALTER TABLE xenon_demo.secret ENCRYPTION='N'");
     await assertSameData([primary, replica, other]);
     const before = keys();
-    ok(await lab.xenon(replica, backup, jobLimit));
+    outputOf(await replica.xenon(backup));
     assert.equal(keys(), before);
   });
 });
 
-async function restart(lab: Lab, node: Lab["nodes"][number]): Promise<void> {
-  await node.end();
+async function restart(cluster: Cluster, node: Cluster["nodes"][number]): Promise<void> {
+  await node.kill();
   await node.startAgent();
-  assert.ok(await lab.waitHealthy(patienceMs));
+  await cluster.waitHealthy();
 }
 
 /** A manifest must be beside the server program, so the test needs its own copy of that program. */
 async function installOwnProgram(directory: string) {
   await using server = await LabServer.start();
-  const [row = {}] = await sql(
-    { root: (ms) => connectAsRoot(server.sandbox, ms) },
+  const [row = {}] = await runStatements(
+    connectAsRoot(server.sandbox),
     "SELECT @@basedir AS basedir, @@plugin_dir AS plugins",
   );
   const basedir = String(row["basedir"]);

@@ -1,22 +1,14 @@
 /** Rebuilds, backups and restores with logs and tablespaces outside the data directory, and with symbolic links. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { openAgents } from "../support/agents_lab.ts";
-import {
-  beforeFirstStart,
-  emptyHost,
-  jobLimit,
-  namesIn,
-  ok,
-  refusal,
-  sql,
-} from "./copy_data_lab.ts";
-import { holdCopyBelow } from "../rebuild/held_copy.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
+import { beforeFirstStart, emptyHost, namesIn, refusal } from "./copy_steps.ts";
+import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { patienceMs } from "../rebuild/rebuild_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { patienceMs } from "../rebuild/rebuild_jobs.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 /** The data directory is a link, and every kind of log is elsewhere: the binary log behind a link in it. */
 function spreadOut(directory: string, disk = directory): readonly string[] {
@@ -49,15 +41,15 @@ await testWithHosts("copies are right in every directory layout", async (test) =
     ...spreadOut(directory),
     `innodb_directories=${shared.path}`,
   ]);
-  await using lab = await openAgents(patienceMs, { timing: "guide", edit });
-  const primary = await lab.waitForLeader(patienceMs);
-  const [replica, other] = lab.nodes.filter((node) => node !== primary);
+  await using cluster = await startCluster({ edit });
+  const primary = await cluster.waitForPrimary();
+  const [replica, other] = cluster.nodes.filter((node) => node !== primary);
   assert.ok(primary !== null && replica !== undefined && other !== undefined);
-  await sql(primary, "INSERT INTO xenon_demo.probes VALUES (1), (2), (3)");
-  const backups = `${lab.directory}/backups`;
+  await primary.sql("INSERT INTO xenon_demo.probes VALUES (1), (2), (3)");
+  const backups = `${cluster.directory}/backups`;
 
   await test.step("a rebuild keeps the links and fills every directory", async () => {
-    ok(await lab.xenon(replica, rebuild, jobLimit));
+    outputOf(await replica.xenon(rebuild));
     const { directory } = replica.sandbox;
     assert.equal(Deno.readLinkSync(`${directory}/data/logs`), `${directory}/logs`);
     assert.deepEqual(namesIn(`${directory}/undo`), ["undo_001", "undo_002"]);
@@ -70,36 +62,36 @@ await testWithHosts("copies are right in every directory layout", async (test) =
         Deno.statSync(`${replica.sandbox.directory}/temp/${name}`).ino
       );
     const before = temporary();
-    ok(await lab.xenon(replica, ["mysql", "backup", "--to", backups], jobLimit));
+    await replica.xenonOk("mysql", "backup", "--to", backups);
     assert.deepEqual(temporary(), before);
     const disk = Deno.makeTempDirSync({
-      dir: otherFileSystem(lab.directory),
+      dir: otherFileSystem(cluster.directory),
       prefix: "xenon-lab-",
     });
     using _disk = { [Symbol.dispose]: () => Deno.removeSync(disk, { recursive: true }) };
-    await using fresh = await emptyHost(lab, { prepare: (one) => spreadOut(one, disk) });
-    ok(await lab.xenon(fresh.node, ["mysql", "restore", "--from", backups], jobLimit));
+    await using fresh = await emptyHost(cluster, { prepare: (one) => spreadOut(one, disk) });
+    outputOf(await fresh.node.xenon(["mysql", "restore", "--from", backups]));
     await assertSameData([primary, fresh.node], { catchUpSeconds: 0 });
-    ok(await lab.xenon(fresh.node, [...rebuild, "--from", other.id], jobLimit));
+    outputOf(await fresh.node.xenon([...rebuild, "--from", other.id]));
     await assertSameData([primary, fresh.node], { catchUpSeconds: 0 });
     assert.deepEqual(namesIn(`${disk}/undo`), ["undo_001", "undo_002"]);
   });
 
   await test.step("external tablespaces are rebuilt, and a backup refuses them", () =>
-    externalTablespaces(lab, { primary, replica, shared: shared.path }));
+    externalTablespaces(cluster, { primary, replica, shared: shared.path }));
 });
 
 async function externalTablespaces(
-  lab: Lab,
+  cluster: Cluster,
   { primary, replica, shared }: {
-    readonly primary: LabNode;
-    readonly replica: LabNode;
+    readonly primary: ClusterNode;
+    readonly replica: ClusterNode;
     readonly shared: string;
   },
 ): Promise<void> {
-  const backups = `${lab.directory}/backups`;
+  const backups = `${cluster.directory}/backups`;
   // Only one server of this machine can have that path, so the table is not replicated.
-  const unlogged = (...statements: string[]) => sql(primary, "SET sql_log_bin = 0", ...statements);
+  const unlogged = (...statements: string[]) => primary.sql("SET sql_log_bin = 0", ...statements);
   const create = (name: string) =>
     unlogged(
       `CREATE TABLE xenon_demo.${name} (n INT PRIMARY KEY) DATA DIRECTORY = '${shared}'`,
@@ -109,23 +101,23 @@ async function externalTablespaces(
   const from = ["--from", primary.id];
   using own = new TemporaryDirectory();
   const bind = ["sh", "-c", 'mount --bind "$1" "$2" && shift 2 && exec "$@"', "sh"];
-  await using fresh = await emptyHost(lab, {
+  await using fresh = await emptyHost(cluster, {
     prepare: () => [`innodb_directories=${shared}`],
     wrapper: ["unshare", "--mount", ...bind, own.path, shared],
   });
   const files = () => namesIn(`${own.path}/xenon_demo`);
-  ok(await lab.xenon(fresh.node, [...rebuild, ...from], jobLimit));
+  outputOf(await fresh.node.xenon([...rebuild, ...from]));
   await assertSameData([primary, fresh.node], { catchUpSeconds: 0 });
   await create("farther");
   await failAfterCopy(
     fresh.node,
     primary,
-    () => lab.xenon(fresh.node, [...rebuild, ...from], jobLimit),
+    () => fresh.node.xenon([...rebuild, ...from]),
   );
   assert.deepEqual(files(), ["far.ibd"]);
 
   const backup = ["mysql", "backup", "--to", backups, ...from];
-  const said = refusal(await lab.xenon(replica, backup, jobLimit));
+  const said = refusal(await replica.xenon(backup));
   assert.match(said, /nothing was changed: clone: tablespaces outside .*\/xenon_demo\/far/);
   const moveIn = (name: string) =>
     unlogged(
@@ -134,24 +126,24 @@ async function externalTablespaces(
       ),
     );
   await moveIn("far");
-  ok(await lab.xenon(fresh.node, [...rebuild, ...from, "--force"], jobLimit));
+  outputOf(await fresh.node.xenon([...rebuild, ...from, "--force"]));
   assert.deepEqual(files().filter((name) => name.endsWith(".ibd")), ["farther.ibd"]);
   await assertSameData([primary, fresh.node], { catchUpSeconds: 0 });
   await moveIn("farther");
-  ok(await lab.xenon(replica, backup, jobLimit));
+  outputOf(await replica.xenon(backup));
 }
 
 /** A MyISAM table that appears after the checks makes the rebuild roll back a complete copy. */
 async function failAfterCopy(
-  node: LabNode,
-  donor: LabNode,
+  node: ClusterNode,
+  donor: ClusterNode,
   begin: () => Promise<Parameters<typeof refusal>[0]>,
 ): Promise<void> {
   const running = begin();
   const resume = await holdCopyBelow(node.sandbox.dataDirectory, patienceMs);
-  await sql(donor, "CREATE TABLE xenon_demo.late (n INT) ENGINE=MyISAM").finally(resume);
+  await donor.sql("CREATE TABLE xenon_demo.late (n INT) ENGINE=MyISAM").finally(resume);
   assert.match(refusal(await running), /incomplete: .*rolled back to the old data/);
-  await sql(donor, "DROP TABLE xenon_demo.late");
+  await donor.sql("DROP TABLE xenon_demo.late");
 }
 
 function otherFileSystem(directory: string): string {

@@ -9,6 +9,8 @@
  * primary had at that moment.
  */
 import { parseArgs } from "node:util";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { mysqlPort, type NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import {
   optionFile,
   positionFileName,
@@ -26,19 +28,12 @@ import {
   timeline,
 } from "../../../bench/copy_bench.ts";
 import { replicateManually } from "../../../bench/manual_replica.ts";
-import { Ledger } from "../../../lab/ledger.ts";
-import { Workload } from "../../../lab/workload.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import { createSandbox, removeSandbox, startSandbox } from "../../../lab/sandbox.ts";
 import { CopyLab } from "../support/hosts_copies.ts";
-import { FixedLocator } from "../../../lab/locator.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
-import { mysqlPort } from "../support/hosts_member.ts";
-import { cacheDirectory, findMysqld } from "../support/lab.ts";
 
 const patienceMs = 300_000;
 const copyMs = 1_800_000;
-const statementMs = 600_000;
 /** Constant: all values are its arguments. */
 const pipeline = 'set -o pipefail; tool="$1"; shift; "$tool" --defaults-file="$1" --backup ' +
   '--socket="$2" --user=root --parallel=2 --stream=xbstream --target-dir="$3" 2>"$3/log" | ' +
@@ -53,21 +48,22 @@ const { values } = parseArgs({
 });
 
 await using copies = await CopyLab.open();
-const { lab } = copies;
-const ledger = new Ledger();
+const { cluster } = copies;
+const { ledger } = cluster;
 await measureAll(Number(values.gigabytes), Number(values.runs));
 
 async function measureAll(gigabytes: number, runs: number): Promise<void> {
-  await whole();
-  const leader = await lab.leader(patienceMs);
-  const [joiner, donor] = lab.nodes.filter((node) => node !== leader);
+  await cluster.waitHealthy();
+  const leader = await cluster.waitForPrimary({ deadlineMs: patienceMs });
+  const [joiner, donor] = cluster.nodes.filter((node) => node !== leader);
   if (joiner === undefined || donor === undefined) throw new Error("Cannot find two followers");
   tell(`Filling ${gigabytes} GB`);
   await fillFrom(leader, gigabytes);
-  await whole();
-  const locator = new FixedLocator(`${lab.address}:${mysqlPort}`);
-  await using workload = new Workload({ locator, ledger, account: lab.account, writers: 4 });
-  workload.start();
+  await cluster.waitHealthy();
+  await using _workload = cluster.startWorkload({
+    endpoint: cluster.vipEndpoint,
+    writers: 4,
+  });
   const hands = { leader, donor, joiner };
   const bench = new CopyBench({ ledger, donorExecuted: () => donor.executed(), tell });
   await bench.calm();
@@ -76,21 +72,21 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
     await command(joiner, ["mysql", "shutdown"]);
     await bench.measure("by hand", () => byHand(hands));
     await command(joiner, ["mysql", "start"]);
-    await whole();
+    await cluster.waitHealthy();
     await bench.measure("rebuildme", () => rebuild(hands));
-    await whole();
+    await cluster.waitHealthy();
   }
   bench.report().forEach(tell);
 }
 
 interface Hands {
-  readonly leader: HostNode;
-  readonly donor: HostNode;
-  readonly joiner: HostNode;
+  readonly leader: NamespaceNode;
+  readonly donor: NamespaceNode;
+  readonly joiner: NamespaceNode;
 }
 
-async function fillFrom(leader: HostNode, gigabytes: number): Promise<void> {
-  await using connection = await leader.root(statementMs);
+async function fillFrom(leader: NamespaceNode, gigabytes: number): Promise<void> {
+  await using connection = await leader.root();
   await fill(connection, gigabytes);
 }
 
@@ -98,12 +94,12 @@ async function fillFrom(leader: HostNode, gigabytes: number): Promise<void> {
 async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
   const made = await createSandbox({
     mysqld: await findMysqld(),
-    directory: `${lab.directory}/by-hand`,
+    directory: `${cluster.directory}/by-hand`,
     cacheDirectory,
     serverId: 99,
     port: 3399,
   });
-  const receiver = joiner.host.server(made, `${lab.directory}/by-hand-bin`);
+  const receiver = joiner.host.server(made, `${cluster.directory}/by-hand-bin`);
   try {
     const startedAt = performance.now();
     const wanted = await leader.executed();
@@ -115,7 +111,7 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
     const because = whyUnfinished(prepared.stderrTail);
     if (because !== null) throw new Error(because);
     const purged = readPosition(Deno.readTextFileSync(`${directory}/${positionFileName}`));
-    const copied = { ...receiver, rootPassword: donor.rootPassword };
+    const copied = { ...receiver, rootPassword: donor.sandbox.rootPassword };
     await startSandbox(copied, { deadlineMs: patienceMs });
     await replicateManually(copied, { source: mysqlOf(leader), wanted, purged });
     return { seconds: (performance.now() - startedAt) / 1_000, copySeconds };
@@ -124,11 +120,18 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
   }
 }
 
-async function streamByHand(donor: HostNode, joiner: HostNode, target: string): Promise<void> {
+async function streamByHand(
+  donor: NamespaceNode,
+  joiner: NamespaceNode,
+  target: string,
+): Promise<void> {
   Deno.removeSync(target, { recursive: true });
   Deno.mkdirSync(target);
-  const work = Deno.makeTempDirSync({ dir: lab.directory, prefix: "by-hand-" });
-  Deno.writeTextFileSync(`${work}/cnf`, optionFile(donor.optionFile, donor.rootPassword));
+  const work = Deno.makeTempDirSync({ dir: cluster.directory, prefix: "by-hand-" });
+  Deno.writeTextFileSync(
+    `${work}/cnf`,
+    optionFile(donor.sandbox.myCnfPath, donor.sandbox.rootPassword),
+  );
   const { toolFolder, keys } = copies;
   const words = [
     `${toolFolder}/xtrabackup`,
@@ -148,7 +151,7 @@ async function streamByHand(donor: HostNode, joiner: HostNode, target: string): 
   Deno.removeSync(work, { recursive: true });
 }
 
-function mysqlOf({ host }: HostNode): string {
+function mysqlOf({ host }: NamespaceNode): string {
   return `${host.address}:${mysqlPort}`;
 }
 
@@ -161,14 +164,10 @@ async function rebuild({ joiner, donor }: Hands): Promise<Timed> {
   return { seconds: caughtUpAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
 }
 
-async function command(node: HostNode, words: readonly string[]): Promise<ProcessResult> {
-  const result = await node.xenon(words, copyMs);
+async function command(node: NamespaceNode, words: readonly string[]): Promise<ProcessResult> {
+  const result = await node.xenon(words, { deadlineMs: copyMs });
   if (!succeeded(result)) throw new Error(describeResult(result));
   return result;
-}
-
-async function whole(): Promise<void> {
-  if (!await lab.whole(patienceMs)) throw new Error(await lab.sentences());
 }
 
 function tell(sentence: string): void {

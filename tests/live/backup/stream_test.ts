@@ -3,6 +3,9 @@
  * is the stand-in of tests/fixtures/xtrabackup.
  */
 import assert from "node:assert/strict";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { removeSoon } from "../../../backup/files/directory.ts";
 import { Sending } from "../../../backup/xtrabackup/sending.ts";
 import { sshCommand, type SshIdentity } from "../../../backup/xtrabackup/ssh.ts";
@@ -16,7 +19,6 @@ import {
   receiveCommand,
   whyUnfinished,
 } from "../../../backup/xtrabackup/commands.ts";
-import { poll } from "../../../lab/lab.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
 import { run } from "../../../lib/process.ts";
 import {
@@ -28,11 +30,11 @@ import {
 } from "../../../lab/sandbox.ts";
 import { installStandin, whyNoStandin } from "../../fixtures/xtrabackup/install.ts";
 import { commandLineOf, sampleCommandLines } from "../support/command_lines.ts";
-import { type Host, HostNetwork, testWithHosts } from "../support/hosts.ts";
-import { isolated } from "../support/hosts_faults.ts";
+import { type Host, HostNetwork } from "../../../lab/hosts/network.ts";
+import { isolated } from "../../../lab/hosts/network_faults.ts";
 import { Sshd, SshKeys, whyNoSshd } from "../support/hosts_sshd.ts";
-import { signalOne } from "../support/hosts_sweep.ts";
-import { cacheDirectory, findMysqld, TemporaryDirectory } from "../support/lab.ts";
+import { signalOne } from "../../../lab/hosts/cleanup.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
 
 const startMs = 60_000;
 const statementMs = 10_000;
@@ -343,12 +345,11 @@ async function holds(lab: Lab, copy: string, position: string): Promise<void> {
 /** Asserts that only mysqld and sshd are left running. */
 async function nothingLeft(lab: Lab): Promise<void> {
   let left: readonly string[] = [];
-  const gone = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     const pids = [...await lab.donor.pids(), ...await lab.joiner.pids()];
     left = pids.map(commandLineOf).filter((line) => /xtrabackup|xbstream|mbstream|ssh /.test(line));
-    return left.length === 0 ? true : null;
-  });
-  assert.ok(gone, left.join("\n"));
+    return left.length === 0;
+  }, () => left.join("\n"));
 }
 
 async function killTool(lab: Lab): Promise<void> {

@@ -1,5 +1,7 @@
 /** What a copy by xtrabackup must get right besides the transfer. The tool is the stand-in of tests/fixtures. */
 import assert from "node:assert/strict";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { decodeManifest } from "../../../backup/local/manifest.ts";
 import { Sending } from "../../../backup/xtrabackup/sending.ts";
 import {
@@ -7,32 +9,28 @@ import {
   createSandbox,
   findFreePorts,
   removeSandbox,
+  runStatements,
   startSandbox,
 } from "../../../lab/sandbox.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { installStandin } from "../../fixtures/xtrabackup/install.ts";
-import { namesIn, ok, refusal, sql } from "./copy_data_lab.ts";
-import { testWithHosts } from "../support/hosts.ts";
+import { namesIn, refusal } from "./copy_steps.ts";
 import { CopyLab, whyNoCopies } from "../support/hosts_copies.ts";
-import { cacheDirectory, findMysqld, TemporaryDirectory } from "../support/lab.ts";
-import { patienceMs } from "../rebuild/rebuild_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { patienceMs } from "../rebuild/rebuild_jobs.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 import { testWithSeries } from "../support/series.ts";
-
-const jobMs = 300_000;
 
 await testWithHosts(
   "xtrabackup with a lagging position, other engines and other log names",
   async (test) => {
     await using copies = await CopyLab.open();
-    const { lab } = copies;
+    const { cluster } = copies;
     installStandin(copies.toolFolder, await findMysqld(), 3);
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
-    const primary = await lab.leader(patienceMs);
-    const [replica, other] = lab.nodes.filter((node) => node !== primary);
+    const primary = await cluster.waitHealthy();
+    const [replica, other] = cluster.nodes.filter((node) => node !== primary);
     assert.ok(replica !== undefined && other !== undefined);
-    await sql(
-      primary,
+    await primary.sql(
       "CREATE DATABASE shop",
       "USE shop",
       ...["MyISAM", "ARCHIVE", "CSV", "MEMORY", "InnoDB"].flatMap((engine) => [
@@ -44,22 +42,22 @@ await testWithHosts(
     await assertSameData([primary, replica, other]);
 
     await test.step("a MEMORY table is refused by both methods", async () => {
-      const said = refusal(await replica.xenon(["mysql", "rebuildme"], jobMs));
+      const said = refusal(await replica.xenon(["mysql", "rebuildme"]));
       assert.match(said, /xtrabackup: the rows of shop\.t_MEMORY \(MEMORY\) are not copied/);
-      await sql(primary, "ALTER TABLE shop.t_MEMORY ENGINE=InnoDB");
+      await primary.sql("ALTER TABLE shop.t_MEMORY ENGINE=InnoDB");
       // The position of the stand-in lacks these three. Applied twice, they would add rows.
-      await sql(primary, ...Array(3).fill("INSERT INTO shop.t_InnoDB VALUES (3)"));
+      await primary.sql(...Array(3).fill("INSERT INTO shop.t_InnoDB VALUES (3)"));
       await assertSameData([primary, replica, other]);
     });
 
     await test.step("a rebuild uses xtrabackup for other engines, and applies nothing twice", async () => {
-      const logs = `${replica.dataDirectory}/../logs`.replace("/data/..", "");
+      const logs = `${replica.sandbox.dataDirectory}/../logs`.replace("/data/..", "");
       Deno.mkdirSync(logs);
       const lines = `log_bin=${logs}/other-name\n`;
-      Deno.writeTextFileSync(`${replica.dataDirectory}/../my.cnf`, lines, { append: true });
-      ok(await replica.xenon(["mysql", "shutdown"], jobMs));
+      Deno.writeTextFileSync(`${replica.sandbox.dataDirectory}/../my.cnf`, lines, { append: true });
+      await replica.xenonOk("mysql", "shutdown");
       assert.ok(await replica.serverGone());
-      const said = ok(await replica.xenon(["mysql", "rebuildme", "--force"], jobMs));
+      const said = await replica.xenonOk("mysql", "rebuildme", "--force");
       assert.match(said, /^Copying data from .* with xtrabackup$/m);
       assert.match(said, /^gtid_purged needs no change/m);
       assert.ok(namesIn(logs).includes("other-name.000001"), namesIn(logs).join());
@@ -67,8 +65,8 @@ await testWithHosts(
     });
 
     await test.step("a backup's manifest has the GTID set of its data", async () => {
-      const backups = `${lab.directory}/backups`;
-      ok(await replica.xenon(["mysql", "backup", "--to", backups, "--from", other.id], jobMs));
+      const backups = `${cluster.directory}/backups`;
+      await replica.xenonOk("mysql", "backup", "--to", backups, "--from", other.id);
       const text = Deno.readTextFileSync(`${backups}/${namesIn(backups)[0]}/manifest.json`);
       assert.equal(decodeManifest(text).gtids, formatLine(parse(await other.executed())));
     });
@@ -86,9 +84,9 @@ await testWithSeries(
     const sandbox = await createSandbox(wish);
     await using _server = { [Symbol.asyncDispose]: () => removeSandbox(sandbox) };
     await startSandbox(sandbox, { deadlineMs: patienceMs });
-    const server = { root: (ms: number) => connectAsRoot(sandbox, ms) };
+    const sql = (...statements: string[]) => runStatements(connectAsRoot(sandbox), ...statements);
     const source = `MASTER_HOST='127.0.0.1', MASTER_PORT=${port}, MASTER_AUTO_POSITION=1`;
-    await sql(server, `CHANGE MASTER TO ${source}`, "START SLAVE SQL_THREAD");
+    await sql(`CHANGE MASTER TO ${source}`, "START SLAVE SQL_THREAD");
     // The tool records its arguments, and waits until the test has stopped the applier for it.
     const tool = `#!/bin/sh\ncase "$*" in *--help) exit 1;; esac\n` +
       `echo "$*" > ${place.path}/arguments\ncat ${place.path}/pipe\nexit 1\n`;
@@ -114,10 +112,10 @@ await testWithSeries(
     );
     {
       using _pipe = await Deno.open(`${place.path}/pipe`, { write: true });
-      await sql(server, "STOP SLAVE SQL_THREAD");
+      await sql("STOP SLAVE SQL_THREAD");
     }
     assert.notEqual((await sent).because, null);
     assert.match(Deno.readTextFileSync(`${place.path}/arguments`), / --safe-slave-backup /);
-    assert.equal((await sql(server, "SHOW SLAVE STATUS"))[0]?.["Slave_SQL_Running"], "Yes");
+    assert.equal((await sql("SHOW SLAVE STATUS"))[0]?.["Slave_SQL_Running"], "Yes");
   },
 );

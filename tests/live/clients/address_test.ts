@@ -1,5 +1,6 @@
 /** The virtual IP in the kernels of namespace hosts, as their neighbours see it. */
 import assert from "node:assert/strict";
+import { testWithHosts } from "../support/hosts.ts";
 import { VipLease } from "../../../agent/vip/lease.ts";
 import { createClock, pause } from "../../../lib/real_clock.ts";
 import {
@@ -9,8 +10,8 @@ import {
 } from "../../../agent/vip/client_reset_commands.ts";
 import type { Claim } from "../../../agent/vip/vip.ts";
 import { run, startDetached, succeeded } from "../../../lib/process.ts";
-import { type Host, hostInterface, HostNetwork, testWithHosts } from "../support/hosts.ts";
-import { must } from "../support/hosts_sweep.ts";
+import { type Host, hostInterface, HostNetwork } from "../../../lab/hosts/network.ts";
+import { must } from "../../../lab/hosts/cleanup.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { whyNotRealRoot } from "../../programs.ts";
 

@@ -7,6 +7,10 @@
  *       --ways vip,haproxy --versions 16c213c,now --verbose'
  */
 import { parseArgs } from "node:util";
+import { fromSource } from "../../../lab/checkout.ts";
+import { outputOf } from "../../../lab/cluster_node.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
 import {
   hikariLoad,
   type Load,
@@ -17,10 +21,9 @@ import {
 import { print } from "../../../cmd/real/print.ts";
 import { median } from "../../../lab/ledger.ts";
 import { run, succeeded } from "../../../lib/process.ts";
-import { ambiguousCommits, haproxyOnClient, outputOf, patienceMs, written } from "./clients_lab.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
+import { ambiguousCommits, haproxyOnClient, patienceMs, written } from "./client_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { assertSafe, assertSameData } from "../support/safety.ts";
+import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
 const root = new URL("../../../", import.meta.url).pathname;
 const clients: Readonly<Record<string, (target: Target) => Load>> = {
@@ -64,27 +67,33 @@ assertSafe(unsafe.every(({ ambiguous }) => ambiguous === 0), "A committed write 
 
 async function measureVersion(version: string): Promise<void> {
   using sources = new TemporaryDirectory();
-  const released = version === "now" ? {} : { agentModule: await checkOut(version, sources.path) };
-  await using lab = await HostsLab.open(3, { ownDisks: false, ...released });
+  const released = version === "now" ? {} : await agentsOf(version, sources.path);
+  await using cluster = await startCluster({ hosts: "namespace", ...released });
   for (const way of values.ways.split(",")) {
-    const config = version === "now" ? undefined : releasedHaproxy(lab, sources.path);
-    await using proxy = way === "haproxy" ? await haproxyOnClient(lab, config) : null;
-    const target = proxy?.target ?? { ...lab.account, host: lab.address, port: 3306 };
+    const config = version === "now" ? undefined : releasedHaproxy(cluster, sources.path);
+    await using proxy = way === "haproxy" ? await haproxyOnClient(cluster, config) : null;
+    const target = proxy?.target ?? { ...cluster.account, host: cluster.vip, port: 3306 };
     for (const client of values.clients.split(",")) {
       const start = clients[client];
       if (start === undefined) throw new Error(`Choose --clients from ${Object.keys(clients)}`);
       for (const event of ["switchover", "crash"] as const) {
         if (runs[event] === 0) continue;
-        report({ version, way, client, event, ...await measure(lab, () => start(target), event) });
+        report({
+          version,
+          way,
+          client,
+          event,
+          ...await measure(cluster, () => start(target), event),
+        });
       }
     }
   }
-  const leader = await lab.leader(patienceMs);
-  await assertSameData([leader, ...lab.nodes.filter((node) => node !== leader)]);
+  const leader = await cluster.waitForPrimary();
+  await assertSameData([leader, ...cluster.nodes.filter((node) => node !== leader)]);
 }
 
 /** One application lives through all runs, so it must recover without a restart. */
-async function measure(lab: HostsLab, start: () => Load, event: Event) {
+async function measure(cluster: NamespaceCluster, start: () => Load, event: Event) {
   const [errors, stallsMs]: [number[], number[]] = [[], []];
   const load = start();
   const { results } = load;
@@ -92,20 +101,22 @@ async function measure(lab: HostsLab, start: () => Load, event: Event) {
     await written(load, 100);
     for (let refused = 0; errors.length < runs[event];) {
       const [since, failed] = [performance.now(), results.failed.length];
-      if (!await cause(lab, event)) {
-        if (++refused > runs[event]) throw new Error(`Switchovers fail: ${await lab.sentences()}`);
+      if (!await cause(cluster, event)) {
+        if (++refused > runs[event]) {
+          throw new Error(`Switchovers fail: ${await cluster.describe()}`);
+        }
         continue;
       }
       await written(load, 75);
       stallsMs.push(results.longestStallMs(since));
-      if (!await lab.whole(2 * patienceMs)) throw new Error(await lab.sentences());
+      await cluster.waitHealthy(2 * patienceMs);
       await written(load);
       errors.push(results.failed.length - failed);
     }
   } finally {
     await load[Symbol.asyncDispose]();
   }
-  const ambiguous = await ambiguousCommits(await lab.leader(patienceMs), results);
+  const ambiguous = await ambiguousCommits(await cluster.waitForPrimary(), results);
   if (values.verbose) {
     const kinds = Map.groupBy(results.failed, ({ error }) => error.replace(/\d{2,}/g, "N"));
     for (const [error, { length }] of kinds) printLine(`  ${length} times: ${error}`);
@@ -114,13 +125,13 @@ async function measure(lab: HostsLab, start: () => Load, event: Event) {
 }
 
 /** False if the switchover was refused, for example because the target lags. */
-async function cause(lab: HostsLab, event: Event): Promise<boolean> {
-  const leader = await lab.leader(patienceMs);
+async function cause(cluster: NamespaceCluster, event: Event): Promise<boolean> {
+  const leader = await cluster.waitForPrimary();
   if (event === "crash") await leader.signalServer("SIGKILL");
-  else if (!succeeded(await leader.xenon(["cluster", "switchover", "--yes"], patienceMs))) {
+  else if (!succeeded(await leader.xenon(["cluster", "switchover", "--yes"]))) {
     return false;
   }
-  await lab.leader(patienceMs, leader);
+  await cluster.waitForPrimary({ except: leader });
   return true;
 }
 
@@ -134,10 +145,10 @@ async function checkOut(commit: string, directory: string): Promise<string> {
 }
 
 /** The example in that version's manual, below the timeouts of Debian's haproxy.cfg. */
-function releasedHaproxy(lab: HostsLab, sources: string): string {
+function releasedHaproxy(cluster: NamespaceCluster, sources: string): string {
   const manual = Deno.readTextFileSync(`${sources}/docs/clients.md`);
   const [, example = ""] = /```\n(listen mysql-write\n[^`]*)```/.exec(manual) ?? [];
-  const servers = example.replace(/10\.0\.0\.(\d)/g, (_, at) => lab.network.host(+at).address);
+  const servers = example.replace(/10\.0\.0\.(\d)/g, (_, at) => cluster.network.host(+at).address);
   return `defaults\n timeout connect 5000\n timeout client 50000\n timeout server 50000\n${servers}`;
 }
 
@@ -186,4 +197,10 @@ function seconds(ms: number): string {
 
 function printLine(line: string): void {
   print({ stdout: `${line}\n`, stderr: "" });
+}
+
+/** The commands stay those of this checkout. */
+async function agentsOf(version: string, directory: string): Promise<StartOptions> {
+  const program = fromSource(await checkOut(version, directory));
+  return { prepare: (node) => Promise.resolve(node.agentProgram = program) };
 }

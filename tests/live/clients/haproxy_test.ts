@@ -1,7 +1,11 @@
 /** Debian's HAProxy with the output of `xenon config haproxy`, in front of a real cluster. */
 import assert from "node:assert/strict";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { mysql2Load, type Target } from "../../../bench/clients/loads.ts";
-import { poll } from "../../../lab/lab.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { whyMissing } from "../../programs.ts";
 import {
@@ -9,52 +13,42 @@ import {
   connect,
   haproxyOnClient,
   limit,
-  outputOf,
-  patienceMs,
-  primaryOf,
   reaches,
   serverBehind,
   serverIdOf,
   switchesUnderLoad,
   switchOver,
   written,
-} from "./clients_lab.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
+} from "./client_steps.ts";
 
 interface Stage {
-  readonly lab: HostsLab;
+  readonly cluster: NamespaceCluster;
   readonly write: Target;
   readonly read: Target;
 }
 
 await testWithHosts("applications connect through HAProxy", async (test) => {
-  const moreConfig = () => '[clients]\nkeep-users = "exporter"\ndrain-timeout = 2000\n';
-  await using lab = await HostsLab.open(3, {
-    ownDisks: false,
-    vip: false,
-    timing: "patient",
-    moreConfig,
-  });
-  await using proxy = await haproxyOnClient(lab);
+  const edit = (config: string) =>
+    config + '[clients]\nkeep-users = "exporter"\ndrain-timeout = 2000\n';
+  await using cluster = await startCluster({ hosts: "namespace", vip: false, edit });
+  await using proxy = await haproxyOnClient(cluster);
   const write = proxy.target;
-  const stage = { lab, write, read: { ...write, port: 3307 } };
+  const stage = { cluster, write, read: { ...write, port: 3307 } };
   await test.step("reads go to replicas, or else to the primary", () => routesReads(stage));
   await test.step("a switchover drains the primary", () => drains(stage));
-  await test.step("no committed write gets an error", () => switchesUnderLoad(lab, write, 1));
+  await test.step("no committed write gets an error", () => switchesUnderLoad(cluster, write, 1));
   await test.step("restarting an agent ends no session", () => restartsAgents(stage));
   await test.step("a pool writes again after a crash", () => survivesCrash(stage));
 }, whyMissing("haproxy"));
 
-async function routesReads({ lab, write, read }: Stage): Promise<void> {
-  const primary = await primaryOf(lab);
-  const replicas = lab.nodes.filter((node) => node !== primary);
+async function routesReads({ cluster, write, read }: Stage): Promise<void> {
+  const primary = await cluster.waitHealthy();
+  const replicas = cluster.nodes.filter((node) => node !== primary);
   await reaches(write, [await serverIdOf(primary)]);
   await reaches(read, await Promise.all(replicas.map(serverIdOf)));
   await answers(primary, "/reader", 503);
   // The lock blocks the appliers, so the replicas lag while their threads run.
-  const locks = await Promise.all(replicas.map((node) => node.root(limit.deadlineMs)));
+  const locks = await Promise.all(replicas.map((node) => node.root()));
   for (const lock of locks) await lock.query(`LOCK TABLES ${tableName} READ`, limit);
   await using writer = await connect(write);
   await writer.query(`INSERT INTO ${tableName} VALUES (1)`, limit);
@@ -68,10 +62,10 @@ async function routesReads({ lab, write, read }: Stage): Promise<void> {
   await reaches(read, await Promise.all(replicas.map(serverIdOf)));
 }
 
-async function drains({ lab, write }: Stage): Promise<void> {
-  const old = await primaryOf(lab);
+async function drains({ cluster, write }: Stage): Promise<void> {
+  const old = await cluster.waitHealthy();
   const oldId = await serverIdOf(old);
-  await using admin = await old.root(limit.deadlineMs);
+  await using admin = await old.root();
   await admin.query(`CREATE USER exporter IDENTIFIED BY '${write.password}'`, limit);
   await using exporter = await connect({ ...write, user: "exporter" });
   await using locker = await connect(write);
@@ -82,12 +76,11 @@ async function drains({ lab, write }: Stage): Promise<void> {
 
   const switched = switchOver(old);
   // HAProxy has been told once the agent looks for open transactions.
-  const draining = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     const sql = "SELECT 1 FROM performance_schema.events_statements_history " +
       "WHERE SQL_TEXT LIKE 'SELECT t.PROCESSLIST_ID AS Id%events_transactions_current%'";
-    return (await admin.query(sql, limit)).length > 0 || null;
-  });
-  assert.ok(draining, "the agent waits for the open transaction");
+    return (await admin.query(sql, limit)).length > 0;
+  }, "the agent waits for the open transaction");
   const connecting = connect(write);
   const checks = await Promise.all(
     ["/primary?drain", "/primary"].map((path) => statusOf(old, path)),
@@ -107,46 +100,48 @@ async function drains({ lab, write }: Stage): Promise<void> {
   assert.equal(Number(lock?.["free"]), 1);
 }
 
-async function restartsAgents({ lab, write, read }: Stage): Promise<void> {
-  const primary = await primaryOf(lab);
-  const replicas = lab.nodes.filter((node) => node !== primary);
+async function restartsAgents({ cluster, write, read }: Stage): Promise<void> {
+  const primary = await cluster.waitHealthy();
+  const replicas = cluster.nodes.filter((node) => node !== primary);
   await reaches(read, await Promise.all(replicas.map(serverIdOf)));
   await using writer = await connect(write);
   await using reader = await connect(read);
   const readerId = await serverBehind(reader);
   const ids = await Promise.all(replicas.map(serverIdOf));
-  outputOf(await primary.xenon(["cluster", "pause", "--for", "10m"], patienceMs));
-  for (const node of [replicas[ids.indexOf(readerId)] as HostNode, primary]) {
+  await primary.xenonOk("cluster", "pause", "--for", "10m");
+  for (const node of [replicas[ids.indexOf(readerId)] as NamespaceNode, primary]) {
     node.signalAgent("SIGTERM");
     assert.ok(await node.agentGone());
     await node.startAgent();
-    assert.equal(await primaryOf(lab), primary);
+    assert.equal(await cluster.waitHealthy(), primary);
   }
   await writer.query(`INSERT INTO ${tableName} VALUES (4)`, limit);
   assert.equal(await serverBehind(reader), readerId);
-  outputOf(await primary.xenon(["cluster", "resume"], patienceMs));
+  await primary.xenonOk("cluster", "resume");
 }
 
-async function survivesCrash({ lab, write }: Stage): Promise<void> {
-  const old = await primaryOf(lab);
+async function survivesCrash({ cluster, write }: Stage): Promise<void> {
+  const old = await cluster.waitHealthy();
   const load = mysql2Load(write);
   try {
     await written(load);
     await old.signalServer("SIGKILL");
-    await lab.leader(patienceMs, old);
+    await cluster.waitForPrimary({ except: old });
     await written(load);
   } finally {
     await load[Symbol.asyncDispose]();
   }
-  await ambiguousCommits(await lab.leader(patienceMs, old), load.results);
+  await ambiguousCommits(await cluster.waitForPrimary({ except: old }), load.results);
 }
 
-async function statusOf(node: HostNode, path: string): Promise<number> {
+async function statusOf(node: NamespaceNode, path: string): Promise<number> {
   const signal = AbortSignal.timeout(limit.deadlineMs);
   return (await fetch(`http://${node.id}${path}`, { method: "HEAD", signal })).status;
 }
 
-async function answers(node: HostNode, path: string, status: number): Promise<void> {
-  const found = await poll(patienceMs, async () => await statusOf(node, path) === status || null);
-  assert.ok(found, `${node.id}${path} does not answer ${status}`);
+async function answers(node: NamespaceNode, path: string, status: number): Promise<void> {
+  await waitFor(
+    async () => await statusOf(node, path) === status,
+    () => `${node.id}${path} does not answer ${status}`,
+  );
 }

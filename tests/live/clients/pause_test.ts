@@ -1,12 +1,12 @@
 /** Clients of the virtual IP are unaffected when the leader's agent is replaced during a pause. */
 import assert from "node:assert/strict";
+import { mysqlPort } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import { mysqlPort } from "../support/hosts_member.ts";
 
 const patienceMs = 60_000;
 /** Longer than the address's lease without a pause, and longer than an election. */
@@ -15,11 +15,10 @@ const withoutAgentMs = 2_500;
 await testWithHosts(
   "during a pause, the virtual IP and its connections outlive the agent",
   async () => {
-    await using lab = await HostsLab.open(3, { ownDisks: false });
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
-    const leader = await lab.leader(patienceMs);
-    const place = { host: lab.address, port: mysqlPort, connectMs: patienceMs };
-    await using client = await Connection.connect({ ...lab.account, ...place });
+    await using cluster = await startCluster({ hosts: "namespace" });
+    const leader = await cluster.waitHealthy();
+    const place = { host: cluster.vip, port: mysqlPort, connectMs: patienceMs };
+    await using client = await Connection.connect({ ...cluster.account, ...place });
     let next = 1;
     const write = () =>
       client.change(`INSERT INTO ${tableName} (number) VALUES (?)`, {
@@ -27,7 +26,7 @@ await testWithHosts(
         values: [next++],
       });
     await write();
-    const paused = await leader.xenon(["cluster", "pause", "--for", "10m"], patienceMs);
+    const paused = await leader.xenon(["cluster", "pause", "--for", "10m"]);
     assert.ok(succeeded(paused), describeResult(paused));
     // The first signal follows the command immediately, as in a script.
     for (const signal of ["SIGTERM", "SIGKILL"] as const) {
@@ -35,7 +34,7 @@ await testWithHosts(
       await pause(withoutAgentMs);
       await write();
       await leader.startAgent();
-      assert.equal(await lab.leader(patienceMs), leader);
+      assert.equal(await cluster.waitForPrimary(), leader);
       await pause(withoutAgentMs);
       await write();
     }

@@ -1,11 +1,11 @@
 /** A switchover disconnects clients of the virtual IP that are waiting for a response. */
 import assert from "node:assert/strict";
+import { mysqlPort } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import { mysqlPort } from "../support/hosts_member.ts";
 
 const patienceMs = 60_000;
 const soonMs = 1_000;
@@ -24,20 +24,19 @@ async function endOfSlow(connection: Connection): Promise<End> {
 }
 
 await testWithHosts("a switchover disconnects waiting clients of the virtual IP", async (t) => {
-  await using lab = await HostsLab.open();
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  const before = await lab.leader(patienceMs);
+  await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
+  const before = await cluster.waitHealthy();
   const connect = (host: string) =>
-    Connection.connect({ ...lab.account, host, port: mysqlPort, connectMs: patienceMs });
-  await using idle = await connect(lab.address);
+    Connection.connect({ ...cluster.account, host, port: mysqlPort, connectMs: patienceMs });
+  await using idle = await connect(cluster.vip);
   await using direct = await connect(before.host.address);
-  const waiting = await Promise.all(Array.from({ length: 20 }, () => connect(lab.address)));
+  const waiting = await Promise.all(Array.from({ length: 20 }, () => connect(cluster.vip)));
   const ends = waiting.map(endOfSlow);
   const directEnd = endOfSlow(direct);
 
-  const next = lab.nodes.find((node) => node !== before);
+  const next = cluster.nodes.find((node) => node !== before);
   assert.ok(next !== undefined);
-  const result = await next.xenon(["cluster", "switchover", "--yes", "--to", next.id], patienceMs);
+  const result = await next.xenon(["cluster", "switchover", "--yes", "--to", next.id]);
   const movedAt = performance.now();
   assert.ok(succeeded(result), describeResult(result));
 

@@ -1,14 +1,15 @@
 /** Operator mistakes: each gives a clear error, changes nothing and loses nothing. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
-import { Ward, type WardNode } from "../support/bad_input_lab.ts";
 
 /** The agents' own timeout is 5 s; the rest allows for a busy machine. */
 const answerMsMax = 20_000;
 
 Deno.test("xenon agent lists every config error with its line, and exits with 1", async () => {
-  await using ward = new Ward();
-  const node = await ward.create({
+  await using cluster = await startCluster({ size: 0 });
+  const node = await cluster.addNode({
     witness: true,
     edit: (config) =>
       config
@@ -16,7 +17,7 @@ Deno.test("xenon agent lists every config error with its line, and exits with 1"
         .replace('host = "localhost"', "host = 5")
         .replace("[replication]", "[replicaton]"),
   });
-  const result = await node.runAgent();
+  const result = await node.xenon(["agent"]);
   const problems = problemsOf(result, node.configPath);
   assert.match(
     lineOf(node, "witnes ", problems),
@@ -30,12 +31,12 @@ Deno.test("xenon agent lists every config error with its line, and exits with 1"
 });
 
 Deno.test("xenon agent names the line of two conflicting settings", async () => {
-  await using ward = new Ward();
-  const node = await ward.create({
+  await using cluster = await startCluster({ size: 0 });
+  const node = await cluster.addNode({
     witness: true,
-    edit: (config) => config.replace("[mysql]", "election-timeout = 300\n[mysql]"),
+    edit: (config) => config.replace(/election-timeout = .*/, "election-timeout = 300"),
   });
-  const problems = problemsOf(await node.runAgent(), node.configPath);
+  const problems = problemsOf(await node.xenon(["agent"]), node.configPath);
   assert.match(
     lineOf(node, "election-timeout", problems),
     /raft\.election-timeout: Two heartbeats must fit into the lease, .*or raise election-timeout/,
@@ -43,14 +44,19 @@ Deno.test("xenon agent names the line of two conflicting settings", async () => 
 });
 
 Deno.test("cluster add refuses servers that cannot be members", async (test) => {
-  await using ward = new Ward();
+  await using cluster = await startCluster({ size: 0 });
   const [founder, fresh, diverged, gtidOff, logOff, updatesOff] = await Promise.all([
-    ward.start({ sql: ["CREATE DATABASE only_on_the_founder"], edit: withUnknownSysvars }),
-    ward.start({ edit: withUnknownSysvars }),
-    ward.start({ sql: ["CREATE DATABASE only_on_the_other"] }),
-    ward.start({ myCnf: ["gtid_mode=OFF", "enforce_gtid_consistency=OFF"] }),
-    ward.start({ myCnf: ["skip_log_bin", "log_replica_updates=OFF", "gtid_mode=OFF"] }),
-    ward.start({ myCnf: ["log_replica_updates=OFF"] }),
+    cluster.startNode({
+      prepare: writing("CREATE DATABASE only_on_the_founder"),
+      edit: withUnknownSysvars,
+    }),
+    cluster.startNode({ edit: withUnknownSysvars }),
+    cluster.startNode({ prepare: writing("CREATE DATABASE only_on_the_other") }),
+    cluster.startNode({ serverLines: ["gtid_mode=OFF", "enforce_gtid_consistency=OFF"] }),
+    cluster.startNode({
+      serverLines: ["skip_log_bin", "log_replica_updates=OFF", "gtid_mode=OFF"],
+    }),
+    cluster.startNode({ serverLines: ["log_replica_updates=OFF"] }),
   ]);
   for (const node of [founder, fresh, diverged, gtidOff, logOff, updatesOff]) await seen(node);
   const asked = { founder, fresh };
@@ -83,10 +89,10 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
     await foundedOf(founder, fresh);
   });
   await test.step("unknown variables are named before and after the bootstrap", async () => {
-    const checked = await founder.xenon("config", "check");
+    const checked = await founder.xenon(["config", "check"]);
     assert.match(checked.stdoutTail, /no variable sync_binlogg, did you mean sync_binlog\?/);
     assert.match(checked.stdoutTail, /mysql\.slave-sysvars: this server has no variable no_such/);
-    await fresh.until((status) => status?.mysql.receiverRunning === true);
+    await fresh.waitForStatus((status) => status.mysql.receiverRunning === true);
     assert.match(
       founder.log(),
       /"WARNING","sentence":"Cannot set sync_binlogg: .*Unknown system variable/,
@@ -98,22 +104,27 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
   });
 });
 
+function writing(statement: string): (node: ClusterNode) => Promise<unknown> {
+  return (node) =>
+    node.sql("SET GLOBAL read_only = OFF", statement, "SET GLOBAL super_read_only = ON");
+}
+
 function withUnknownSysvars(config: string): string {
   const lists = 'master-sysvars = "sync_binlogg=1"\nslave-sysvars = "no_such_variable=1"';
   return config.replace("[mysql]", `[mysql]\n${lists}`);
 }
 
 Deno.test("cluster add refuses agents that cannot participate", async (test) => {
-  await using ward = new Ward();
-  const otherSecret = ward.writeSecret("other", "quite another secret of theirs");
+  await using cluster = await startCluster({ size: 0 });
+  const otherSecret = cluster.writeSecret("other", "quite another secret of theirs");
   const [founder, fresh, stranger, renamed] = await Promise.all([
-    ward.start(),
-    ward.start({ witness: true }),
-    ward.start({
+    cluster.startNode(),
+    cluster.startNode({ witness: true }),
+    cluster.startNode({
       witness: true,
       edit: (config) => config.replace(/secret-file = .*/, `secret-file = "${otherSecret}"`),
     }),
-    ward.start({
+    cluster.startNode({
       witness: true,
       edit: (config) => config.replace('endpoint = "127.0.0.1:', 'endpoint = "localhost:'),
     }),
@@ -148,62 +159,66 @@ Deno.test("cluster add refuses agents that cannot participate", async (test) => 
 });
 
 Deno.test("cluster add refuses a member of another cluster", async () => {
-  await using ward = new Ward();
+  await using cluster = await startCluster({ size: 0 });
   const [founder, fresh, foreign] = await Promise.all([
-    ward.start(),
-    ward.start({ witness: true }),
-    ward.start(),
+    cluster.startNode(),
+    cluster.startNode({ witness: true }),
+    cluster.startNode(),
   ]);
   await Promise.all([seen(founder), seen(foreign)]);
-  const alone = await foreign.xenon("cluster", "add", foreign.id, "--alone");
+  const alone = await foreign.xenon(["cluster", "add", foreign.id, "--alone"]);
   assert.match(alone.stdoutTail, /^Bootstrapped cluster /, describeResult(alone));
-  await foreign.until((status) => status?.role === "LEADER");
-  const { cluster } = await foreign.status() ?? {};
+  await foreign.waitForStatus((status) => status.role === "LEADER");
+  const { cluster: uuid } = await foreign.status() ?? {};
   await refused({ founder, fresh }, [foreign.id], [
-    new RegExp(`${foreign.id} already belongs to cluster ${cluster}`),
+    new RegExp(`${foreign.id} already belongs to cluster ${uuid}`),
   ]);
   await foundedOf(founder, fresh);
   const before = await founder.status();
-  const result = await founder.xenon("cluster", "add", foreign.id);
+  const result = await founder.xenon(["cluster", "add", foreign.id]);
   assert.match(
     result.stderrTail,
-    new RegExp(`${foreign.id} belongs to another cluster: .*${cluster}`),
+    new RegExp(`${foreign.id} belongs to another cluster: .*${uuid}`),
   );
   const after = await founder.status();
   assert.deepEqual([after?.epoch, after?.members], [before?.epoch, before?.members]);
-  assert.equal((await foreign.status())?.cluster, cluster);
+  assert.equal((await foreign.status())?.cluster, uuid);
   await leavesItsCluster(foreign);
 });
 
 /** Leaves a cluster that was created by mistake. */
-async function leavesItsCluster(node: WardNode): Promise<void> {
-  const leave = () => node.xenon("cluster", "leave", "--yes");
+async function leavesItsCluster(node: ClusterNode): Promise<void> {
+  const leave = () => node.xenon(["cluster", "leave", "--yes"]);
   assert.match((await leave()).stderrTail, /while the agent runs.*systemctl stop/);
   const data = await executed(node);
-  await node.endAgent();
+  await node.stopAgent("SIGKILL");
   const left = await leave();
   assert.match(left.stdoutTail, /left cluster .*no other members/, describeResult(left));
   await node.startAgent();
-  const status = await node.until((status) => status?.mysql.state === "ALIVE");
+  await node.waitForAgent();
+  const status = await node.waitForStatus((status) => status.mysql.state === "ALIVE");
   assert.deepEqual([status?.cluster, status?.mysql.executed], [null, data]);
 }
 
 Deno.test("an agent with a wrong password leaves its server alone and names the account", async () => {
-  await using ward = new Ward();
+  await using cluster = await startCluster({ size: 0 });
   const [founder, node] = await Promise.all([
-    ward.start(),
-    ward.start({ edit: (config) => config.replace('passwd = ""', 'passwd = "nobody knows it"') }),
+    cluster.startNode(),
+    cluster.startNode({
+      edit: (config) =>
+        config.replace(/passwd-file = .*root\.password"/, 'passwd = "nobody knows it"'),
+    }),
   ]);
   await seen(founder);
   const server = await node.sandbox.server.identify();
-  const status = await node.until((status) => /Access denied/.test(status?.sentence ?? ""));
+  const status = await node.waitForStatus((status) => /Access denied/.test(status.sentence ?? ""));
   assert.match(
     status?.sentence ?? "",
     /Access denied for user 'root'@.*check mysql\.admin and mysql\.passwd/,
   );
   assert.match(node.log(), /Access denied for user 'root'@/);
   const before = [founder.state(), node.state()];
-  const result = await founder.xenon("cluster", "add", node.id);
+  const result = await founder.xenon(["cluster", "add", node.id]);
   assert.deepEqual(result.ended, { how: "exit", code: 1 });
   assert.match(result.stderrTail, new RegExp(`${node.id}: .*Access denied for user 'root'@`));
   assert.deepEqual([founder.state(), node.state()], before);
@@ -212,14 +227,14 @@ Deno.test("an agent with a wrong password leaves its server alone and names the 
 });
 
 Deno.test("a damaged state file stops the agent and is left unchanged", async () => {
-  await using ward = new Ward();
-  const node = await ward.start({ witness: true });
-  await node.endAgent();
+  await using cluster = await startCluster({ size: 0 });
+  const node = await cluster.startNode({ witness: true });
+  await node.stopAgent("SIGKILL");
   const intact = node.state();
   for (const damaged of ["", intact.slice(0, -20), intact.replace('"term": 0', '"term": 7')]) {
     assert.notEqual(damaged, intact);
     Deno.writeTextFileSync(node.statePath, damaged);
-    const result = await node.runAgent();
+    const result = await node.xenon(["agent"]);
     assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
     assert.ok(result.stderrTail.includes(`Cannot use state file "${node.statePath}"`));
     assert.match(result.stderrTail, /cluster remove/);
@@ -228,22 +243,22 @@ Deno.test("a damaged state file stops the agent and is left unchanged", async ()
 });
 
 Deno.test("two agents cannot share a directory or a port", async () => {
-  await using ward = new Ward();
-  const first = await ward.start({ witness: true });
-  const sameDirectory = await ward.create({
+  await using cluster = await startCluster({ size: 0 });
+  const first = await cluster.startNode({ witness: true });
+  const sameDirectory = await cluster.addNode({
     witness: true,
     edit: (config) =>
       config.replace(/meta-datadir = .*/, `meta-datadir = "${first.stateDirectory}"`),
   });
-  const samePort = await ward.create({
+  const samePort = await cluster.addNode({
     witness: true,
     edit: (config) => config.replace(/endpoint = .*/, `endpoint = "${first.id}"`),
   });
   const before = first.state();
-  const directory = await sameDirectory.runAgent();
+  const directory = await sameDirectory.xenon(["agent"]);
   assert.deepEqual(directory.ended, { how: "exit", code: 1 });
   assert.match(directory.stderrTail, /An agent is already running here \(pid \d+\)/);
-  const port = await samePort.runAgent();
+  const port = await samePort.xenon(["agent"]);
   assert.deepEqual(port.ended, { how: "exit", code: 1 });
   assert.match(port.stderrTail, new RegExp(`Cannot listen on .*${first.id}`));
   assert.equal(first.state(), before);
@@ -251,36 +266,36 @@ Deno.test("two agents cannot share a directory or a port", async () => {
 });
 
 Deno.test("secrets that others can read are refused, and every such file is named", async () => {
-  await using ward = new Ward();
-  const node = await ward.create({ witness: true });
+  await using cluster = await startCluster({ size: 0 });
+  const node = await cluster.addNode({ witness: true });
   const names = ["secret", "replication.password"];
-  for (const name of names) Deno.chmodSync(`${ward.directory}/${name}`, 0o644);
-  const result = await node.runAgent();
+  for (const name of names) Deno.chmodSync(`${cluster.directory}/${name}`, 0o644);
+  const result = await node.xenon(["agent"]);
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
   for (const name of names) {
-    const path = `${ward.directory}/${name}`;
+    const path = `${cluster.directory}/${name}`;
     assert.ok(result.stderrTail.includes(`"${path}": others can read it (mode 0644)`));
     assert.ok(result.stderrTail.includes(`chmod 600 ${path}`), result.stderrTail);
   }
-  assert.doesNotMatch(result.stderrTail, /one secret for all/);
+  assert.ok(!result.stderrTail.includes(cluster.secrets.secret));
 });
 
 interface Asked {
-  readonly founder: WardNode;
+  readonly founder: ClusterNode;
   /** A valid node, listed before the invalid ones. */
-  readonly fresh: WardNode;
+  readonly fresh: ClusterNode;
 }
 
 /** Asserts that a bootstrap is refused for all these reasons, and changes no state file. */
 async function refused(
   { founder, fresh }: Asked,
-  bad: readonly (WardNode | string)[],
+  bad: readonly (ClusterNode | string)[],
   reasons: readonly RegExp[],
 ): Promise<void> {
   const nodes = [founder, fresh, ...bad.filter((node) => typeof node !== "string")];
   const ids = [fresh.id, ...bad.map((node) => typeof node === "string" ? node : node.id)];
   const before = nodes.map((node) => node.state());
-  const result = await founder.xenon("cluster", "add", ids.join(","));
+  const result = await founder.xenon(["cluster", "add", ids.join(",")]);
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
   assert.ok(result.durationMs < answerMsMax, describeResult(result));
   assert.equal(result.stdoutTail, "");
@@ -299,7 +314,7 @@ function problemsOf(result: ProcessResult, configPath: string): readonly string[
 }
 
 /** The problem reported for the config line that contains this text. */
-function lineOf(node: WardNode, text: string, problems: readonly string[]): string {
+function lineOf(node: ClusterNode, text: string, problems: readonly string[]): string {
   const lines = Deno.readTextFileSync(node.configPath).split("\n");
   const number = lines.findIndex((line) => line.includes(text)) + 1;
   const found = problems.find((line) => line.startsWith(`${node.configPath}:${number}:`));
@@ -307,26 +322,26 @@ function lineOf(node: WardNode, text: string, problems: readonly string[]): stri
 }
 
 /** Waits until the agent has polled its server and stored the server's incarnation. */
-async function seen(node: WardNode): Promise<void> {
-  await node.until((status) =>
-    status !== null && !status.sentence.includes("; MySQL is ") &&
+async function seen(node: ClusterNode): Promise<void> {
+  await node.waitForStatus((status) =>
+    !status.sentence.includes("; MySQL is ") &&
     JSON.parse(node.state()).payload.durable.incarnation !== null
   );
 }
 
-async function executed(node: WardNode): Promise<string> {
-  const status = await node.until((status) => (status?.mysql.executed ?? "") !== "");
+async function executed(node: ClusterNode): Promise<string> {
+  const status = await node.waitForStatus((status) => (status.mysql.executed ?? "") !== "");
   return status?.mysql.executed ?? "";
 }
 
 /** Asserts that a bootstrap succeeds after the refusals. */
-async function foundedOf(founder: WardNode, other: WardNode): Promise<void> {
-  const result = await founder.xenon("cluster", "add", other.id);
+async function foundedOf(founder: ClusterNode, other: ClusterNode): Promise<void> {
+  const result = await founder.xenon(["cluster", "add", other.id]);
   assert.match(
     result.stdoutTail,
     /^Bootstrapped cluster .*\n.* runs for election first/,
     describeResult(result),
   );
-  await founder.until((status) => status?.role === "LEADER" && status.members.length === 2);
-  await other.until((status) => status?.leader === founder.id);
+  await founder.waitForStatus((status) => status.role === "LEADER" && status.members.length === 2);
+  await other.waitForStatus((status) => status.leader === founder.id);
 }

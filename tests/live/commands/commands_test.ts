@@ -1,11 +1,11 @@
 /** Runs the commands of dist/xenon against three real nodes, healthy and degraded. */
 import assert from "node:assert/strict";
-import { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { type Cluster, loopbackCluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { stackPrograms } from "../../../cmd/mysql/stacks.ts";
 import { type ProcessResult, run as runProgram } from "../../../lib/process.ts";
-import { cacheDirectory, findMysqld } from "../support/lab.ts";
-import { pause } from "../../../lib/real_clock.ts";
 
 const program = new URL("../../../dist/xenon", import.meta.url).pathname;
 const waitMs = 60_000;
@@ -19,25 +19,23 @@ interface Ended {
   readonly durationMs: number;
 }
 
-async function withCluster(test: (lab: Lab, leader: LabNode) => Promise<void>): Promise<void> {
+async function withCluster(
+  test: (cluster: Cluster, leader: ClusterNode) => Promise<void>,
+): Promise<void> {
   const mysqld = await findMysqld();
-  await using lab = new Lab({
+  await using cluster = loopbackCluster({
     mysqld,
     cacheDirectory,
     program: [program],
-    timing: "default",
-    report: () => {},
   });
-  await lab.open();
-  assert.ok(await lab.waitHealthy(waitMs), "the cluster is healthy");
-  const leader = await lab.waitForLeader(waitMs);
-  assert.ok(leader !== null);
-  await test(lab, leader);
+  await cluster.start();
+  const leader = await cluster.waitForPrimary();
+  await test(cluster, leader);
 }
 
 /** Runs a space-separated command line with a node's config. */
-async function run(lab: Lab, node: LabNode, line: string): Promise<Ended> {
-  const result = await lab.xenon(node, line.split(" "));
+async function run(node: ClusterNode, line: string): Promise<Ended> {
+  const result = await node.xenon(line.split(" "));
   return { ...codeOf(result), durationMs: result.durationMs };
 }
 
@@ -48,9 +46,9 @@ function codeOf(result: ProcessResult): Omit<Ended, "durationMs"> {
 }
 
 /** Runs commands that must succeed, on the leader's host. */
-function operator(lab: Lab, leader: LabNode) {
+function operator(leader: ClusterNode) {
   const well = async (line: string) => {
-    const { code, stdout, stderr } = await run(lab, leader, `${line} --timeout 60`);
+    const { code, stdout, stderr } = await run(leader, `${line} --timeout 60`);
     assert.deepEqual([code, stderr], [0, ""], `${line}: ${stdout}${stderr}`);
     return stdout;
   };
@@ -64,20 +62,20 @@ function operator(lab: Lab, leader: LabNode) {
 }
 
 Deno.test("every command shows a healthy cluster, and exits with 0", async (test) => {
-  await withCluster(async (lab, leader) => {
-    await test.step("the whole cluster", () => showsCluster(lab, leader));
-    await test.step("its log", () => showsLog(lab, leader));
-    await test.step("the host", () => showsHost(lab, leader));
+  await withCluster(async (cluster, leader) => {
+    await test.step("the whole cluster", () => showsCluster(cluster, leader));
+    await test.step("its log", () => showsLog(cluster, leader));
+    await test.step("the host", () => showsHost(cluster, leader));
   });
 });
 
-async function showsCluster(lab: Lab, leader: LabNode): Promise<void> {
-  const { well, column } = operator(lab, leader);
+async function showsCluster(cluster: Cluster, leader: ClusterNode): Promise<void> {
+  const { well, column } = operator(leader);
   await well("cluster status --wait");
   await well("cluster status --wait-leader");
   const table = await well("cluster status");
   assert.match(table, /\(3 rows\)\nn=3 q=2 k=1: 3\/3 voters healthy/);
-  for (const { id } of lab.nodes) assert.ok(table.includes(`| ${id} `), table);
+  for (const { id } of cluster.nodes) assert.ok(table.includes(`| ${id} `), table);
   assert.match(await well("cluster status -o yaml"), /^status:\n {2}- id: "127/);
   const exact = JSON.parse(await well("cluster status json"));
   assert.equal(
@@ -95,33 +93,33 @@ async function showsCluster(lab: Lab, leader: LabNode): Promise<void> {
   assert.equal((await column("version --all", "Xenon")).length, 3);
 }
 
-async function showsLog(lab: Lab, leader: LabNode): Promise<void> {
-  const log = await run(lab, leader, "cluster log --start-datetime 1h");
+async function showsLog(cluster: Cluster, leader: ClusterNode): Promise<void> {
+  const log = await run(leader, "cluster log --start-datetime 1h");
   assert.equal(log.code, 0);
   assert.match(log.stderr, /^xenon: Timestamps come from each host's clock/);
-  for (const { id } of lab.nodes) {
+  for (const { id } of cluster.nodes) {
     assert.match(log.stdout, new RegExp(`^${id} \\d{4}-.*\\[INFO\\]`, "m"));
   }
   assert.match(log.stdout, /Leading term \d+/);
-  const early = await run(lab, leader, "cluster log --stop-datetime 2001-01-01");
+  const early = await run(leader, "cluster log --stop-datetime 2001-01-01");
   assert.deepEqual([early.code, early.stdout], [0, ""]);
 }
 
-async function showsHost(lab: Lab, leader: LabNode): Promise<void> {
-  const { well, column } = operator(lab, leader);
+async function showsHost(cluster: Cluster, leader: ClusterNode): Promise<void> {
+  const { well, column } = operator(leader);
   assert.equal(await well("ping"), "");
   assert.equal(await well("xenon ping"), "");
   assert.match(await well("version"), /^xenon \d/);
   assert.match(await well("config check"), /is valid\n$/);
   assert.match(await well("config show -o tsv"), /^server\.endpoint\t127\.0\.0\.1:\d+\tfile$/m);
   // Members are stored in the order of their names.
-  const nodes = lab.nodes.map(({ id }) => id).sort();
+  const nodes = cluster.nodes.map(({ id }) => id).sort();
   const state = { state: "LEADER", leader: leader.id, nodes };
   assert.deepEqual(JSON.parse(await well("raft status")), state);
   assert.deepEqual(await column("raft nodes", "Nodes"), nodes);
   assert.equal(JSON.parse(await well("mysql status")).mysql_working, true);
-  const [follower = leader] = lab.nodes.filter((node) => node !== leader);
-  const stacks = await run(lab, follower, "perf quickstack");
+  const [follower = leader] = cluster.nodes.filter((node) => node !== leader);
+  const stacks = await run(follower, "perf quickstack");
   // The installed tool depends on the machine, and gdb may time out on a busy one.
   if (stacks.code === 0) {
     assert.match(stacks.stderr, /^xenon: stack traces of process \d+ captured by \w/);
@@ -160,15 +158,18 @@ const wrongLines = [
 ];
 
 Deno.test("every command reports the problem of a degraded cluster in time", async () => {
-  await withCluster(async (lab, leader) => {
-    const [frozen, dead] = lab.nodes.filter((node) => node !== leader) as [LabNode, LabNode];
+  await withCluster(async (cluster, leader) => {
+    const [frozen, dead] = cluster.nodes.filter((node) => node !== leader) as [
+      ClusterNode,
+      ClusterNode,
+    ];
     const seen = ["status", "gtid", "mysql", "raft", "xenon", "log"].map((kind) =>
       `cluster ${kind}`
     )
       .concat("version --all");
 
     for (const line of wrongLines) {
-      const { code, stdout, stderr } = await run(lab, leader, line);
+      const { code, stdout, stderr } = await run(leader, line);
       assert.deepEqual([code, stdout], [2, ""], `${line}: ${stdout}${stderr}`);
       assert.match(stderr, /^xenon: (Invalid|Unknown) command.*; next: xenon help.*\n$/, line);
     }
@@ -177,12 +178,15 @@ Deno.test("every command reports the problem of a degraded cluster in time", asy
     frozen.signalAgent("SIGSTOP");
     dead.signalAgent("SIGKILL");
     for (const line of seen) {
-      const { code, stdout, stderr, durationMs } = await run(lab, leader, `${line} --timeout 1`);
+      const { code, stdout, stderr, durationMs } = await run(
+        leader,
+        `${line} --timeout 1`,
+      );
       assert.equal(code, 3, `${line}: ${stdout}${stderr}`);
       assert.ok(durationMs < vainMsMax, `${line} took ${durationMs} ms`);
       if (line !== "cluster log") assert.match(stdout, /UNKNOW/, line);
     }
-    const status = await run(lab, leader, "cluster status --timeout 1");
+    const status = await run(leader, "cluster status --timeout 1");
     assert.match(
       status.stdout,
       new RegExp(`${frozen.id}: no status: .*did not answer within 1000`),
@@ -191,39 +195,31 @@ Deno.test("every command reports the problem of a degraded cluster in time", asy
 
     // Without a quorum, the leader fences its server and steps down.
     await waitFor(async () => (await leader.status())?.role !== "LEADER");
-    const vain = await run(lab, leader, "cluster status --wait-leader --timeout 2");
+    const vain = await run(leader, "cluster status --wait-leader --timeout 2");
     assert.equal(vain.code, 1);
-    const away = lab.nodes.filter((node) => node !== leader).map(({ id }) => id).sort().join(
+    const away = cluster.nodes.filter((node) => node !== leader).map(({ id }) => id).sort().join(
       " or ",
     );
     const verdict = `. 1/3 voters reachable; bring back ${away}.\n`;
     assert.ok(vain.stdout.includes(verdict), vain.stdout);
     assert.match(vain.stderr, /^xenon: Timed out after 2 s waiting for .*: .*; next: /m);
     for (const line of ["cluster add 127.0.0.1:9", "raft trytoleader"]) {
-      const { code, stdout, stderr } = await run(lab, leader, `${line} --timeout 20`);
+      const { code, stdout, stderr } = await run(leader, `${line} --timeout 20`);
       assert.deepEqual([code, stdout], [1, ""], `${line}: ${stdout}${stderr}`);
       assert.match(stderr, /^xenon: Cannot .*; next: .*\n$/, line);
     }
 
     // Cluster-wide commands need no local agent, because the local files list the other members.
     for (const line of seen) {
-      const { code, stdout, stderr } = await run(lab, dead, `${line} --timeout 1`);
+      const { code, stdout, stderr } = await run(dead, `${line} --timeout 1`);
       assert.equal(code, 3, `${line}: ${stdout}${stderr}`);
     }
     const own = ["raft status", "raft nodes", "raft trytoleader", "mysql status", "ping"];
     for (const line of [...own, "cluster add 127.0.0.1:9", "cluster remove 127.0.0.1:9"]) {
-      const { code, stdout, stderr } = await run(lab, dead, `${line} --timeout 1`);
+      const { code, stdout, stderr } = await run(dead, `${line} --timeout 1`);
       assert.deepEqual([code, stdout], [1, ""], line);
       assert.match(stderr, /^xenon: Cannot reach the agent at ".*; next: start it with/, line);
     }
     frozen.signalAgent("SIGCONT");
   });
 });
-
-async function waitFor(holds: () => Promise<boolean>): Promise<void> {
-  const endsAt = performance.now() + waitMs;
-  while (!await holds()) {
-    assert.ok(performance.now() < endsAt, "Timed out waiting for the condition");
-    await pause(50);
-  }
-}

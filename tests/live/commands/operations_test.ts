@@ -1,49 +1,48 @@
 /** The server and account commands of the real program, on a real cluster. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import { program } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { describeResult, type ProcessResult, run } from "../../../lib/process.ts";
-import { openAgents } from "../support/agents_lab.ts";
-import { program } from "../support/lab.ts";
 
 const commandMs = 90_000;
-/** A busy machine is slow. */
-const patienceMs = 60_000;
 const quick = { deadlineMs: 10_000 } as const;
 const passwords = ["geheim 'eins'", "geheim \\zwei", "geheim drei", "geheim vier"] as const;
 
 Deno.test("an operator manages the servers and accounts of a real cluster", async (test) => {
-  await using lab = await openLab();
-  await accounts(test, lab);
-  await settings(test, lab);
-  await reload(test, lab);
-  await monitor(test, lab);
-  await shutdowns(test, lab);
-  await binaryLogs(test, lab);
-  await semiSync(test, lab);
-  await emptyCopy(test, lab);
-  await nobodyLeads(test, lab);
+  await using cluster = await openLab();
+  await accounts(test, cluster);
+  await settings(test, cluster);
+  await reload(test, cluster);
+  await monitor(test, cluster);
+  await shutdowns(test, cluster);
+  await binaryLogs(test, cluster);
+  await semiSync(test, cluster);
+  await emptyCopy(test, cluster);
+  await nobodyLeads(test, cluster);
 });
 
-function openLab(): Promise<Lab> {
+function openLab(): Promise<Cluster> {
   const purge = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
   const edit = (config: string) => config.replace(/purge-binlog-.*/, purge);
-  return openAgents(patienceMs, { timing: "patient", edit });
+  return startCluster({ edit });
 }
 
-async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
-  const [first] = await followersOf(lab);
+async function accounts(test: Deno.TestContext, cluster: Cluster): Promise<void> {
+  const [first] = await followersOf(cluster);
   const [one, two, three, four] = passwords;
 
   await test.step("a follower forwards account changes to the leader", async () => {
-    const file = `${lab.directory}/app.password`;
+    const file = `${cluster.directory}/app.password`;
     Deno.writeTextFileSync(file, `${one}\n`, { mode: 0o600 });
     const words = ["mysql", "createuser", "app'`\\", "127.0.0.1", "no", "--password-file", file];
     const made = await succeed(first, words);
     assert.match(made, /^The account "app'`\\"@"127\.0\.0\.1" was created on 127\.0\.0\.1:\d+ and/);
-    await logIn(await leaderOf(lab), "app'`\\", one);
+    await logIn(await cluster.waitForPrimary(), "app'`\\", one);
     const again = await xenon(first, words);
     assert.match(failureOf(again), /already exists; next: /);
   });
@@ -51,9 +50,9 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
   await test.step("passwords come from standard input or from arguments", async () => {
     await succeed(first, ["mysql", "createsuperuser", "boss", "%", "-", "YES"], `${two}\nmore\n`);
     await succeed(first, ["mysql", "changepassword", "app'`\\", "127.0.0.1", "-"], two);
-    await logIn(await leaderOf(lab), "app'`\\", two);
+    await logIn(await cluster.waitForPrimary(), "app'`\\", two);
     await succeed(first, ["mysql", "changepassword", "app'`\\", "127.0.0.1", three]);
-    await logIn(await leaderOf(lab), "app'`\\", three);
+    await logIn(await cluster.waitForPrimary(), "app'`\\", three);
     const grants = ["--database", "shop", "--privs", "select, Insert,", "--passwd", four];
     await succeed(first, ["mysql", "createuserwithgrants", "--user", "clerk", ...grants]);
     const refused = await xenon(first, ["mysql", "createuser", "x", "%", "NO"]);
@@ -79,7 +78,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 
   await test.step("no password is in any log", async () => {
-    for (const { logPath, name } of lab.nodes) {
+    for (const { logPath, name } of cluster.nodes) {
       const log = await Deno.readTextFile(logPath);
       assert.doesNotMatch(log, /geheim/, name);
     }
@@ -99,12 +98,12 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 }
 
-async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function settings(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("sysvar sets variables that the agent does not manage", async () => {
-    const [, second] = await followersOf(lab);
+    const [, second] = await followersOf(cluster);
     const said = await succeed(second, ["mysql", "sysvar", "set global Long_Query_Time=0.75;"]);
     assert.equal(said, "long_query_time set until mysqld restarts\n");
-    await using connection = await second.root(5_000);
+    await using connection = await second.root();
     const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
     assert.equal(Number(row?.t), 0.75);
     for (
@@ -118,16 +117,16 @@ async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
       const refused = await xenon(second, ["mysql", "sysvar", statement]);
       assert.match(failureOf(refused), because, statement);
     }
-    const leader = await leaderOf(lab);
+    const leader = await cluster.waitForPrimary();
     const loose = await xenon(leader, ["mysql", "sysvar", "SET GLOBAL sync_binlog=0"]);
     assert.match(failureOf(loose), /sync_binlog must be 1 on the primary/);
   });
 }
 
-async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function reload(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("a changed config is reloaded without a leader change", async () => {
-    const leader = await leaderOf(lab);
-    const [node] = await followersOf(lab);
+    const leader = await cluster.waitForPrimary();
+    const [node] = await followersOf(cluster);
     const files = new Map(
       await Promise.all(
         [leader, node].map(async (one) =>
@@ -144,7 +143,7 @@ async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
     await edit('slave-sysvars = "long_query_time=0.25"\nno-such-key = 1\n');
     node.signalAgent("SIGHUP");
     const refused = /no-such-key: Unknown key.*keeps the previous settings/s;
-    assert.ok(await poll(patienceMs, async () => refused.test(await logOf(node)) || null));
+    await waitFor(async () => refused.test(await logOf(node)));
     assert.match(failureOf(await xenon(leader, ["config", "reload"])), /no-such-key: Unknown key/);
 
     await edit('slave-sysvars = "long_query_time=0.25"\n', 'level = "DEBUG"\n');
@@ -154,38 +153,36 @@ async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
     }
     const shown = await succeed(leader, "config show --all -o tsv --timeout 30".split(" "));
     assert.match(shown, /^log\.level\t(?=.*INFO).*DEBUG/m);
-    await using connection = await node.root(5_000);
-    const set = await poll(patienceMs, async () => {
+    await using connection = await node.root();
+    await waitFor(async () => {
       const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
-      return Number(row?.t) === 0.25 || null;
-    });
-    assert.ok(set, "the follower's variable is set");
+      return Number(row?.t) === 0.25;
+    }, "the follower's variable is set");
     assert.match(await logOf(leader), /"level":"DEBUG"/);
     for (const [path, text] of files) await Deno.writeTextFile(path, text);
     leader.signalAgent("SIGHUP");
     node.signalAgent("SIGHUP");
-    assert.equal((await leaderOf(lab)).id, leader.id);
+    assert.equal((await cluster.waitForPrimary()).id, leader.id);
   });
 }
 
-function logOf({ logPath }: LabNode): Promise<string> {
+function logOf({ logPath }: ClusterNode): Promise<string> {
   return Deno.readTextFile(logPath);
 }
 
-async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
-  const [node] = await followersOf(lab);
+async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> {
+  const [node] = await followersOf(cluster);
 
   await test.step("kill ends the server, and the monitor starts it again", async () => {
     const before = await node.serverProcess();
     const said = await succeed(node, ["mysql", "kill"]);
     assert.match(said, new RegExp(`mysqld ${before?.pid} was killed; the monitor will restart it`));
     // A status from before the kill would still show a healthy cluster.
-    const again = await poll(patienceMs, async () => {
+    await waitFor(async () => {
       const now = await node.serverProcess();
-      return now !== null && now.pid !== before?.pid ? true : null;
-    });
-    assert.ok(again, "the monitor starts another server");
-    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+      return now !== null && now.pid !== before?.pid;
+    }, "the monitor starts another server");
+    await cluster.waitHealthy();
   });
 
   await test.step("without the monitor a killed server stays dead, also for the next agent", async () => {
@@ -213,57 +210,57 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
     await Deno.writeTextFile(myCnfPath, good);
     await succeed(node, ["mysql", "start"]);
     assert.match(await succeed(node, ["mysql", "startmonitor"]), /restarted after a crash/);
-    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+    await cluster.waitHealthy();
   });
 }
 
-async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("a primary switches over before its server stops, and stays down", async () => {
-    const leader = await leaderOf(lab);
+    const leader = await cluster.waitForPrimary();
     const result = await xenon(leader, ["mysql", "shutdown"]);
     assert.equal(result.stdoutTail, 'mysqld is stopped; it stays down until "xenon mysql start"\n');
     assert.match(
       result.stderrTail,
       /^Switching over to 127[^]*Stopping mysqld \d+\n/,
     );
-    assert.ok(await lab.waitForLeader(patienceMs, [leader]), "another node leads");
+    await cluster.waitForPrimary({ except: leader });
     const log = await Deno.readTextFile(leader.sandbox.errorLog);
     assert.doesNotMatch(log, /Forced shutdown/, "no client saw a commit that the replicas lack");
     await restartAgent(leader);
     await settled(leader, ({ sentence }) => /an operator stopped MySQL: start it/.test(sentence));
     assert.equal(await leader.serverProcess(), null);
-    const held = await lab.nodes.find((node) => node !== leader)?.status();
+    const held = await cluster.nodes.find((node) => node !== leader)?.status();
     assert.equal(held?.mysqld.monitor, "ON");
     await succeed(leader, ["mysql", "start"]);
-    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+    await cluster.waitHealthy();
   });
 
   await test.step("without a successor a leader's server is stopped only by force", async () => {
-    const leader = await leaderOf(lab);
-    const followers = await followersOf(lab);
+    const leader = await cluster.waitForPrimary();
+    const followers = await followersOf(cluster);
     await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
     const refused = await xenon(leader, ["mysql", "shutdown"]);
     assert.match(failureOf(refused), /Nothing was changed: this node is the leader.*--force/);
-    assert.ok(await leader.open(), "the primary is still writable");
+    assert.ok(await leader.isWritable(), "the primary is still writable");
     const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
     assert.match(forced, /^mysqld is stopped/);
-    await Promise.all(lab.nodes.map((node) => succeed(node, ["mysql", "start"])));
-    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+    await Promise.all(cluster.nodes.map((node) => succeed(node, ["mysql", "start"])));
+    await cluster.waitHealthy();
   });
 }
 
-async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function binaryLogs(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("binary logs that all members executed are purged on every node, except the last two", async () => {
-    const leader = await leaderOf(lab);
+    const leader = await cluster.waitForPrimary();
     await rotate(leader, 4);
-    for (const node of await followersOf(lab)) await rotate(node, 3);
-    for (const node of lab.nodes) await untilLogs(node, (count) => count === 2);
+    for (const node of await followersOf(cluster)) await rotate(node, 3);
+    for (const node of cluster.nodes) await untilLogs(node, (count) => count === 2);
   });
 
   await test.step("a member that is down blocks the purge, and the status reports it", async () => {
-    const [away, other] = await followersOf(lab);
+    const [away, other] = await followersOf(cluster);
     await succeed(away, ["mysql", "shutdown"]);
-    const leader = await leaderOf(lab);
+    const leader = await cluster.waitForPrimary();
     await rotate(leader, 4);
     const because = new RegExp(`binary logs are kept: the position of ${away.id} is unknown`);
     await settled(leader, ({ sentence }) => because.test(sentence));
@@ -271,7 +268,7 @@ async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.ok(before >= 6, `there are ${before} binary logs`);
     await succeed(leader, ["raft", "disablepurgebinlog"]);
     await succeed(away, ["mysql", "start"]);
-    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
+    await cluster.waitHealthy();
     await rotate(other, 3);
     await untilLogs(other, (count) => count === 2);
     assert.ok(await countLogs(leader) >= before, "a node with purging disabled keeps its logs");
@@ -280,12 +277,12 @@ async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 }
 
-async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function semiSync(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("unchecked semi-sync causes a warning, and is repaired once the check is enabled", async () => {
-    const leader = await leaderOf(lab);
+    const leader = await cluster.waitForPrimary();
     await succeed(leader, ["raft", "disablechecksemisync"]);
     await settled(leader, ({ sentence }) => /disabled the semi-sync check/.test(sentence));
-    await using connection = await leader.root(5_000);
+    await using connection = await leader.root();
     const { semiSyncSource } = dialectOf(leader.sandbox.version);
     await connection.query(`SET GLOBAL ${semiSyncSource.enabled} = OFF`, quick);
     await settled(
@@ -301,9 +298,9 @@ async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 }
 
-async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function emptyCopy(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("a replica that needs purged binary logs is told to rebuild", async () => {
-    const [node] = await followersOf(lab);
+    const [node] = await followersOf(cluster);
     await node.resetDataDirectory();
     const because =
       /the primary has purged binary logs that this server needs \(13114: .*rebuildme/;
@@ -311,10 +308,10 @@ async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 }
 
-async function nobodyLeads(test: Deno.TestContext, lab: Lab): Promise<void> {
+async function nobodyLeads(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("without a leader or an agent, the commands fail with the reason", async () => {
-    const leader = await leaderOf(lab);
-    const [one, two] = await followersOf(lab);
+    const leader = await cluster.waitForPrimary();
+    const [one, two] = await followersOf(cluster);
     leader.signalAgent("SIGKILL");
     two.signalAgent("SIGKILL");
     await settled(one, ({ leader }) => leader === "");
@@ -326,43 +323,44 @@ async function nobodyLeads(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 }
 
-type Status = NonNullable<Awaited<ReturnType<LabNode["status"]>>>;
+type Status = NonNullable<Awaited<ReturnType<ClusterNode["status"]>>>;
 
-async function settled(node: LabNode, holds: (status: Status) => boolean): Promise<void> {
+async function settled(node: ClusterNode, holds: (status: Status) => boolean): Promise<void> {
   let last: Status | null = null;
-  const found = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     last = await node.status();
-    return last !== null && holds(last) ? true : null;
-  });
-  assert.ok(found, `${node.name} says: ${JSON.stringify(last)}`);
+    return last !== null && holds(last);
+  }, () => `${node.name} says: ${JSON.stringify(last)}`);
 }
 
-async function leaderOf(lab: Lab): Promise<LabNode> {
-  const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader, "there is no leader");
-  return leader;
-}
-
-async function followersOf(lab: Lab): Promise<readonly [LabNode, LabNode]> {
-  const leader = await leaderOf(lab);
-  const [one, two] = lab.nodes.filter((node) => node !== leader);
+async function followersOf(cluster: Cluster): Promise<readonly [ClusterNode, ClusterNode]> {
+  const leader = await cluster.waitForPrimary();
+  const [one, two] = cluster.nodes.filter((node) => node !== leader);
   assert.ok(one !== undefined && two !== undefined);
   return [one, two];
 }
 
-async function restartAgent(node: LabNode): Promise<void> {
+async function restartAgent(node: ClusterNode): Promise<void> {
   node.signalAgent("SIGKILL");
-  await poll(patienceMs, () => Promise.resolve(node.agentAlive ? null : true));
+  await waitFor(() => node.agentAlive ? null : true);
   await node.startAgent();
   await settled(node, () => true);
 }
 
-function xenon(node: LabNode, words: readonly string[], stdin?: string): Promise<ProcessResult> {
+function xenon(
+  node: ClusterNode,
+  words: readonly string[],
+  stdin?: string,
+): Promise<ProcessResult> {
   const command = [...program, "--config", node.configPath, ...words];
   return run(command, { deadlineMs: commandMs, ...(stdin === undefined ? {} : { stdin }) });
 }
 
-async function succeed(node: LabNode, words: readonly string[], stdin?: string): Promise<string> {
+async function succeed(
+  node: ClusterNode,
+  words: readonly string[],
+  stdin?: string,
+): Promise<string> {
   const result = await xenon(node, words, stdin);
   const shown = `${words.slice(0, 2).join(" ")}: ${result.stderrTail}`;
   assert.deepEqual(result.ended, { how: "exit", code: 0 }, shown);
@@ -375,27 +373,26 @@ function failureOf(result: ProcessResult): string {
   return result.stderrTail;
 }
 
-async function logIn(node: LabNode, user: string, password: string): Promise<void> {
+async function logIn(node: ClusterNode, user: string, password: string): Promise<void> {
   const [host = "", port = ""] = node.mysql.split(":");
   const options = { user, password, host, port: Number(port), connectMs: 10_000 };
   await using _connection = await Connection.connect(options);
 }
 
-async function rotate(node: LabNode, times: number): Promise<void> {
-  await using connection = await node.root(5_000);
+async function rotate(node: ClusterNode, times: number): Promise<void> {
+  await using connection = await node.root();
   for (let count = 0; count < times; count++) await connection.query("FLUSH BINARY LOGS", quick);
 }
 
-async function countLogs(node: LabNode): Promise<number> {
-  await using connection = await node.root(5_000);
+async function countLogs(node: ClusterNode): Promise<number> {
+  await using connection = await node.root();
   return (await connection.query("SHOW BINARY LOGS", quick)).length;
 }
 
-async function untilLogs(node: LabNode, holds: (count: number) => boolean): Promise<void> {
+async function untilLogs(node: ClusterNode, holds: (count: number) => boolean): Promise<void> {
   let count = 0;
-  const found = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     count = await countLogs(node);
-    return holds(count) ? true : null;
-  });
-  assert.ok(found, `${node.name} has ${count} binary logs: ${(await node.status())?.sentence}`);
+    return holds(count);
+  }, async () => `${node.name} has ${count} binary logs: ${(await node.status())?.sentence}`);
 }

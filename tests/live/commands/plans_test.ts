@@ -3,6 +3,7 @@
  */
 
 import assert from "node:assert/strict";
+import { waitFor } from "../../../lab/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { noopCommit } from "../../../mysql/sql/empty_transaction.ts";
@@ -27,7 +28,6 @@ import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { LabServer } from "../support/lab.ts";
-import { pause } from "../../../lib/real_clock.ts";
 import { readFacts } from "../../../mysql/facts/decode.ts";
 import { freeze } from "../../../mysql/plans/plan_apply.ts";
 
@@ -168,14 +168,6 @@ async function lookForFence(eyes: Connection, node: Node) {
   };
 }
 
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const endsAt = performance.now() + deadlineMs;
-  while (!await holds()) {
-    if (performance.now() > endsAt) throw new Error(`Timed out waiting until ${what}`);
-    await pause(20);
-  }
-}
-
 Deno.test("plans on real servers: bootstrap, failover and reconciliation with two nodes", async (test) => {
   const a = await startNode(1);
   await using _a = a.lab;
@@ -211,7 +203,7 @@ async function found(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
     await b.work.query(`UNINSTALL PLUGIN ${semiSyncReplica.plugin}`, { deadlineMs });
     await fenceNode(b);
     await followNode(b, a);
-    await until("the follower acknowledges", async () => (await look(b)).semiSyncReplica.status);
+    await waitFor(async () => (await look(b)).semiSyncReplica.status, "the follower acknowledges");
     assert.deepEqual(await followNode(b, a), []);
     assert.deepEqual([(await look(b)).superReadOnly, (await look(b)).readOnly], [true, true]);
   });
@@ -234,7 +226,7 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     assert.equal(ran[0]?.what, "stop the receiver");
     assert.equal((await look(b)).semiSyncReplica.status, false);
     await followNode(b, a);
-    await until("the follower acknowledges", async () => (await look(b)).semiSyncReplica.status);
+    await waitFor(async () => (await look(b)).semiSyncReplica.status, "the follower acknowledges");
   });
 
   await test.step("a fence confirms no waiting commit", async () => {
@@ -242,7 +234,10 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     const client = await connectAsRoot(a.lab.sandbox, deadlineMs);
     const heard = client.change("INSERT INTO lab.t VALUES (2)", { deadlineMs })
       .then(() => "success", () => "an error");
-    await until("the commit waits", async () => (await look(a)).semiSyncSource.waitSessions === 1);
+    await waitFor(
+      async () => (await look(a)).semiSyncSource.waitSessions === 1,
+      "the commit waits",
+    );
     const waiting = (await look(a)).owned;
     assert.equal(waiting, `${(await look(a)).serverUuid}:${waiting.split(":")[1]}`);
     const happened = await fenceNode(a);
@@ -255,16 +250,16 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
 
   await test.step("the replica becomes primary once the former primary acknowledges its marker", async () => {
     const opening = lead(b, 4n, 1);
-    await until("the marker waits", async () => (await look(b)).owned === `${clusterUuid}:4`);
+    await waitFor(async () => (await look(b)).owned === `${clusterUuid}:4`, "the marker waits");
     await followNode(a, b);
     const ran = await opening;
     assert.equal(ran.filter(({ sql }) => sql === "COMMIT").length, 1);
     await runPlan(b, (facts) => reconcilePlan(facts, { clusterUuid, term: 4n }));
     assert.equal((await look(b)).replication, null);
     await b.work.query("INSERT INTO lab.t VALUES (3)", { deadlineMs });
-    await until("the old leader has all", async () => {
+    await waitFor(async () => {
       return compare(heldSet(await look(a)), heldSet(await look(b))) === "ahead";
-    });
+    }, "the old leader has all");
     assert.equal(count(subtract(heldSet(await look(a)), heldSet(await look(b)))), 1n);
   });
 }

@@ -1,124 +1,94 @@
 /** Failovers with real servers and agents lose no acknowledged write. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { firstWrite } from "../../../lab/failover.ts";
-import { Ledger } from "../../../lab/ledger.ts";
-import { Locator } from "../../../lab/locator.ts";
-import { tableName, Workload } from "../../../lab/workload.ts";
-import { Connection } from "../../../mysql/client/client.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { tableName } from "../../../lab/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { assertNothingLost, openAgents, statusLines, switchOverTo } from "../support/agents_lab.ts";
+import { switchOverTo } from "../support/switchover.ts";
 import { pause } from "../../../lib/real_clock.ts";
 
-/** Generous for a busy machine; failover speed is measured in bench/. */
-const patienceMs = 60_000;
-const writeAgainMs = 1_000;
 const statementMs = 10_000;
 
-interface Stage {
-  readonly lab: Lab;
-  readonly ledger: Ledger;
-  readonly locator: Locator;
-}
-
-interface Act {
-  readonly lab: Lab;
-  readonly ledger: Ledger;
-  readonly former: LabNode;
-}
-
 Deno.test("a cluster survives primary failures without losing a write", async (test) => {
-  await using lab = await openAgents(patienceMs, { timing: "patient" });
-  const ledger = new Ledger();
-  await using locator = new Locator(lab.nodes.map(({ id }) => id));
-  locator.start();
+  await using cluster = await startCluster();
 
   await test.step("kill -9 of the leader's mysqld", async () => {
-    await act({ lab, ledger, locator }, ({ former }) => former.signalServer("SIGKILL"));
+    await failOver(cluster, "may restart", (former) => former.signalServer("SIGKILL"));
   });
 
   await test.step("kill -9 of the leader's agent and mysqld", async () => {
-    await act({ lab, ledger, locator }, async ({ former }) => {
+    await failOver(cluster, "may restart", async (former) => {
       former.signalAgent("SIGKILL");
       await former.signalServer("SIGKILL");
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), "another node leads");
+      await cluster.waitForPrimary({ except: former });
       await former.startAgent();
     });
   });
 
   await test.step("SIGTERM of the leader's mysqld", async () => {
-    await act({ lab, ledger, locator }, ({ former }) => former.signalServer("SIGTERM"));
+    await failOver(cluster, "may restart", (former) => former.signalServer("SIGTERM"));
   });
 
   await test.step("an agent that restarts immediately switches over and keeps its server", async () => {
-    await act({ lab, ledger, locator }, async ({ former }) => {
-      const server = await former.serverProcess();
-      former.signalAgent("SIGTERM");
-      const gone = await poll(patienceMs, () => Promise.resolve(former.agentAlive ? null : true));
-      assert.ok(gone, "the agent exits");
+    await failOver(cluster, "kept", async (former) => {
+      await former.stopAgent("SIGTERM");
       await former.startAgent();
-      // The new agent fences the server, but never kills a healthy one for that.
-      const follows = await poll(patienceMs, async () => {
-        const status = await former.status();
-        return status?.role === "FOLLOWER" && status.mysql.receiverRunning ? status : null;
-      });
-      assert.ok(follows, await statusLines(lab));
-      assert.equal((await former.serverProcess())?.incarnation, server?.incarnation);
     });
   });
 
-  await pauses(test, { lab, ledger, locator });
-  await test.step("a switchover is refused during a large transaction", () => refusesLarge(lab));
+  await pauses(test, cluster);
+  await test.step("a switchover is refused during a large transaction", () =>
+    refusesLarge(cluster));
 
   await test.step("raft trytoleader on a follower", async () => {
-    await act({ lab, ledger, locator }, async ({ former }) => {
-      const candidate = lab.nodes.find((node) => node !== former);
+    await failOver(cluster, "kept", async (former) => {
+      const candidate = cluster.nodes.find((node) => node !== former);
       assert.ok(candidate !== undefined);
-      await switchOverTo(lab, candidate, patienceMs);
-      assert.equal((await lab.waitForLeader(patienceMs, [former]))?.id, candidate.id);
+      await switchOverTo(cluster, candidate);
+      assert.equal((await cluster.waitForPrimary({ except: former }))?.id, candidate.id);
     });
   });
 
   await test.step("an operator sets offline_mode on the primary", async () => {
-    await act({ lab, ledger, locator }, async ({ former }) => {
-      await using root = await former.root(statementMs);
+    await failOver(cluster, "kept", async (former) => {
+      await using root = await former.root();
       await root.query("SET GLOBAL offline_mode = ON", { deadlineMs: statementMs });
     });
   });
 
   await test.step("kill -9 of the leader's mysqld while clients lock the tables of all others", async () => {
-    await act({ lab, ledger, locator }, async ({ former }) => {
-      const others = lab.nodes.filter((node) => node !== former);
+    await failOver(cluster, "may restart", async (former) => {
+      const others = cluster.nodes.filter((node) => node !== former);
       await using _locks = await lockTables(others);
       await former.signalServer("SIGKILL");
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+      await cluster.waitForPrimary({ except: former });
     });
   });
-  await test.step("a deliberately lost write is detected", () => losesWrite(lab, ledger));
+  await test.step("a deliberately lost write is detected", () => losesWrite(cluster));
 });
 
-async function losesWrite(lab: Lab, ledger: Ledger): Promise<void> {
-  const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null, await statusLines(lab));
-  await using root = await leader.root(statementMs);
+async function losesWrite(cluster: Cluster): Promise<void> {
+  const leader = await cluster.waitForPrimary();
+  await using root = await leader.root();
   await root.query(`DELETE FROM ${tableName} WHERE number = ?`, {
     deadlineMs: statementMs,
-    values: [ledger.acknowledged[0]?.integer ?? null],
+    values: [cluster.ledger.acknowledged[0]?.integer ?? null],
   });
   const lost = { name: "SafetyError", message: /^1 acknowledged writes are lost/ };
-  await assert.rejects(assertNothingLost(lab, ledger), lost);
+  await assert.rejects(cluster.assertNothingLost(), lost);
 }
 
-async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
+async function pauses(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("during a pause, all agents restart under writes without a fence", async () => {
-    await restartsAll(stage);
+    await restartsAll(cluster);
   });
 
   await test.step("kill -9 of the leader's agent after the pause", async () => {
-    await act(stage, async ({ lab, former }) => {
+    await failOver(cluster, "may restart", async (former) => {
       former.signalAgent("SIGKILL");
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+      await cluster.waitForPrimary({ except: former });
       await former.startAgent();
     });
   });
@@ -128,49 +98,45 @@ async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
  * Kills the leader's agent, then restarts each agent in turn. The term and all client sessions must
  * survive.
  */
-async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
-  const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null, await statusLines(lab));
+async function restartsAll(cluster: Cluster): Promise<void> {
+  const leader = await cluster.waitForPrimary();
   const [before, server] = [await leader.status(), await leader.serverProcess()];
   const words = ["cluster", "pause", "--for", "10m", "--reason", "new agents"];
-  const paused = await lab.xenon(leader, words);
+  const paused = await leader.xenon(words);
   assert.ok(succeeded(paused), describeResult(paused));
-  const workload = new Workload({ locator, ledger, account: lab.account, writers: 2, everyMs: 20 });
-  workload.start();
+  const workload = cluster.startWorkload({ everyMs: 20 });
   try {
-    await writesAt(leader, ledger, performance.now());
-    const refused = ledger.failed.length;
-    const [host = "", port] = leader.mysql.split(":");
-    const place = { host, port: Number(port), connectMs: statementMs };
-    await using client = await Connection.connect({ ...lab.account, ...place });
-    const others = lab.nodes.filter((node) => node !== leader);
-    for (const [node, signal] of [[leader, "SIGKILL"], ...lab.nodes.map(stopped)] as const) {
+    await workload.waitForWrites();
+    const refused = cluster.ledger.failed.length;
+    await using client = await leader.connect(cluster.account);
+    const others = cluster.nodes.filter((node) => node !== leader);
+    for (const [node, signal] of [[leader, "SIGKILL"], ...cluster.nodes.map(stopped)] as const) {
       node.signalAgent(signal);
       await node.agentGone();
       // Longer than an election without a pause would take.
       if (node === leader) await pause(5_000);
       await node.startAgent();
-      assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-      await writesAt(leader, ledger, performance.now());
+      await cluster.waitHealthy();
+      await workload.waitForWrites();
     }
     const after = await leader.status();
     assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term]);
     assert.equal((await leader.serverProcess())?.incarnation, server?.incarnation);
-    assert.equal(ledger.failed.length, refused, workload.lastTrouble);
+    assert.equal(cluster.ledger.failed.length, refused, workload.errors.join());
     // A fence would have killed the client sessions.
     await client.query("SELECT 1", { deadlineMs: statementMs });
     const [other] = others;
     assert.ok(other !== undefined);
-    const shown = await lab.xenon(other, ["cluster", "status"]);
+    const shown = await other.xenon(["cluster", "status"]);
     assert.match(shown.stdoutTail, /^FAILOVERS ARE PAUSED until .* \(new agents\)\. /);
-    const resumed = await lab.xenon(other, ["cluster", "resume"]);
+    const resumed = await other.xenon(["cluster", "resume"]);
     assert.ok(succeeded(resumed), describeResult(resumed));
   } finally {
     await workload.stop();
   }
 }
 
-function stopped(node: LabNode): readonly [LabNode, Deno.Signal] {
+function stopped(node: ClusterNode): readonly [ClusterNode, Deno.Signal] {
   return [node, "SIGTERM"];
 }
 
@@ -183,30 +149,30 @@ const appliedForLong =
  * First a transaction that the candidate is slow to apply, then one that is still open on the
  * primary.
  */
-async function refusesLarge(lab: Lab): Promise<void> {
+async function refusesLarge(cluster: Cluster): Promise<void> {
   const limits = { deadlineMs: statementMs };
-  const leader = await lab.waitForLeader(patienceMs);
-  const candidate = lab.nodes.find((node) => node !== leader);
-  assert.ok(leader !== null && candidate !== undefined, await statusLines(lab));
+  const leader = await cluster.waitForPrimary();
+  const candidate = cluster.nodes.find((node) => node !== leader);
+  assert.ok(leader !== null && candidate !== undefined, await cluster.describe());
   const refused = async (why: RegExp) => {
-    const { ended, stderrTail } = await lab.xenon(candidate, ["raft", "trytoleader"]);
+    const { ended, stderrTail } = await candidate.xenon(["raft", "trytoleader"]);
     assert.ok(ended.how === "exit" && ended.code !== 0);
     assert.match(stderrTail, why);
-    assert.equal((await lab.waitForLeader(patienceMs))?.id, leader.id);
+    assert.equal((await cluster.waitForPrimary())?.id, leader.id);
   };
-  await using client = await leader.root(statementMs);
+  await using client = await leader.root();
   await client.query("CREATE DATABASE large", limits);
   await client.query("CREATE TABLE large.one (number INT)", limits);
   await client.query("INSERT INTO large.one VALUES (1)", limits);
-  await using lock = await candidate.root(statementMs);
+  await using lock = await candidate.root();
   const came = async () => (await lock.query("SELECT * FROM large.one", limits))[0] ?? null;
-  assert.ok(await poll(patienceMs, () => came().catch(() => null)));
+  await waitFor(() => came().catch(() => null));
   // A lock holds the applier in one transaction for as long as the test needs.
   await lock.query("LOCK TABLES large.one READ", limits);
   await client.query("INSERT INTO large.one VALUES (2)", limits);
-  await using watcher = await candidate.root(statementMs);
+  await using watcher = await candidate.root();
   const held = async () => (await watcher.query(appliedForLong, limits))[0] ?? null;
-  assert.ok(await poll(patienceMs, held), "the applier waits for the lock");
+  await waitFor(held, "the applier waits for the lock");
   await refused(/has been applying one large transaction for \d+ s/);
   await lock.query("UNLOCK TABLES", limits);
 
@@ -220,8 +186,8 @@ async function refusesLarge(lab: Lab): Promise<void> {
 }
 
 /** Holds the global read lock on each node until disposed of or killed. */
-async function lockTables(nodes: readonly LabNode[]): Promise<AsyncDisposable> {
-  const clients = await Promise.all(nodes.map((node) => node.root(statementMs)));
+async function lockTables(nodes: readonly ClusterNode[]): Promise<AsyncDisposable> {
+  const clients = await Promise.all(nodes.map((node) => node.root()));
   const sql = "FLUSH TABLES WITH READ LOCK";
   await Promise.all(clients.map((client) => client.query(sql, { deadlineMs: statementMs })));
   return {
@@ -231,45 +197,29 @@ async function lockTables(nodes: readonly LabNode[]): Promise<AsyncDisposable> {
   };
 }
 
-/** Fails the primary under writes, and verifies all writes after the failover and the rejoin. */
-async function act(stage: Stage, fault: (act: Act) => Promise<void>): Promise<void> {
-  const { lab, ledger, locator } = stage;
-  const former = await lab.waitForLeader(patienceMs);
-  assert.ok(former !== null, await statusLines(lab));
-  const workload = new Workload({ locator, ledger, account: lab.account, writers: 2, everyMs: 20 });
-  workload.start();
-  try {
-    await writesAt(former, ledger, performance.now());
-    const faultAt = performance.now();
-    await fault({ lab, ledger, former });
-    const leader = await lab.waitForLeader(patienceMs, [former]);
-    assert.ok(leader !== null, await statusLines(lab));
-    await writesAt(leader, ledger, faultAt);
-    await pause(writeAgainMs);
-  } finally {
-    await workload.stop();
+/**
+ * Fails the primary under writes. It must become a replica again without a rebuild, and its mysqld
+ * must be the same process if `server` is "kept".
+ */
+async function failOver(
+  cluster: Cluster,
+  server: "kept" | "may restart",
+  fault: (former: ClusterNode) => Promise<void>,
+): Promise<void> {
+  const former = await cluster.waitHealthy();
+  const [process, before] = [await former.serverProcess(), await former.status()];
+  {
+    await using workload = cluster.startWorkload({ everyMs: 20 });
+    await workload.waitForWrites();
+    await fault(former);
+    await cluster.waitForPrimary({ except: former });
+    await workload.waitForWrites(50);
   }
-  await returns(lab, former);
-  await assertNothingLost(lab, ledger);
-}
-
-async function writesAt(node: LabNode, ledger: Ledger, afterAt: number): Promise<void> {
-  const found = await poll(patienceMs, () => Promise.resolve(firstWrite(ledger, node, afterAt)));
-  assert.ok(found !== undefined, `no write was acknowledged by ${node.mysql}`);
-}
-
-/** The former primary replicates again, or reports its errant transactions and is rebuilt. */
-async function returns(lab: Lab, former: LabNode): Promise<void> {
-  const role = await poll(patienceMs, async () => {
-    const status = await former.status();
-    const following = status?.role === "FOLLOWER" && status.mysql.receiverRunning &&
-      status.mysql.applierRunning;
-    return following || status?.role === "INVALID" ? status : null;
-  });
-  assert.ok(role !== undefined, await statusLines(lab));
-  if (role.role === "INVALID") {
-    assert.match(role.sentence, /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}:\d+/);
-    await former.resetDataDirectory();
-  }
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  const { role, sentence, mysql } = await former.waitForStatus(({ role, mysql }) =>
+    role === "INVALID" || role === "FOLLOWER" && mysql.receiverRunning && mysql.applierRunning
+  );
+  assert.deepEqual([role, mysql.serverUuid], ["FOLLOWER", before?.mysql.serverUuid], sentence);
+  if (server === "kept") assert.deepEqual(await former.serverProcess(), process);
+  await cluster.waitHealthy();
+  await cluster.assertNothingLost();
 }

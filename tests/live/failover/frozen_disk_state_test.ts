@@ -1,12 +1,13 @@
 /** Replicas keep answering heartbeats while the disk of their state files is frozen. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { whyNoBreaking } from "../support/hosts.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { skippable } from "../../programs.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { HostDisk, whyNoBreaking } from "../support/hosts_disk.ts";
-import { newRunName, removeDisk } from "../support/hosts_sweep.ts";
+import { HostDisk } from "../../../lab/hosts/disk.ts";
+import { newRunName, removeDisk } from "../../../lab/hosts/cleanup.ts";
 
 const patienceMs = 60_000;
 /** Longer than the lease, and shorter than the 10 s after which an agent gives up on its disk. */
@@ -20,8 +21,8 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
   cleanup.defer(() => removeDisk(disk.directory));
   const edit = (config: string) =>
     config.replace(/^meta-datadir = .*\/(.*)"$/m, `meta-datadir = "${disk.directory}/$1"`);
-  await using lab = await openAgents(patienceMs, { timing: "patient", edit });
-  const leader = await lab.leader() ?? assert.fail("No leader");
+  await using cluster = await startCluster({ edit });
+  const leader = await cluster.primary() ?? assert.fail("No leader");
   const before = await leader.status();
   const storedFiles = () =>
     [...Deno.readDirSync(disk.directory)].filter(({ name }) => name.startsWith("meta"))
@@ -29,15 +30,16 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
       .flatMap((text) => /"relayLog":\s*\{[^}]*"file":\s*(\d+)/.exec(text)?.[1] ?? [])
       .map(Number);
   const storedAbove = (file: number) =>
-    poll(patienceMs, () => {
-      return Promise.resolve(storedFiles().filter((one) => one > file).length === 2 || null);
-    });
-  assert.ok(await storedAbove(0), "The replicas have not stored their relay logs");
+    waitFor(
+      () => storedFiles().filter((one) => one > file).length === 2,
+      () => `the stored relay logs are ${storedFiles()}`,
+    );
+  await storedAbove(0);
   const highest = Math.max(...storedFiles());
   {
     await using _frozen = await disk.freeze();
-    for (const replica of lab.nodes.filter((node) => node !== leader)) {
-      await using root = await replica.root(patienceMs);
+    for (const replica of cluster.nodes.filter((node) => node !== leader)) {
+      await using root = await replica.root();
       for (let count = 0; count < highest; count++) {
         await root.query("FLUSH LOCAL RELAY LOGS", { deadlineMs: patienceMs });
       }
@@ -47,8 +49,8 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
     await root.query(`INSERT INTO ${tableName} VALUES (1)`, { deadlineMs: patienceMs });
     await pause(frozenMs);
   }
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  await cluster.waitHealthy();
   const after = await leader.status();
-  assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], await statusLines(lab));
-  assert.ok(await storedAbove(highest), `The stored relay logs are still ${storedFiles()}`);
+  assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], await cluster.describe());
+  await storedAbove(highest);
 });

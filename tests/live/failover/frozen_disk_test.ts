@@ -3,14 +3,13 @@
  * the third time in a row.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { whyNoBreaking } from "../support/hosts_disk.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
 
 const patienceMs = 90_000;
 /** Longer than the timeout for an unresponsive server, on the slowest machine. */
@@ -22,10 +21,9 @@ let number = 1;
 await testWithHosts(
   "a frozen disk causes no failover during a pause or a cooldown",
   async (test) => {
-    await using lab = await HostsLab.open();
+    await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
     const settled = async () => {
-      assert.ok(await lab.whole(patienceMs), await lab.sentences());
-      return await lab.leader(patienceMs);
+      return await cluster.waitHealthy();
     };
 
     await test.step("during a pause the commit waits for the disk, and the term is unchanged", async () => {
@@ -37,13 +35,13 @@ await testWithHosts(
     await test.step("without a pause the cluster fails over, twice", async () => {
       for (let round = 0; round < 2; round++) {
         const leader = await settled();
-        await writeFrozen(leader, () => lab.leader(patienceMs, leader));
+        await writeFrozen(leader, () => cluster.waitForPrimary({ except: leader }));
       }
     });
 
     await test.step("the third primary waits for its disk, and reports the cooldown", async () => {
       const leader = await settled();
-      assert.ok(await poll(patienceMs, async () => (await leader.status())?.cooldown ?? null));
+      await waitFor(async () => (await leader.status())?.cooldown ?? null);
       await leadsThrough(leader, stalledMs);
       for (const words of [["why"], ["cluster", "status"]]) {
         assert.match(await report(leader, words), /cooldown\s+for\s+another\s+\d+\s+min/i);
@@ -53,7 +51,7 @@ await testWithHosts(
     await test.step("a dead primary is still replaced, and an operator ends the cooldown", async () => {
       const leader = await settled();
       await leader.signalServer("SIGKILL");
-      const next = await lab.leader(patienceMs, leader);
+      const next = await cluster.waitForPrimary({ except: leader });
       assert.match(await report(next, ["cluster", "resume"]), /^The cooldown has ended/);
       assert.equal((await next.status())?.cooldown, null);
     });
@@ -62,20 +60,23 @@ await testWithHosts(
 );
 
 async function leadsThrough(
-  leader: HostNode,
+  leader: NamespaceNode,
   ms: number,
   then?: () => Promise<unknown>,
 ): Promise<void> {
   const before = await leader.status();
-  assert.ok(await writeFrozen(leader, () => pause(ms)), leader.lastWords());
+  assert.ok(await writeFrozen(leader, () => pause(ms)), leader.logTail());
   await then?.();
   const after = await leader.status();
-  assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], leader.lastWords());
+  assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], leader.logTail());
 }
 
 /** Whether a commit that starts during the freeze succeeds afterwards. */
-async function writeFrozen(leader: HostNode, meanwhile: () => Promise<unknown>): Promise<boolean> {
-  await using root = await leader.root(patienceMs);
+async function writeFrozen(
+  leader: NamespaceNode,
+  meanwhile: () => Promise<unknown>,
+): Promise<boolean> {
+  await using root = await leader.root();
   const sql = `INSERT INTO ${tableName} (number) VALUES (${number++})`;
   const { disk } = leader;
   assert.ok(disk !== null);
@@ -91,8 +92,8 @@ async function writeFrozen(leader: HostNode, meanwhile: () => Promise<unknown>):
   return await written;
 }
 
-async function report(node: HostNode, words: readonly string[]): Promise<string> {
-  const result = await node.xenon(words, patienceMs);
+async function report(node: NamespaceNode, words: readonly string[]): Promise<string> {
+  const result = await node.xenon(words);
   assert.ok(succeeded(result), describeResult(result));
   return result.stdoutTail;
 }

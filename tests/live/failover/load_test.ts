@@ -3,7 +3,9 @@
  * nothing is lost.
  */
 import assert from "node:assert/strict";
-import { Ledger } from "../../../lab/ledger.ts";
+import { mysqlPort } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
@@ -11,12 +13,9 @@ import { pause } from "../../../lib/real_clock.ts";
 import { act } from "../../proof/act.ts";
 import { type Fault, nothing, type Scene } from "../../proof/fault.ts";
 import { isBroken } from "../../proof/outcome.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import { mysqlPort } from "../support/hosts_member.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { whyNotNow } from "../support/thorough.ts";
-import { assertSafe } from "../support/safety.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 
 const patienceMs = 600_000;
 const awayMs = 15_000;
@@ -40,9 +39,9 @@ const loads: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
 
 await testWithHosts("load causes no failover", async (test) => {
   const serverLines = [`max_connections=${connectionsMax}`];
-  await using lab = await HostsLab.open(3, { ownDisks: false, serverLines });
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  const stage = { lab, ledger: new Ledger(), awayMs, writeEveryMs: 50 };
+  await using cluster = await startCluster({ hosts: "namespace", serverLines });
+  await cluster.waitHealthy(patienceMs);
+  const stage = { cluster, awayMs, writeEveryMs: 50 };
   for (const [title, make] of Object.entries(loads)) {
     await test.step(title, async () => {
       const fault: Fault = {
@@ -57,7 +56,7 @@ await testWithHosts("load causes no failover", async (test) => {
         heal: nothing,
       };
       const outcome = await act(stage, fault).catch((cause) => {
-        throw new Error(lab.nodes.map((node) => node.lastWords()).join("\n"), { cause });
+        throw new Error(cluster.nodes.map((node) => node.logTail()).join("\n"), { cause });
       });
       const seen = JSON.stringify(outcome, null, 1);
       assertSafe(!isBroken(outcome, fault.expect), seen);
@@ -71,8 +70,8 @@ async function burn(): Promise<void> {
   await Promise.all(Array.from({ length: 4 * navigator.hardwareConcurrency }, one));
 }
 
-async function crowd({ lab }: Scene): Promise<void> {
-  const target = { ...lab.account, host: lab.address, port: mysqlPort, connectMs: awayMs };
+async function crowd({ cluster }: Scene): Promise<void> {
+  const target = { ...cluster.account, host: cluster.vip, port: mysqlPort, connectMs: awayMs };
   await using sessions = new AsyncDisposableStack();
   let count = 0;
   await assert.rejects(async () => {
@@ -87,17 +86,19 @@ async function everywhere(
   { leader, followers }: Scene,
   statements: readonly string[],
 ): Promise<void> {
-  await using root = await leader.root(patienceMs);
+  await using root = await leader.root();
   for (const sql of statements) await root.query(sql, { deadlineMs: patienceMs });
   const values = [await leader.executed()];
   for (const follower of followers) {
-    await using there = await follower.root(patienceMs);
+    await using there = await follower.root();
     await there.query("SELECT WAIT_FOR_EXECUTED_GTID_SET(?)", { deadlineMs: patienceMs, values });
   }
 }
 
 async function backUp({ leader }: Scene): Promise<void> {
   using directory = new TemporaryDirectory();
-  const result = await leader.xenon(["mysql", "backup", "--to", directory.path], patienceMs);
+  const result = await leader.xenon(["mysql", "backup", "--to", directory.path], {
+    deadlineMs: patienceMs,
+  });
   assert.ok(succeeded(result), describeResult(result));
 }

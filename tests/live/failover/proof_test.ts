@@ -3,11 +3,11 @@
  * server acknowledges commits, one host has the address, and all members end with the same table
  * checksums. `make proof` measures the durations.
  */
+import { testWithHosts } from "../support/hosts.ts";
 import { skippable } from "../../programs.ts";
 import { faultNamed, menu } from "../../proof/menu.ts";
 import { assertOutcome } from "../../proof/outcome.ts";
 import { Proof, whyLeftOut } from "../../proof/proof.ts";
-import { testWithHosts } from "../support/hosts.ts";
 import { whyNotNow } from "../support/thorough.ts";
 
 const awayMs = 5_000;
@@ -19,7 +19,7 @@ const inGate = ["mysqld-kill", "isolated", "power", "disk-full", "agent-restart"
   .map(faultNamed);
 
 await testWithHosts("each fault, injected once", async (test) => {
-  await using proof = new Proof({ awayMs, writeEveryMs, timing: "patient" });
+  await using proof = new Proof({ awayMs, writeEveryMs });
   for (const fault of menu) {
     const reason = (inGate.includes(fault) ? null : whyNotNow) ?? await whyLeftOut(fault);
     await test.step({

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import {
@@ -14,7 +15,6 @@ import {
   startSandbox,
 } from "../../../lab/sandbox.ts";
 import { pause } from "../../../lib/real_clock.ts";
-import { cacheDirectory, findMysqld } from "../support/lab.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs };

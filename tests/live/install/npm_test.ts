@@ -1,9 +1,10 @@
 /** `npm install -g` and `deno install -g`: each gives a xenon that works outside the checkout. */
 import assert from "node:assert/strict";
+import { findMysqld } from "../../../lab/checkout.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import { findMysqld, TemporaryDirectory } from "../support/lab.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
 import { skippable } from "../../programs.ts";
-import { assertSafe } from "../support/safety.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 
 const root = new URL("../../../", import.meta.url).pathname;
 const installMs = 300_000;

@@ -3,26 +3,25 @@
  * lost, no two servers acknowledge commits, writes resume, and the former primary rejoins.
  */
 import assert from "node:assert/strict";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import { whyNoPackagedHosts } from "../../../lab/hosts/packaged_host.ts";
+import type { PackagedNode } from "../../../lab/hosts/packaged_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { Ledger } from "../../../lab/ledger.ts";
 import { act } from "../../proof/act.ts";
 import { type Fault, nothing } from "../../proof/fault.ts";
 import { assertOutcome } from "../../proof/outcome.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import type { OrdinaryNode } from "../support/ordinary_node.ts";
-import { ownOptionFile } from "../support/ordinary_files.ts";
-import { OrdinaryLab, whyNoOrdinaryHosts } from "../support/ordinary_lab.ts";
+import { ownOptionFile } from "../../../lab/hosts/packaged_files.ts";
 import { crashWhileCommitting } from "../rejoin/rewind_waiting.ts";
 import { skippable } from "../../programs.ts";
 import { whyNotNow } from "../support/thorough.ts";
 
-const wholeMs = 60_000;
 const awayMs = 3_000;
 const writeEveryMs = 20;
-const commandMs = 30_000;
 
 const another = { hosts: 3, expect: { leader: "another", writes: "return" } } as const;
-const faults: readonly Fault<OrdinaryNode>[] = [
+const faults: readonly Fault[] = [
   {
     ...another,
     name: "mysqld-kill",
@@ -46,30 +45,28 @@ const faults: readonly Fault<OrdinaryNode>[] = [
 ];
 
 await testWithHosts("typical hosts survive faults of the primary", async (test) => {
-  await using lab = await OrdinaryLab.open();
-  assert.ok(await lab.whole(wholeMs), await lab.sentences());
-  const [{ logPath }] = lab.nodes as [OrdinaryNode];
+  await using cluster = await startCluster({ hosts: "packaged" });
+  const [{ logPath }] = cluster.nodes as [PackagedNode];
   // The package's unit restarts mysqld. The lab keeps that because it is the harder case.
   assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql automatically .*Restart=no/);
-  const ledger = new Ledger();
   for (const fault of faults) {
     await test.step({
       // The gate has a power loss in proof_test.ts.
       ...skippable(`${fault.name}: ${fault.title}`, fault.name === "power" ? whyNotNow : null),
       async fn() {
-        const outcome = await act({ lab, ledger, awayMs, writeEveryMs }, fault);
-        const said = lab.nodes.map((node) => node.lastWords());
+        const outcome = await act({ cluster, awayMs, writeEveryMs }, fault);
+        const said = cluster.nodes.map((node) => node.logTail());
         assertOutcome({ ...outcome, said }, fault.expect);
-        for (const node of lab.nodes) assert.equal((await node.servers()).length, 1, node.id);
+        for (const node of cluster.nodes) assert.equal((await node.servers()).length, 1, node.id);
       },
     });
   }
   await test.step("a former primary rewinds with its logs outside the data directory", () =>
-    rewinds(lab));
+    rewinds(cluster));
   await test.step("xenon doctor fixes a server that has only the package's settings", async () => {
-    const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
-    const follower = lab.nodes.find((_, index) => statuses[index]?.role === "FOLLOWER");
-    assert.ok(follower !== undefined, await lab.sentences());
+    const statuses = await Promise.all(cluster.nodes.map((node) => node.status()));
+    const follower = cluster.nodes.find((_, index) => statuses[index]?.role === "FOLLOWER");
+    assert.ok(follower !== undefined, await cluster.describe());
     const whole = await doctor(follower);
     // The lab leaves the package's unit unchanged on each host.
     assert.deepEqual(whole.findings.map(({ name }) => name), Array(3).fill("unit_starts"));
@@ -78,55 +75,54 @@ await testWithHosts("typical hosts survive faults of the primary", async (test) 
       assert.ok(checked.includes(name));
     }
     await mendedByDoctor(follower);
-    assert.ok(await lab.whole(wholeMs), await lab.sentences());
+    await cluster.waitHealthy();
   });
-}, await whyNoOrdinaryHosts());
+}, await whyNoPackagedHosts());
 
-async function rewinds(lab: OrdinaryLab): Promise<void> {
-  assert.ok(await lab.whole(wholeMs), await lab.sentences());
-  const former = await lab.leader(wholeMs);
+async function rewinds(cluster: NamespaceCluster<PackagedNode>): Promise<void> {
+  const former = await cluster.waitHealthy();
   // The unit then leaves the next start to the agent, as with Restart=no.
-  await former.ordinary.must(["touch", "/run/mysql.stopped"]);
-  const gtid = await crashWhileCommitting(lab, former);
-  assert.ok(await lab.whole(wholeMs), `${await lab.sentences()}\n${former.lastWords()}`);
+  await former.system.must(["touch", "/run/mysql.stopped"]);
+  const gtid = await crashWhileCommitting(cluster, former);
+  await cluster.waitHealthy();
   assert.match(
-    (await former.xenon(["mysql", "takenback"], commandMs)).stdoutTail,
+    (await former.xenon(["mysql", "takenback"])).stdoutTail,
     new RegExp(gtid),
   );
 
   const wrong = "/etc/mysql/mysql.conf.d/zzz.cnf";
-  former.ordinary.write(wrong, "[mysqld]\nlog_bin = /var/db/other\n");
+  former.system.write(wrong, "[mysqld]\nlog_bin = /var/db/other\n");
   const found = await complaints(former, "name");
-  Deno.removeSync(former.ordinary.path(wrong));
+  Deno.removeSync(former.system.path(wrong));
   assert.ok(found.includes("rewind"), found.join());
 }
 
 /** Removes the manual's settings, and checks that `--fix` restores the required ones. */
-async function mendedByDoctor(node: OrdinaryNode): Promise<void> {
-  Deno.removeSync(node.ordinary.path(ownOptionFile));
+async function mendedByDoctor(node: PackagedNode): Promise<void> {
+  Deno.removeSync(node.system.path(ownOptionFile));
   await restartServer(node);
   const packaged = await complaints(node);
-  for (const name of ["bind_address", "server_id", "skip_name_resolve", "sync_relay_log"]) {
+  for (const name of ["bind_address", "server_id", "skip_name_resolve"]) {
     assert.ok(packaged.includes(name), packaged.join());
   }
-  const corrected = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
+  const corrected = await node.xenon(["doctor", "--fix", "--yes"]);
   assert.match(corrected.stderrTail, /\/etc\/mysql\/mysql\.conf\.d\/zz-xenon\.cnf/);
-  const again = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
+  const again = await node.xenon(["doctor", "--fix", "--yes"]);
   assert.equal(again.stderrTail, "", "there is nothing left to write");
   await restartServer(node);
   assert.deepEqual(await complaints(node), ["mysql"]);
 }
 
-async function restartServer(node: OrdinaryNode): Promise<void> {
+async function restartServer(node: PackagedNode): Promise<void> {
   for (const verb of ["shutdown", "start"]) {
-    const result = await node.xenon(["mysql", verb], wholeMs);
-    assert.ok(succeeded(result), describeResult(result) + node.lastWords());
+    const result = await node.xenon(["mysql", verb]);
+    assert.ok(succeeded(result), describeResult(result) + node.logTail());
   }
 }
 
 /** The subject of each finding on this host. */
 async function complaints(
-  node: OrdinaryNode,
+  node: PackagedNode,
   key: "about" | "name" = "about",
 ): Promise<readonly string[]> {
   return (await doctor(node, "--here")).findings.map((finding) => finding[key]);
@@ -135,9 +131,9 @@ async function complaints(
 type Named = readonly { readonly name: string; readonly about: string }[];
 
 async function doctor(
-  node: OrdinaryNode,
+  node: PackagedNode,
   ...words: readonly string[]
 ): Promise<{ readonly findings: Named; readonly checks: Named }> {
   const command = ["doctor", "-o", "json", "--timeout", "30", ...words];
-  return JSON.parse((await node.xenon(command, commandMs)).stdoutTail);
+  return JSON.parse((await node.xenon(command)).stdoutTail);
 }

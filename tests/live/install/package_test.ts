@@ -5,21 +5,24 @@
  * XENON_ROOT names the root directory of another system to test on; see `make try-deb`.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
-import { findMysqld, TemporaryDirectory } from "../support/lab.ts";
-import { accounts } from "../support/ordinary_data.ts";
-import { documentedOptions, ownOptionFile, packagedFiles } from "../support/ordinary_files.ts";
-import { furnish } from "../support/ordinary_host.ts";
-import { unpackedBeside } from "../support/ordinary_lab.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { accounts } from "../../../lab/hosts/packaged_data.ts";
+import {
+  documentedOptions,
+  ownOptionFile,
+  packagedFiles,
+} from "../../../lab/hosts/packaged_files.ts";
+import { furnish, unpackedBeside } from "../../../lab/hosts/packaged_host.ts";
 import { rollBack, upgradeAgain, whyNoRollback } from "./rollback.ts";
 import { address, SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 
 const built = new URL("../../../dist/xenon.deb", import.meta.url).pathname;
 const builtForRedHat = new URL("../../../dist/xenon.rpm", import.meta.url).pathname;
 const repackMs = 60_000;
-const patienceMs = 60_000;
 
 /** The settings of Debian's unit. */
 const mysqlUnit = `[Unit]
@@ -92,34 +95,30 @@ async function configure(host: SystemdHost): Promise<void> {
     xenon ping`);
   await host.must("xenon cluster add 10.99.0.1 --alone --wait --timeout 60");
   await takesWrites(host);
-  const said = await poll(patienceMs, async () => {
-    return /^Leading term/.test(await property(host, "xenon", "StatusText")) || null;
-  });
-  assert.ok(said, await property(host, "xenon", "StatusText"));
+  await waitFor(async () => {
+    return /^Leading term/.test(await property(host, "xenon", "StatusText"));
+  }, async () => await property(host, "xenon", "StatusText"));
 }
 
 async function supervise(host: SystemdHost): Promise<void> {
   for (const signal of ["STOP", "KILL"]) {
     const agent = await mainPid(host, "xenon");
     await host.must(`kill -${signal} ${agent}`);
-    const next = await poll(patienceMs, async () => {
+    await waitFor(async () => {
       const pid = await mainPid(host, "xenon");
       return pid !== 0 && pid !== agent && await state(host) === "active" ? pid : null;
-    });
-    assert.ok(next, `after SIG${signal}`);
+    }, () => `after SIG${signal}`);
   }
   await host.must("kill -TERM $(systemctl show --property=MainPID --value xenon)");
-  const ended = await poll(patienceMs, async () => await state(host) === "inactive" || null);
-  assert.ok(ended, await state(host));
+  await waitFor(async () => await state(host) === "inactive", async () => await state(host));
   await host.must("systemctl start xenon");
 }
 
 async function rotate(host: SystemdHost): Promise<void> {
   await host.must("logrotate --force /etc/logrotate.d/xenon");
-  const reopened = await poll(patienceMs, async () => {
-    return succeeded(await host.run("test -e /var/log/xenon/xenon.log")) || null;
-  });
-  assert.ok(reopened, await host.must("ls -l /var/log/xenon"));
+  await waitFor(async () => {
+    return succeeded(await host.run("test -e /var/log/xenon/xenon.log"));
+  }, async () => await host.must("ls -l /var/log/xenon"));
 }
 
 async function upgrade(host: SystemdHost): Promise<void> {
@@ -148,8 +147,7 @@ async function stopAll(host: SystemdHost): Promise<void> {
     systemctl enable mysql
     systemctl start all.target
     systemctl stop all.target`);
-  const down = await poll(patienceMs, async () => await mainPid(host, "mysql") === 0 || null);
-  assert.ok(down, "MySQL still runs");
+  await waitFor(async () => await mainPid(host, "mysql") === 0, "MySQL still runs");
   const [agentAt, serverAt] = await Promise.all([
     property(host, "xenon", "InactiveEnterTimestampMonotonic"),
     property(host, "mysql", "ActiveExitTimestampMonotonic"),

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { assertSafe } from "../support/safety.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 import type { SystemdHost } from "./systemd_host.ts";
 
 const root = new URL("../../../", import.meta.url).pathname;

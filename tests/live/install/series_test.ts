@@ -3,12 +3,13 @@
  * switchover, rebuild, backup and restore.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { throttleCommits, throttleMicros } from "../../../mysql/plans/plan_throttle.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { switchOverTo } from "../support/agents_lab.ts";
-import { patienceMs, RebuildLab, uuidOf } from "../rebuild/rebuild_lab.ts";
+import { switchOverTo } from "../support/switchover.ts";
+import { assertRecovered, startUnderLoad, uuidOf } from "../rebuild/rebuild_jobs.ts";
 import { NewHost } from "../rebuild/rebuild_new_host.ts";
 import { type Series, testWithSeries } from "../support/series.ts";
 import { thoroughStep } from "../support/thorough.ts";
@@ -47,32 +48,32 @@ for (const series of ["8.0", "8.4", "5.7"] as const) {
     `a cluster of MySQL ${series}`,
     { series: [series] },
     async (test, [mysqld = ""]) => {
-      await using ward = await RebuildLab.open({ mysqld, serverLines: habits[series], everyMs });
-      await test.step("fails over", () => survive(ward, series));
-      await test.step("commits under the switchover throttle", () => commitBraked(ward));
-      await test.step("switches over", () => handOver(ward));
+      await using cluster = await startUnderLoad({ mysqld, serverLines: habits[series], everyMs });
+      await test.step("fails over", () => survive(cluster, series));
+      await test.step("commits under the switchover throttle", () => commitBraked(cluster));
+      await test.step("switches over", () => handOver(cluster));
       if (series === "5.7") {
-        await test.step("explains why it cannot rebuild a server", () => refuseCopies(ward));
+        await test.step("explains why it cannot rebuild a server", () => refuseCopies(cluster));
       } else {
-        await test.step("rebuilds a server", () => rebuild(ward));
-        await thoroughStep(test, "restores a backup on a new host", () => restore(ward));
+        await test.step("rebuilds a server", () => rebuild(cluster));
+        await thoroughStep(test, "restores a backup on a new host", () => restore(cluster));
       }
-      await ward.verdict();
+      await assertRecovered(cluster);
     },
   );
 }
 
-async function survive(ward: RebuildLab, series: Series): Promise<void> {
-  const { leader } = await ward.cast();
-  await ward.until(leader, ({ mysql }) => mysql.version.startsWith(series));
+async function survive(cluster: Cluster, series: Series): Promise<void> {
+  const { primary: leader } = await cluster.roles();
+  await leader.waitForStatus(({ mysql }) => mysql.version.startsWith(series));
   await leader.signalServer("SIGKILL");
-  assert.ok(await ward.lab.waitForLeader(patienceMs, [leader]), await ward.sentences());
+  await cluster.waitForPrimary({ except: leader });
   if (series === "5.7") await comeBack(leader);
 }
 
 /** There is no rewind before 8.0.17, so a diverged former primary needs a rebuild. */
-async function comeBack(former: LabNode): Promise<void> {
-  const role = await poll(patienceMs, async () => {
+async function comeBack(former: ClusterNode): Promise<void> {
+  const role = await waitFor(async () => {
     const status = await former.status();
     return status?.role === "INVALID" || status?.mysql.receiverRunning ? status.role : null;
   });
@@ -80,9 +81,9 @@ async function comeBack(former: LabNode): Promise<void> {
 }
 
 /** The agent removes a throttle that no switchover needs, so the commit follows immediately. */
-async function commitBraked(ward: RebuildLab): Promise<void> {
-  const { leader } = await ward.cast();
-  await using root = await leader.root(commitMs);
+async function commitBraked(cluster: Cluster): Promise<void> {
+  const { primary: leader } = await cluster.roles();
+  await using root = await leader.root();
   const braking = throttleCommits({ commitDelayMicros: 0 }, throttleMicros).map(({ sql }) => sql);
   for (const sql of [...braking, "CREATE DATABASE braked"]) {
     await root.query(sql, { deadlineMs: commitMs });
@@ -91,40 +92,39 @@ async function commitBraked(ward: RebuildLab): Promise<void> {
   assert.equal(databases.length, 1);
 }
 
-async function handOver(ward: RebuildLab): Promise<void> {
-  await switchOverTo(ward.lab, (await ward.cast()).joiner, patienceMs);
+async function handOver(cluster: Cluster): Promise<void> {
+  await switchOverTo(cluster, (await cluster.roles()).replica);
 }
 
-async function rebuild(ward: RebuildLab): Promise<void> {
-  const { joiner } = await ward.cast();
+async function rebuild(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   const before = await uuidOf(joiner);
-  const result = await ward.lab.xenon(joiner, ["mysql", "rebuildme"], long);
+  const result = await joiner.xenon(["mysql", "rebuildme"], long);
   assert.ok(succeeded(result), describeResult(result));
   assert.notEqual(await uuidOf(joiner), before);
 }
 
-async function restore(ward: RebuildLab): Promise<void> {
-  const { lab } = ward;
-  const { leader } = await ward.cast();
-  const directory = `${lab.directory}/backups`;
-  const taken = await lab.xenon(leader, ["mysql", "backup", `--to=${directory}`], long);
+async function restore(cluster: Cluster): Promise<void> {
+  const { primary: leader } = await cluster.roles();
+  const directory = `${cluster.directory}/backups`;
+  const taken = await leader.xenon(["mysql", "backup", `--to=${directory}`], long);
   assert.ok(succeeded(taken), describeResult(taken));
-  await using host = await NewHost.open(ward);
+  await using host = await NewHost.open(cluster);
   const { node } = host;
-  const restored = await lab.xenon(node, ["mysql", "restore", `--from=${directory}`], long);
+  const restored = await node.xenon(["mysql", "restore", `--from=${directory}`], long);
   assert.ok(succeeded(restored), describeResult(restored));
-  const added = await lab.xenon(leader, ["cluster", "add", node.id]);
+  const added = await leader.xenon(["cluster", "add", node.id]);
   assert.ok(succeeded(added), describeResult(added));
-  await ward.until(node, ({ role, mysql }) => role === "FOLLOWER" && mysql.receiverRunning);
-  const removed = await lab.xenon(leader, ["cluster", "remove", "--wait", node.id]);
+  await node.waitForStatus(({ role, mysql }) => role === "FOLLOWER" && mysql.receiverRunning);
+  const removed = await leader.xenon(["cluster", "remove", "--wait", node.id]);
   assert.ok(succeeded(removed), describeResult(removed));
 }
 
 /** CLONE came with 8.0.17, and xtrabackup needs ssh. */
-async function refuseCopies(ward: RebuildLab): Promise<void> {
-  const { joiner } = await ward.cast();
+async function refuseCopies(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   const before = await uuidOf(joiner);
-  const refused = await ward.lab.xenon(joiner, ["mysql", "rebuildme"], long);
+  const refused = await joiner.xenon(["mysql", "rebuildme"], long);
   assert.match(refused.stderrTail, /cloning requires MySQL 8\.0\.17 or later/);
   assert.equal(await uuidOf(joiner), before);
 }

@@ -1,10 +1,11 @@
 /** Upgrades MySQL in place under writes, node by node, as described in docs/maintenance.md. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import { assertRecovered, startUnderLoad } from "../rebuild/rebuild_jobs.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import { findMysqld } from "../support/lab.ts";
-import { patienceMs, RebuildLab } from "../rebuild/rebuild_lab.ts";
 import { testWithSeries } from "../support/series.ts";
 import { whyNotNow } from "../support/thorough.ts";
 
@@ -17,16 +18,16 @@ await testWithSeries(
   name,
   { series: ["8.0", "8.4"], later: whyNotNow },
   async (_, [mysqld = "", next = ""]) => {
-    await using ward = await RebuildLab.open({
+    await using cluster = await startUnderLoad({
       mysqld,
       edit: (config) => ownProgram(config, mysqld),
       // What a server missed during its upgrade is soon applied.
       everyMs: 500,
     });
-    await useNativePasswords(ward);
-    await upgrade(ward, next);
-    await upgrade(ward, await findMysqld());
-    await ward.verdict();
+    await useNativePasswords(cluster);
+    await upgrade(cluster, next);
+    await upgrade(cluster, await findMysqld());
+    await assertRecovered(cluster);
   },
 );
 
@@ -45,10 +46,10 @@ function install(directory: string, program: string): void {
 }
 
 /** The accounts that 8.0 creates with default_authentication_plugin=mysql_native_password. */
-async function useNativePasswords(ward: RebuildLab): Promise<void> {
-  const { leader } = await ward.cast();
-  const password = Deno.readTextFileSync(`${ward.lab.directory}/replication.password`).trim();
-  await using root = await leader.root(quick.deadlineMs);
+async function useNativePasswords(cluster: Cluster): Promise<void> {
+  const { primary: leader } = await cluster.roles();
+  const password = Deno.readTextFileSync(`${cluster.directory}/replication.password`).trim();
+  await using root = await leader.root();
   const rows = await root.query(
     "SELECT User AS user FROM mysql.user WHERE User LIKE 'repl%'",
     quick,
@@ -60,41 +61,39 @@ async function useNativePasswords(ward: RebuildLab): Promise<void> {
 }
 
 /** The replicas first, then the primary, whose stop causes a switchover. */
-async function upgrade(ward: RebuildLab, program: string): Promise<void> {
-  const { leader, joiner: first, other: second } = await ward.cast();
-  await upgradeOne(ward, first, program);
-  await says(ward, first, "newer_than_others");
-  const early = await ward.lab.xenon(first, ["raft", "trytoleader"]);
+async function upgrade(cluster: Cluster, program: string): Promise<void> {
+  const { primary: leader, replica: first, other: second } = await cluster.roles();
+  await upgradeOne(first, program);
+  await says(first, "newer_than_others");
+  const early = await first.xenon(["raft", "trytoleader"]);
   assert.match(early.stderrTail, new RegExp(`older servers would replicate.*upgrade ${second.id}`));
-  await upgradeOne(ward, second, program);
-  await says(ward, first, null);
+  await upgradeOne(second, program);
+  await says(first, null);
   // Otherwise writes would be blocked until they have caught up.
   for (const node of [first, second]) {
-    await ward.until(node, ({ mysql }) => mysql.secondsBehind === "0");
+    await node.waitForStatus(({ mysql }) => mysql.secondsBehind === "0");
   }
-  await upgradeOne(ward, leader, program);
-  await says(ward, leader, null);
-  assert.notEqual(await ward.lab.waitForLeader(patienceMs), leader);
+  await upgradeOne(leader, program);
+  await says(leader, null);
+  assert.notEqual(await cluster.waitForPrimary(), leader);
 }
 
-async function upgradeOne(ward: RebuildLab, node: LabNode, program: string): Promise<void> {
-  const stopped = await ward.lab.xenon(node, ["mysql", "shutdown"], long);
+async function upgradeOne(node: ClusterNode, program: string): Promise<void> {
+  const stopped = await node.xenon(["mysql", "shutdown"], long);
   assert.ok(succeeded(stopped), describeResult(stopped));
   install(node.sandbox.directory, program);
-  const started = await ward.lab.xenon(node, ["mysql", "start"], long);
+  const started = await node.xenon(["mysql", "start"], long);
   assert.ok(succeeded(started), describeResult(started));
   const { major, minor, patch } = await versionOf(program);
   const release = `${major}.${minor}.${patch}`;
-  await ward.until(
-    node,
-    ({ mysql }) => mysql.version.startsWith(release) && mysql.receiverRunning,
+  await node.waitForStatus(({ mysql }) =>
+    mysql.version.startsWith(release) && mysql.receiverRunning
   );
 }
 
 /** Waits until this is the node's only warning; with null, until it has none. */
-function says(ward: RebuildLab, node: LabNode, trouble: string | null): Promise<void> {
-  return ward.until(
-    node,
-    ({ troubles }) => troubles.map(({ name }) => name).join() === (trouble ?? ""),
+function says(node: ClusterNode, trouble: string | null): Promise<unknown> {
+  return node.waitForStatus(({ troubles }) =>
+    troubles.map(({ name }) => name).join() === (trouble ?? "")
   );
 }

@@ -5,13 +5,12 @@
  *     await using host = await SystemdHost.open("/", null);
  *     await host.must("systemctl start mysql");
  */
-import { poll } from "../../../lab/lab.ts";
+import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { newRunName } from "../support/hosts_sweep.ts";
+import { newRunName } from "../../../lab/hosts/cleanup.ts";
 import { whyMissing, whyNoNamespaces } from "../../programs.ts";
 
-const bootMs = 60_000;
 const commandMs = 120_000;
 const goneMs = 30_000;
 
@@ -107,7 +106,7 @@ export class SystemdHost implements AsyncDisposable {
       group,
       new Deno.Command("sh", { args, ...output }).spawn(),
     );
-    const state = await poll(bootMs, () => host.#look());
+    const state = await nullOnTimeout(waitFor(() => host.#look()));
     if (state === true) return host;
     await host[Symbol.asyncDispose]();
     throw new Error(`systemd does not come up on "${system}"`);
@@ -121,10 +120,10 @@ export class SystemdHost implements AsyncDisposable {
     }
     await this.#boot.status;
     // A control group can be removed once its last process has exited.
-    await poll(goneMs, async () => {
+    await waitFor(async () => {
       const words = ["find", this.#group, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";"];
       await run(words, { deadlineMs: goneMs });
-      return succeeded(await run(["test", "!", "-e", this.#group], { deadlineMs: goneMs })) || null;
+      return succeeded(await run(["test", "!", "-e", this.#group], { deadlineMs: goneMs }));
     });
     this.#directory[Symbol.dispose]();
   }

@@ -3,21 +3,19 @@
  * first has the package's unit name and drop-in, the others get theirs from `xenon doctor --fix`.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { nodeConfigText } from "../../../lab/node_config.ts";
 import { stopHookText } from "../../../agent/checks/stop_hook.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { sandboxOptionFile } from "../../../lab/sandbox_options.ts";
-import { findMysqld } from "../support/lab.ts";
-import { furnish } from "../support/ordinary_host.ts";
-import { unpackedBeside } from "../support/ordinary_lab.ts";
-import { assertSafe } from "../support/safety.ts";
+import { furnish, unpackedBeside } from "../../../lab/hosts/packaged_host.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 import { skippable } from "../../programs.ts";
 
 const built = new URL("../../../dist/xenon.deb", import.meta.url).pathname;
-const patienceMs = 120_000;
 
 const members = ["mysql", "db2", "db3"].map((unit, index) => {
   const config = `/etc/xenon/${index === 0 ? "xenon" : unit}.toml`;
@@ -148,11 +146,10 @@ async function switchedFrom(host: SystemdHost, former: Member): Promise<Member> 
 
 async function makePrimary(host: SystemdHost, { xenon, client }: Member): Promise<void> {
   await host.must(`${xenon} cluster status --wait --timeout 100`);
-  const writable = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     await host.run(`${xenon} raft trytoleader`);
-    return await host.must(`${client} -e 'SELECT @@read_only'`) === "0" || null;
-  });
-  assert.ok(writable, (await host.run(`${xenon} cluster status`)).stdoutTail);
+    return await host.must(`${client} -e 'SELECT @@read_only'`) === "0";
+  }, async () => (await host.run(`${xenon} cluster status`)).stdoutTail);
   await host.must(`${xenon} cluster status --wait --timeout 100`);
 }
 
@@ -193,7 +190,7 @@ async function install(host: SystemdHost): Promise<void> {
         replicationPasswordFile: "/etc/xenon/repl",
         secretFile: "/etc/xenon/secret",
         logFile: `${directory}.log`,
-        timing: "guide",
+        timing: "standard",
       }).replace('passwd-file = ""', `service = "${unit}"`),
     };
     for (const [path, text] of Object.entries(files)) Deno.writeTextFileSync(host.path(path), text);

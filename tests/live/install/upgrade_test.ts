@@ -3,21 +3,21 @@
  * between old and new agents, and the leader last.
  */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { Ledger } from "../../../lab/ledger.ts";
-import { Locator } from "../../../lab/locator.ts";
-import { Workload } from "../../../lab/workload.ts";
+import { program } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
-import { assertNothingLost, openAgents, statusLines } from "../support/agents_lab.ts";
-import { program, TemporaryDirectory } from "../support/lab.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
 import { createApiClient } from "../../../agent/api/client.ts";
 
 /** Installations of these releases must keep working with every later version. */
 const releases = {
   "0.1.0": "4012f69513f9454259482b0fd72c1c1e83eef3fe",
   "0.2.0": "16c213c7f018a028438e5de5b503e042b3e9a4fc",
+  "0.3.0": "0ab5bc6851746caf2307fa34dfee25d3be1e8a8e",
 };
 const root = new URL("../../../", import.meta.url).pathname;
 const gitMs = 30_000;
@@ -40,75 +40,68 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
   using directory = new TemporaryDirectory();
   const old = await releasedProgram(directory.path, commit);
   // Version 0.1.0 does not raise its CPU priority, so beside other tests it misses short timeouts.
-  await using lab = await openAgents(patienceMs, { program: old, timing: "guide" });
-  const ledger = new Ledger();
-  await using locator = new Locator(lab.nodes.map(({ id }) => id));
-  locator.start();
-  await using workload = new Workload({
-    locator,
-    ledger,
-    account: lab.account,
-    writers: 4,
-    everyMs: 50,
+  await using cluster = await startCluster({
+    program: old,
+    timing: "guide",
+    // Configs from radondb/xenon log in over TCP. All other tests use the socket, as init does.
+    edit: (config) => config.replace(/^socket = .*\n/m, ""),
+    serverLines: ["skip_name_resolve=OFF"],
   });
-  workload.start();
-  const before = await listOf(lab);
-  const leader = await openLeader(lab);
-  const [first, second] = lab.nodes.filter((node) => node !== leader);
+  await using workload = cluster.startWorkload({ writers: 4, everyMs: 50 });
+  const before = await listOf(cluster);
+  const leader = await cluster.waitForPrimary();
+  const [first, second] = cluster.nodes.filter((node) => node !== leader);
   assert.ok(first !== undefined && second !== undefined);
 
   await test.step("a follower is upgraded without disruption", async () => {
-    await replaceAgent(lab, first, program);
-    await assertStillLeads(lab, leader);
-    await writesGoOn(ledger);
+    await replaceAgent(cluster, first, program);
+    await assertStillLeads(cluster, leader);
+    await workload.waitForWrites(10);
   });
 
   await test.step("a rollback and a second upgrade", async () => {
-    for (const one of [old, program]) await replaceAgent(lab, first, one);
-    await assertStillLeads(lab, leader);
-    await writesGoOn(ledger);
+    for (const one of [old, program]) await replaceAgent(cluster, first, one);
+    await assertStillLeads(cluster, leader);
+    await workload.waitForWrites(10);
   });
 
   await test.step("a failover between old agents and a new one", async () => {
     await leader.signalServer("SIGKILL");
-    assert.ok(await lab.waitForLeader(patienceMs, [leader]), await statusLines(lab));
-    await writesGoOn(ledger);
-    await corrected(lab, leader);
+    await cluster.waitForPrimary({ except: leader });
+    await workload.waitForWrites(10);
+    await corrected(cluster, leader);
   });
 
   await test.step("the other nodes, with the leader last", async () => {
-    const leading = await openLeader(lab);
+    const leading = await cluster.waitForPrimary();
     const rest = [second, leader].filter((node) => node !== leading);
-    for (const node of rest) await replaceAgent(lab, node, program);
-    await apiCoversAllMembers(lab, first);
-    if (leading !== first) await replaceAgent(lab, leading, program);
-    await writesGoOn(ledger);
+    for (const node of rest) await replaceAgent(cluster, node, program);
+    await apiCoversAllMembers(cluster, first);
+    if (leading !== first) await replaceAgent(cluster, leading, program);
+    await workload.waitForWrites(10);
   });
 
   await test.step("all agents are upgraded, the members are unchanged, and nothing is lost", async () => {
     await workload.stop();
-    assert.deepEqual(await listOf(lab), before);
-    await assertNothingLost(lab, ledger);
+    assert.deepEqual(await listOf(cluster), before);
+    await cluster.assertNothingLost();
   });
 }
 
 /** Two new agents are a quorum for tokens, and they answer for an old leader too. */
-async function apiCoversAllMembers(lab: Lab, node: LabNode): Promise<void> {
+async function apiCoversAllMembers(cluster: Cluster, node: ClusterNode): Promise<void> {
   const words = ["--config", node.configPath, "token", "create", "tool"];
   const created = await run([...program, ...words], { deadlineMs: patienceMs });
   assert.ok(succeeded(created), created.stderrTail);
   using api = createApiClient({ agent: `http://${node.id}`, token: created.stdoutTail });
   // The API leaves out a member that takes more than a second to answer.
-  const complete = await poll(patienceMs, async () => {
-    const cluster = await api.cluster();
-    return cluster.members.filter(({ answered }) => answered).length === 3 ? cluster : null;
+  const complete = await waitFor(async () => {
+    const view = await api.cluster();
+    return view.members.filter(({ answered }) => answered).length === 3 && view;
   });
   assert.equal(complete?.verdict.name, "writes_open");
-  for (const { id } of lab.nodes) {
-    const extra = await poll(
-      patienceMs,
-      async () => (await api.node({ node: id })).gtids?.extra ?? null,
-    );
+  for (const { id } of cluster.nodes) {
+    const extra = await waitFor(async () => (await api.node({ node: id })).gtids?.extra ?? null);
     assert.equal(extra, "");
   }
 }
@@ -129,37 +122,30 @@ async function releasedProgram(directory: string, commit: string): Promise<reado
 
 /** As the manual says: SIGTERM, the new program, and a healthy status before the next host. */
 async function replaceAgent(
-  lab: Lab,
-  node: LabNode,
+  cluster: Cluster,
+  node: ClusterNode,
   next: readonly string[],
 ): Promise<void> {
   const server = await node.serverProcess();
-  node.signalAgent("SIGTERM");
-  await node.agentGone();
+  await node.stopAgent("SIGTERM");
   await node.startAgent(next);
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  await cluster.waitHealthy();
   assert.equal((await node.serverProcess())?.incarnation, server?.incarnation);
 }
 
 /** A former primary may have unacknowledged commits, and is then rebuilt. */
-async function corrected(lab: Lab, former: LabNode): Promise<void> {
-  const role = await poll(patienceMs, async () => {
+async function corrected(cluster: Cluster, former: ClusterNode): Promise<void> {
+  const role = await waitFor(async () => {
     const status = await former.status();
     if (status?.role === "INVALID") return "INVALID";
     return status?.role === "FOLLOWER" && status.mysql.receiverRunning ? "FOLLOWER" : null;
   });
   if (role === "INVALID") await former.resetDataDirectory();
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  await cluster.waitHealthy();
 }
 
-async function openLeader(lab: Lab): Promise<LabNode> {
-  const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null, await statusLines(lab));
-  return leader;
-}
-
-async function assertStillLeads(lab: Lab, leader: LabNode): Promise<void> {
-  const current = await openLeader(lab);
+async function assertStillLeads(cluster: Cluster, leader: ClusterNode): Promise<void> {
+  const current = await cluster.waitForPrimary();
   const log = Deno.readTextFileSync(leader.logPath).split("\n").slice(-25).join("\n");
   assert.ok(
     current === leader,
@@ -167,19 +153,11 @@ async function assertStillLeads(lab: Lab, leader: LabNode): Promise<void> {
   );
 }
 
-async function writesGoOn(ledger: Ledger): Promise<void> {
-  const since = ledger.acknowledged.length;
-  const grown = await poll(patienceMs, () => {
-    return Promise.resolve(ledger.acknowledged.length > since + 10 ? true : null);
-  });
-  assert.ok(grown, "writes are acknowledged again");
-}
-
 /** Each node's view of the cluster: its UUID, the member list version and the voters. */
-async function listOf(lab: Lab) {
-  return await Promise.all(lab.nodes.map(async (node) => {
+async function listOf(cluster: Cluster) {
+  return await Promise.all(cluster.nodes.map(async (node) => {
     // On a busy machine one answer may be late.
-    const status = await poll(patienceMs, () => node.status());
+    const status = await waitFor(() => node.status());
     return [status?.cluster, status?.epoch, status?.voters];
   }));
 }

@@ -1,21 +1,25 @@
 /** Bootstraps that a node refuses, and concurrent bootstraps. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { type Listener, serveHttp } from "../../../agent/http/server.ts";
 import { readSecretFile } from "../../../agent/credentials/secrets.ts";
 import { createHandler } from "../../../agent/rpc/handler.ts";
 import { RpcError } from "../../../agent/rpc/wire_rpc.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { Ward, type WardNode } from "../support/bad_input_lab.ts";
 
 Deno.test("a bootstrap that one node refuses leaves no node reserved", async () => {
-  await using ward = new Ward();
-  const [founder, fresh] = await Promise.all([ward.start(), ward.start({ witness: true })]);
-  await founder.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
+  await using cluster = await startCluster({ size: 0 });
+  const [founder, fresh] = await Promise.all([
+    cluster.startNode(),
+    cluster.startNode({ witness: true }),
+  ]);
+  await founder.waitForStatus((status) => !status.sentence.includes("; MySQL is "));
   const before = [founder.state(), fresh.state()].map(foundingOf);
-  const unwilling = await startUnwilling(ward.directory);
+  const unwilling = await startUnwilling(cluster.directory);
   const id = `127.0.0.1:${unwilling.endpoint.port}`;
   try {
-    const result = await founder.xenon("cluster", "add", `${fresh.id},${id}`);
+    const result = await founder.xenon(["cluster", "add", `${fresh.id},${id}`]);
     assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
     assert.match(result.stderrTail, new RegExp(`Nothing was changed: ${id}: not today`));
   } finally {
@@ -26,23 +30,27 @@ Deno.test("a bootstrap that one node refuses leaves no node reserved", async () 
 });
 
 Deno.test("the same command on three nodes at once creates one cluster", async () => {
-  await using ward = new Ward();
-  const nodes = await Promise.all([ward.start(), ward.start(), ward.start({ witness: true })]);
+  await using cluster = await startCluster({ size: 0 });
+  const nodes = await Promise.all([
+    cluster.startNode(),
+    cluster.startNode(),
+    cluster.startNode({ witness: true }),
+  ]);
   for (const node of nodes) {
-    await node.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
+    await node.waitForStatus((status) => !status.sentence.includes("; MySQL is "));
   }
   const list = nodes.map(({ id }) => id).join(",");
-  const results = await Promise.all(nodes.map((node) => node.xenon("cluster", "add", list)));
+  const results = await Promise.all(nodes.map((node) => node.xenon(["cluster", "add", list])));
   for (const result of results) assert.ok(succeeded(result), result.stderrTail);
   const clusters = nodes.map((node) => JSON.parse(node.state()).payload.durable.membership.cluster);
   assert.equal(new Set(clusters).size, 1, clusters.join());
 });
 
-async function foundWithout(founder: WardNode, fresh: WardNode): Promise<void> {
-  const result = await founder.xenon("cluster", "add", fresh.id);
+async function foundWithout(founder: ClusterNode, fresh: ClusterNode): Promise<void> {
+  const result = await founder.xenon(["cluster", "add", fresh.id]);
   assert.match(result.stdoutTail, /^Bootstrapped cluster /, describeResult(result));
-  await founder.until((status) => status?.role === "LEADER");
-  await fresh.until((status) => status?.leader === founder.id);
+  await founder.waitForStatus((status) => status.role === "LEADER");
+  await fresh.waitForStatus((status) => status.leader === founder.id);
 }
 
 function foundingOf(state: string): unknown {

@@ -1,96 +1,105 @@
 /** Idle and disabled nodes on real servers: which nodes vote, acknowledge and lead. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
-import { Ward, type WardNode } from "../support/bad_input_lab.ts";
 
 const leadMs = 30_000;
 const statementMs = 20_000;
 
 Deno.test("an idle node replicates and never acknowledges until it is made a voter", async () => {
-  await using ward = new Ward();
+  await using cluster = await startCluster({ size: 0 });
   const superIdle = (config: string) => config.replace("[raft]", "[raft]\nsuper-idle = true");
   const [one, two, spare, stayer] = await Promise.all([
-    ward.start(),
-    ward.start(),
-    ward.start(),
-    ward.start({ edit: superIdle }),
+    cluster.startNode(),
+    cluster.startNode(),
+    cluster.startNode(),
+    cluster.startNode({ edit: superIdle }),
   ]);
-  await refused(one.xenon("cluster", "addidle", spare.id), /is not in a cluster/);
+  await refused(one.xenon(["cluster", "addidle", spare.id]), /is not in a cluster/);
   await allSeen([one, two, spare, stayer]);
-  await refused(one.xenon("cluster", "add", `${two.id},${stayer.id}`), /cannot vote/);
-  await done(one.xenon("cluster", "add", two.id));
+  await refused(one.xenon(["cluster", "add", `${two.id},${stayer.id}`]), /cannot vote/);
+  await done(one.xenon(["cluster", "add", two.id]));
   const leader = await leading([one, two]);
 
-  const added = await done(leader.xenon("cluster", "addidle", `${spare.id},${stayer.id}`));
+  const added = await done(leader.xenon(["cluster", "addidle", `${spare.id},${stayer.id}`]));
   assert.match(added, new RegExp(`${spare.id} joined as idle`));
   assert.match(added, /Member list 3 is stored on /);
-  for (const node of [spare, stayer]) await node.until((status) => status?.role === "IDLE");
+  for (const node of [spare, stayer]) await node.waitForStatus((status) => status.role === "IDLE");
   await write(leader, "CREATE DATABASE of_two");
-  await spare.until((status) =>
-    status?.mysql.receiverRunning === true && !status.mysql.semiSync.replica
+  await spare.waitForStatus((status) =>
+    status.mysql.receiverRunning === true && !status.mysql.semiSync.replica
   );
-  await leader.until((status) => status?.quorum.n === 2 && status.idle.length === 2);
-  await refused(leader.xenon("cluster", "add", stayer.id), /super-idle = true/);
+  await leader.waitForStatus((status) => status.quorum.n === 2 && status.idle.length === 2);
+  await refused(leader.xenon(["cluster", "add", stayer.id]), /super-idle = true/);
   await refused(
-    leader.xenon("cluster", "removeidle", two.id === leader.id ? one.id : two.id),
+    leader.xenon(["cluster", "removeidle", two.id === leader.id ? one.id : two.id]),
     /vo/,
   );
 
-  await done(leader.xenon("cluster", "add", spare.id));
-  await leader.until((status) => status?.quorum.n === 3 && status.quorum.k === 1);
-  await spare.until((status) => status?.role === "FOLLOWER" && status.mysql.semiSync.replica);
+  await done(leader.xenon(["cluster", "add", spare.id]));
+  await leader.waitForStatus((status) => status.quorum.n === 3 && status.quorum.k === 1);
+  await spare.waitForStatus((status) =>
+    status.role === "FOLLOWER" && status.mysql.semiSync.replica
+  );
   await write(leader, "CREATE DATABASE of_three");
-  await done(leader.xenon("cluster", "removeidle", stayer.id));
-  await leader.until((status) => status?.members.length === 3);
+  await done(leader.xenon(["cluster", "removeidle", stayer.id]));
+  await leader.waitForStatus((status) => status.members.length === 3);
 });
 
 Deno.test("a disabled node neither votes nor acknowledges, and a leader switches over first", async () => {
-  await using ward = new Ward();
-  const nodes = await Promise.all([ward.start(), ward.start(), ward.start()]);
+  await using cluster = await startCluster({ size: 0 });
+  const nodes = await Promise.all([cluster.startNode(), cluster.startNode(), cluster.startNode()]);
   const [one, two, three] = nodes;
   await allSeen(nodes);
-  await done(one.xenon("cluster", "add", `${two.id},${three.id}`));
+  await done(one.xenon(["cluster", "add", `${two.id},${three.id}`]));
   const first = await leading(nodes);
   // A new primary has no switchover candidate until the others replicate from it.
   for (const node of nodes.filter((node) => node !== first)) {
-    await node.until((status) => status?.role === "FOLLOWER" && status.mysql.receiverRunning);
+    await node.waitForStatus((status) =>
+      status.role === "FOLLOWER" && status.mysql.receiverRunning
+    );
   }
-  await first.until((status) => status?.margin.losses === 1);
+  await first.waitForStatus((status) => status.margin.losses === 1);
 
-  const said = await done(first.xenon("raft", "disable"));
+  const said = await done(first.xenon(["raft", "disable"]));
   assert.match(said, /^Disabled until "xenon raft enable"/);
   assert.match(said, /The cluster still has 3 voters/);
   const second = await leading(nodes.filter((node) => node !== first));
-  await first.until((status) => status?.role === "IDLE" && !status.mysql.semiSync.replica);
-  await second.until((status) => status?.margin.losses === 0 && status.quorum.n === 3);
+  await first.waitForStatus((status) => status.role === "IDLE" && !status.mysql.semiSync.replica);
+  await second.waitForStatus((status) => status.margin.losses === 0 && status.quorum.n === 3);
   await write(second, "CREATE DATABASE without_the_first");
 
   // The node stays disabled across an agent restart and a leader change.
-  await first.endAgent();
+  await first.stopAgent("SIGKILL");
   await first.startAgent();
-  await first.until((status) => status?.role === "IDLE" && status.leader === second.id);
-  await done(first.xenon("raft", "enable"));
-  await first.until((status) => status?.role === "FOLLOWER" && status.mysql.semiSync.replica);
-  await second.until((status) => status?.margin.losses === 1);
+  await first.waitForAgent();
+  await first.waitForStatus((status) => status.role === "IDLE" && status.leader === second.id);
+  await done(first.xenon(["raft", "enable"]));
+  await first.waitForStatus((status) =>
+    status.role === "FOLLOWER" && status.mysql.semiSync.replica
+  );
+  await second.waitForStatus((status) => status.margin.losses === 1);
   await lead(first);
   await write(first, "CREATE DATABASE of_all");
 
   // A harmless errant transaction does not keep a replica from becoming the primary.
-  await second.until((status) => status?.role === "FOLLOWER" && status.leader === first.id);
-  await done(second.xenon("config", "set", "--yes", "raft.reconcile-errant", "false"));
+  await second.waitForStatus((status) => status.role === "FOLLOWER" && status.leader === first.id);
+  await done(second.xenon(["config", "set", "--yes", "raft.reconcile-errant", "false"]));
   await write(second, "FLUSH TABLES");
-  await second.until(() => JSON.parse(second.state()).payload.memory.errantRecord.harmless !== "");
+  await second.waitForStatus(() =>
+    JSON.parse(second.state()).payload.memory.errantRecord.harmless !== ""
+  );
   await lead(second);
   await errantOf(second, (errant) => errant === "");
   await lead(first);
 });
 
 /** Switches over to this node. The others may still be connecting to the current primary. */
-async function lead(node: WardNode): Promise<void> {
+async function lead(node: ClusterNode): Promise<void> {
   const endsAt = performance.now() + leadMs;
   while (true) {
-    const result = await node.xenon("raft", "trytoleader");
+    const result = await node.xenon(["raft", "trytoleader"]);
     if (succeeded(result)) return;
     assert.ok(performance.now() < endsAt, describeResult(result));
     assert.match(result.stderrTail, /is not replicating from|has not yet received|is not complete/);
@@ -98,8 +107,8 @@ async function lead(node: WardNode): Promise<void> {
 }
 
 /** Waits until the node's state file has the expected errant transactions. */
-async function errantOf(node: WardNode, wanted: (errant: string) => boolean): Promise<void> {
-  await node.until(() => wanted(JSON.parse(node.state()).payload.memory.errant));
+async function errantOf(node: ClusterNode, wanted: (errant: string) => boolean): Promise<void> {
+  await node.waitForStatus(() => wanted(JSON.parse(node.state()).payload.memory.errant));
 }
 
 async function done(command: Promise<ProcessResult>): Promise<string> {
@@ -115,25 +124,25 @@ async function refused(command: Promise<ProcessResult>, because: RegExp): Promis
 }
 
 /** Waits until every agent has polled its server. */
-async function allSeen(nodes: readonly WardNode[]): Promise<void> {
+async function allSeen(nodes: readonly ClusterNode[]): Promise<void> {
   for (const node of nodes) {
-    await node.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
+    await node.waitForStatus((status) => !status.sentence.includes("; MySQL is "));
   }
 }
 
 /** The writable primary, once all these nodes agree on it. */
-async function leading(nodes: readonly WardNode[]): Promise<WardNode> {
+async function leading(nodes: readonly ClusterNode[]): Promise<ClusterNode> {
   const [any] = nodes;
   assert.ok(any !== undefined);
   const ids = nodes.map((node) => node.id);
-  const status = await any.until((seen) => ids.includes(seen?.leader ?? ""));
+  const status = await any.waitForStatus((seen) => ids.includes(seen.leader ?? ""));
   const leader = nodes.find((node) => node.id === status?.leader);
   assert.ok(leader !== undefined);
-  await leader.until((seen) => seen?.mysql.option === "READWRITE");
+  await leader.waitForStatus((seen) => seen.mysql.option === "READWRITE");
   return leader;
 }
 
-async function write(node: WardNode, sql: string): Promise<void> {
-  await using connection = await connectAsRoot(node.sandbox, statementMs);
+async function write(node: ClusterNode, sql: string): Promise<void> {
+  await using connection = await node.root();
   await connection.query(sql, { deadlineMs: statementMs });
 }

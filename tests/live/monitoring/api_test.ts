@@ -1,33 +1,34 @@
 /** The HTTP API, tokens and the audit log on a real cluster. */
 import assert from "node:assert/strict";
+import { program } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { AuditEntry } from "../../../agent/auth/wire_auth.ts";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { ApiError, type ClusterDocument, createApiClient, createClient } from "../../../mod.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
 import { Contract, send } from "./api_checks.ts";
-import { program } from "../support/lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 const patienceMs = 60_000;
 const limit = { deadlineMs: patienceMs };
 
 interface Scene {
-  readonly lab: Lab;
+  readonly cluster: Cluster;
   readonly contract: Contract;
   readonly viewer: string;
   readonly operator: string;
 }
 
 Deno.test("the API, tokens and the audit log work on every member", async (t) => {
-  await using lab = await openAgents(patienceMs);
-  const { primary, replica } = await rolesOf(lab);
+  await using cluster = await startCluster();
+  const { primary, replica } = await cluster.roles();
   const scene = {
-    lab,
+    cluster,
     contract: await Contract.of(replica.id),
-    viewer: await createToken(lab, primary, ["grafana"]),
-    operator: await createToken(lab, replica, ["alice", "--role", "operator"]),
+    viewer: await createToken(primary, ["grafana"]),
+    operator: await createToken(replica, ["alice", "--role", "operator"]),
   };
   await t.step("a viewer reads the whole cluster from any member", () => reads(scene));
   await t.step("roles and parameters are enforced", () => refusals(scene));
@@ -47,30 +48,19 @@ Deno.test("the API, tokens and the audit log work on every member", async (t) =>
   assert.deepEqual(scene.contract.untested, []);
 });
 
-async function rolesOf(lab: Lab) {
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-  const primary = await lab.waitForLeader(patienceMs);
-  const [replica, other] = lab.nodes.filter((node) => node !== primary);
-  assert.ok(primary && replica && other);
-  return { primary, replica, other };
+async function createToken(
+  node: ClusterNode,
+  words: readonly string[],
+): Promise<string> {
+  return (await node.xenonOk("token", "create", ...words)).trim();
 }
 
-async function xenon(lab: Lab, node: LabNode, words: readonly string[]): Promise<string> {
-  const result = await lab.xenon(node, words);
-  assert.ok(succeeded(result), result.stderrTail);
-  return result.stdoutTail;
-}
-
-async function createToken(lab: Lab, node: LabNode, words: readonly string[]): Promise<string> {
-  return (await xenon(lab, node, ["token", "create", ...words])).trim();
-}
-
-async function reads({ lab, contract, viewer: token }: Scene): Promise<void> {
-  const { primary, replica, other } = await rolesOf(lab);
+async function reads({ cluster, contract, viewer: token }: Scene): Promise<void> {
+  const { primary, replica, other } = await cluster.roles();
   const get = (path: string, { id: agent } = replica) =>
     contract.expect(200, { agent, path }, { token });
   await get("/samples");
-  for (const node of lab.nodes) {
+  for (const node of cluster.nodes) {
     assert.deepEqual(await get("/whoami", node), {
       name: "grafana",
       role: "viewer",
@@ -96,8 +86,8 @@ async function reads({ lab, contract, viewer: token }: Scene): Promise<void> {
   assert.deepEqual([differs("mysql.port"), differs("mysqld.sql_mode")], [true, false]);
 }
 
-async function refusals({ lab, contract, viewer, operator }: Scene): Promise<void> {
-  const { primary, replica: { id: agent } } = await rolesOf(lab);
+async function refusals({ cluster, contract, viewer, operator }: Scene): Promise<void> {
+  const { primary, replica: { id: agent } } = await cluster.roles();
   const post = (status: number, path: string, body: unknown) =>
     contract.expect(status, { agent, path }, { token: operator, body });
   await contract.expect(401, { agent, path: "/cluster" }, {});
@@ -129,11 +119,11 @@ async function refusals({ lab, contract, viewer, operator }: Scene): Promise<voi
   await post(200, "/rpc", { node: primary.id, method: "node.ping" });
   using impostor = createClient({ secret: operator });
   await assert.rejects(impostor.status(agent));
-  assert.equal(await lab.leader(), primary);
+  assert.equal(await cluster.primary(), primary);
 }
 
-async function actions({ lab, contract, operator: token }: Scene): Promise<void> {
-  const { primary, replica: { id: agent }, other } = await rolesOf(lab);
+async function actions({ cluster, contract, operator: token }: Scene): Promise<void> {
+  const { primary, replica: { id: agent }, other } = await cluster.roles();
   const post = (path: string, body: unknown) =>
     contract.expect(200, { agent, path }, { token, body });
   using client = createApiClient({ agent: `http://${agent}`, token });
@@ -147,13 +137,13 @@ async function actions({ lab, contract, operator: token }: Scene): Promise<void>
     (await client.switchover({ to: other.id, dryRun: true })).messages[0] ?? "",
     /^Dry run/,
   );
-  assert.equal(await lab.leader(), primary);
+  assert.equal(await cluster.primary(), primary);
   assert.match((await post("/switchover", { to: other.id })).messages[0], /^Switchover complete/);
-  assert.equal(await lab.leader(), other);
+  assert.equal(await cluster.primary(), other);
 }
 
-async function laptop({ lab, viewer, operator }: Scene): Promise<void> {
-  const { replica } = await rolesOf(lab);
+async function laptop({ cluster, viewer, operator }: Scene): Promise<void> {
+  const { replica } = await cluster.roles();
   const remote = (token: string, ...words: string[]) =>
     run([...program, ...words], {
       ...limit,
@@ -173,14 +163,14 @@ async function laptop({ lab, viewer, operator }: Scene): Promise<void> {
   }
 }
 
-async function hostileRow({ lab, viewer: token }: Scene): Promise<void> {
-  const { primary, replica } = await rolesOf(lab);
+async function hostileRow({ cluster, operator: token }: Scene): Promise<void> {
+  const { primary, replica } = await cluster.roles();
   const insert = "INSERT INTO crm.people VALUES (CONCAT('ann@example.com', CHAR(27), '[2J'))";
-  await using source = await primary.root(patienceMs);
+  await using source = await primary.root();
   await source.query("CREATE DATABASE crm", limit);
   await source.query("CREATE TABLE crm.people (mail VARCHAR(80) PRIMARY KEY)", limit);
-  await assertSameData(lab.nodes);
-  await using copy = await replica.root(patienceMs);
+  await assertSameData(cluster.nodes);
+  await using copy = await replica.root();
   // Without a binary log entry the agent sees no errant transaction, only the duplicate key.
   await copy.query("SET SESSION sql_log_bin = 0", limit);
   replica.signalAgent("SIGSTOP");
@@ -194,24 +184,24 @@ async function hostileRow({ lab, viewer: token }: Scene): Promise<void> {
   await source.query(insert, limit);
   const shown = async () =>
     (await send(primary.id, "/api/v1/cluster", { token })).text.includes("ann@example.com") || null;
-  assert.ok(await poll(patienceMs, shown), await statusLines(lab));
-  for (const { id } of lab.nodes) {
+  await cluster.waitFor(shown);
+  for (const { id } of cluster.nodes) {
     for (const path of ["/status", "/metrics", "/replica", "/primary", "/leader"]) {
       const { text } = await send(id, path);
-      assert.ok(!text.includes("ann@") && !text.includes(lab.directory), `${path}: ${text}`);
+      assert.ok(!text.includes("ann@") && !text.includes(cluster.directory), `${path}: ${text}`);
     }
   }
   for (
     const words of [["cluster", "status"], ["why"], ["why", "-o", "tsv"], ["why", "-o", "yaml"]]
   ) {
-    const { stdoutTail, stderrTail } = await lab.xenon(primary, words);
+    const { stdoutTail, stderrTail } = await primary.xenon(words);
     assert.match(stdoutTail, /ann@example\.com/);
     assert.ok(!(stdoutTail + stderrTail).includes("\u001b"), words.join(" "));
   }
 }
 
-async function rebuild({ lab, contract, operator: token }: Scene): Promise<void> {
-  const agent = (await lab.waitForLeader(patienceMs))?.id ?? "";
+async function rebuild({ cluster, contract, operator: token }: Scene): Promise<void> {
+  const agent = (await cluster.waitForPrimary()).id;
   const ask = (path: string, body?: unknown) =>
     contract.expect(200, { agent, path }, { token, body });
   const { members }: ClusterDocument = await ask("/cluster");
@@ -220,10 +210,14 @@ async function rebuild({ lab, contract, operator: token }: Scene): Promise<void>
   const checked = await ask("/rebuild", { node, dryRun: true });
   assert.equal(checked.ok, true, checked.messages.join("\n"));
   const ended = (number: number) =>
-    poll(3 * patienceMs, async () => {
-      const { job } = await ask(`/nodes/${node}/jobs/${number}`);
-      return job.state === "running" ? null : job;
-    });
+    waitFor(
+      async () => {
+        const { job } = await ask(`/nodes/${node}/jobs/${number}`);
+        return job.state === "running" ? null : job;
+      },
+      undefined,
+      3 * patienceMs,
+    );
   const canceled = (await ask("/rebuild", { node })).job.number;
   await ask(`/nodes/${node}/jobs/${canceled}/cancel`, {});
   assert.equal((await ended(canceled)).state, "canceled");
@@ -234,17 +228,17 @@ async function rebuild({ lab, contract, operator: token }: Scene): Promise<void>
       one.node === node && one.number === job.number
     ),
   );
-  await assertSameData(lab.nodes);
+  await assertSameData(cluster.nodes);
 }
 
-async function failover({ lab, contract, viewer }: Scene): Promise<void> {
-  const { primary, replica } = await rolesOf(lab);
+async function failover({ cluster, contract, viewer }: Scene): Promise<void> {
+  const { primary, replica } = await cluster.roles();
   using client = createApiClient({ agent: `http://${replica.id}`, token: viewer });
   const events = client.events({ signal: AbortSignal.timeout(patienceMs) });
   async function until(holds: (document: ClusterDocument) => boolean): Promise<void> {
     for (;;) {
       const { done, value } = await events.next();
-      assert.ok(!done, await statusLines(lab));
+      assert.ok(!done, await cluster.describe());
       contract.check("/events", 200, value);
       if (holds(value)) return;
     }
@@ -256,7 +250,7 @@ async function failover({ lab, contract, viewer }: Scene): Promise<void> {
     document.primary !== primary.id && document.verdict.name === "writes_open"
   );
   assert.match(
-    await xenon(lab, replica, ["token", "revoke", "grafana"]),
+    await replica.xenonOk("token", "revoke", "grafana"),
     /is revoked.*did not confirm/s,
   );
   await assert.rejects(
@@ -265,35 +259,33 @@ async function failover({ lab, contract, viewer }: Scene): Promise<void> {
   );
   await primary.agentGone();
   await primary.startAgent();
-  assert.ok(await poll(patienceMs, async () => await primary.healthy() || null));
-  for (const { id: agent } of [primary, ...lab.nodes]) {
+  await primary.waitForAgent();
+  for (const { id: agent } of [primary, ...cluster.nodes]) {
     await contract.expect(401, { agent, path: "/whoami" }, { token: viewer });
   }
 }
 
-async function backup({ lab, contract, operator: token }: Scene): Promise<void> {
-  const { replica } = await rolesOf(lab);
+async function backup({ cluster, contract, operator: token }: Scene): Promise<void> {
+  const { replica } = await cluster.roles();
   const ask = (path: string, body?: unknown) =>
     contract.expect(200, { agent: replica.id, path }, { token, body });
   assert.match((await ask("/backup", { dryRun: true })).messages[0], /No backup repository/);
   await contract.expect(409, { agent: replica.id, path: "/backup" }, { token, body: {} });
-  Deno.mkdirSync(`${lab.directory}/repository`, { mode: 0o700 });
+  Deno.mkdirSync(`${cluster.directory}/repository`, { mode: 0o700 });
   const section =
-    `\n[repository]\nurl = "${lab.directory}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
-  for (const node of lab.nodes) {
+    `\n[repository]\nurl = "${cluster.directory}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
+  for (const node of cluster.nodes) {
     Deno.writeTextFileSync(node.configPath, section, { append: true });
-    await xenon(lab, node, ["config", "reload"]);
+    await node.xenonOk("config", "reload");
   }
-  assert.ok(
-    await poll(patienceMs, async () => (await ask("/backup", { dryRun: true })).ok || null),
-  );
+  await waitFor(async () => (await ask("/backup", { dryRun: true })).ok);
   await ask("/backup", {});
   const stored = async () => (await ask("/backups")).repository.overview.backups[0] ?? null;
-  assert.ok(await poll(3 * patienceMs, stored), JSON.stringify(await ask("/jobs")));
+  await waitFor(stored, async () => JSON.stringify(await ask("/jobs")), 3 * patienceMs);
 }
 
-async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> {
-  const { primary, replica } = await rolesOf(lab);
+async function audit({ cluster, contract, viewer, operator }: Scene): Promise<void> {
+  const { primary, replica } = await cluster.roles();
   for (let count = 0; count < 200; count++) {
     await send(replica.id, "/api/v1/cluster", { token: "guess" });
   }
@@ -304,7 +296,7 @@ async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> 
   const guesses = entries.filter(({ error }) => error === "invalid token");
   assert.equal(guesses.reduce((sum, { count }) => sum + count, 0), 200);
   assert.ok(guesses.length <= 4);
-  const lines = await xenon(lab, primary, ["audit"]);
+  const lines = await primary.xenonOk("audit");
   for (
     const expected of [
       /cluster secret \(\S+.*\) {2}127\.0\.0\.1 {2}token\.create \{"name":"alice","role":"operator".* {2}ok/,
@@ -319,11 +311,11 @@ async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> 
     ]
   ) assert.match(lines, expected);
   assert.ok(
-    lab.nodes.some(({ logPath }) =>
+    cluster.nodes.some(({ logPath }) =>
       /Audit: token alice from 127\.0\.0\.1/.test(Deno.readTextFileSync(logPath))
     ),
   );
-  const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", lab.directory], {
+  const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", cluster.directory], {
     ...limit,
     stdin: `${viewer}\n${operator}\n`,
   });

@@ -1,27 +1,27 @@
 /** The web dashboard in Chromium, and the Grafana dashboard's queries in Prometheus, on a real cluster. */
 import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
-import type { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { succeeded } from "../../../lib/process.ts";
 import grafana from "../../../packaging/grafana/xenon.json" with { type: "json" };
 import { skippable, whyMissing } from "../../programs.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
 import { assertAccessible, launchBrowser, openPage } from "../support/browser.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { Prometheus, prometheusIsThere } from "../support/prometheus.ts";
-import { assertSameData } from "../support/safety.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 const timeoutMs = 60_000;
 const limit = { deadlineMs: timeoutMs };
 const hostile = `<img src=x onerror=alert(1)>`;
 
 interface Scene {
-  readonly lab: Lab;
+  readonly cluster: Cluster;
   readonly browser: Browser;
   /** Logged in as an operator, on the agent of `home`. */
   readonly page: Page;
-  readonly home: LabNode;
+  readonly home: ClusterNode;
   readonly errors: string[];
 }
 
@@ -33,15 +33,15 @@ Deno.test({
   async fn(t) {
     using repository = new TemporaryDirectory();
     const edit = (config: string) => `${config}[repository]\nurl = "${repository.path}"\n`;
-    await using lab = await openAgents(timeoutMs, { timing: "patient", edit });
+    await using cluster = await startCluster({ edit });
     await using monitor = prometheusIsThere
-      ? Prometheus.start(lab.nodes.map(({ id }) => id))
+      ? Prometheus.start(cluster.nodes.map(({ id }) => id))
       : null;
     await using browser = await launchBrowser();
-    const { replica: home } = await rolesOf(lab);
-    const link = await xenon(lab, home, "ui");
+    const { replica: home } = await rolesOf(cluster);
+    const link = await xenon(home, "ui");
     const errors: string[] = [];
-    const scene = { lab, browser, page: await openPage(browser, link, errors), home, errors };
+    const scene = { cluster, browser, page: await openPage(browser, link, errors), home, errors };
     await t.step("a login link works once", () => loginLink(scene, link));
     await t.step("a viewer has no buttons, and is refused anyway", () => viewer(scene));
     await t.step("a pause reason stays text", () => pause(scene));
@@ -62,16 +62,15 @@ Deno.test({
   },
 });
 
-async function xenon(lab: Lab, node: LabNode, ...args: string[]): Promise<string> {
-  const result = await lab.xenon(node, [...args, "--timeout", "30"]);
+async function xenon(node: ClusterNode, ...args: string[]): Promise<string> {
+  const result = await node.xenon([...args, "--timeout", "30"]);
   assert.ok(succeeded(result), result.stderrTail);
   return result.stdoutTail.trim();
 }
 
-async function rolesOf(lab: Lab, except?: LabNode) {
-  assert.ok(await lab.waitHealthy(timeoutMs), await statusLines(lab));
-  const primary = await lab.waitForLeader(timeoutMs);
-  const replica = lab.nodes.find((node) => node !== primary && node !== except);
+async function rolesOf(cluster: Cluster, except?: ClusterNode) {
+  const primary = await cluster.waitHealthy();
+  const replica = cluster.nodes.find((node) => node !== primary && node !== except);
   assert.ok(primary && replica);
   return { primary, replica };
 }
@@ -79,7 +78,7 @@ async function rolesOf(lab: Lab, except?: LabNode) {
 const heading = (page: Page, name: string | RegExp) =>
   page.getByRole("heading", { name }).waitFor();
 const tab = (page: Page, name: string) => page.getByRole("link", { name, exact: true }).click();
-const showsPrimary = (page: Page, { id }: LabNode) =>
+const showsPrimary = (page: Page, { id }: ClusterNode) =>
   page.locator(".node.primary.ok", { hasText: id }).waitFor();
 
 async function confirm(page: Page, name: string): Promise<void> {
@@ -90,9 +89,9 @@ async function confirm(page: Page, name: string): Promise<void> {
   await page.keyboard.press("Escape");
 }
 
-async function loginLink({ lab, browser, page, home, errors }: Scene, link: string) {
+async function loginLink({ cluster, browser, page, home, errors }: Scene, link: string) {
   await heading(page, "Healthy");
-  await showsPrimary(page, (await rolesOf(lab)).primary);
+  await showsPrimary(page, (await rolesOf(cluster)).primary);
   assert.equal(page.url(), `http://${home.id}/ui/#/`);
   await assertAccessible(page, "healthy");
   await using second = await openPage(browser, link, errors);
@@ -100,8 +99,8 @@ async function loginLink({ lab, browser, page, home, errors }: Scene, link: stri
   await assertAccessible(second, "login");
 }
 
-async function viewer({ lab, browser, home, errors }: Scene) {
-  const token = await xenon(lab, home, "token", "create", "wallboard");
+async function viewer({ browser, home, errors }: Scene) {
+  const token = await xenon(home, "token", "create", "wallboard");
   await using page = await openPage(browser, `http://${home.id}/`, errors);
   await page.getByLabel("access token").fill(token);
   await page.keyboard.press("Enter");
@@ -117,7 +116,7 @@ async function viewer({ lab, browser, home, errors }: Scene) {
     });
     assert.equal(reply.status(), 403, action);
   }
-  await xenon(lab, home, "token", "revoke", "wallboard");
+  await xenon(home, "token", "revoke", "wallboard");
   await page.getByText("its token was revoked").waitFor();
 }
 
@@ -145,31 +144,34 @@ async function backup({ page }: Scene) {
   await tab(page, "Overview");
 }
 
-async function switchover({ lab, page, home }: Scene) {
-  const { primary, replica } = await rolesOf(lab, home);
+async function switchover({ cluster, page, home }: Scene) {
+  const { primary, replica } = await rolesOf(cluster, home);
   await page.getByRole("button", { name: "Switch over" }).focus();
   await page.keyboard.press("Enter");
   await page.getByLabel("New primary").selectOption(replica.id);
   await page.getByText("Dry run passed").waitFor();
-  assert.equal(await lab.leader(), primary);
+  assert.equal(await cluster.primary(), primary);
   await assertAccessible(page, "switchover");
   await page.getByLabel("New primary").focus();
   for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
   await page.getByText("Done", { exact: true }).waitFor();
   await page.keyboard.press("Escape");
   await showsPrimary(page, replica);
-  assert.equal(await lab.leader(), replica);
-  assert.match(await xenon(lab, home, "audit"), /dashboard \S+ .*POST \/api\/v1\/switchover.* ok/);
+  assert.equal(await cluster.primary(), replica);
+  assert.match(
+    await xenon(home, "audit"),
+    /dashboard \S+ .*POST \/api\/v1\/switchover.* ok/,
+  );
 }
 
 /** A row that only the replica has makes its applier stop with the row's value in the error. */
-async function brokenReplica({ lab, page, home }: Scene) {
-  const { primary, replica } = await rolesOf(lab, home);
-  await using source = await primary.root(timeoutMs);
+async function brokenReplica({ cluster, page, home }: Scene) {
+  const { primary, replica } = await rolesOf(cluster, home);
+  await using source = await primary.root();
   await source.query("CREATE TABLE xenon_demo.names (name VARCHAR(60) PRIMARY KEY)", limit);
-  await assertSameData(lab.nodes);
+  await assertSameData(cluster.nodes);
   const insert = `INSERT INTO xenon_demo.names VALUES ('${hostile}')`;
-  await using local = await replica.root(timeoutMs);
+  await using local = await replica.root();
   await local.query("SET sql_log_bin = 0", limit);
   // The agent would make the server read-only again between the two statements.
   replica.signalAgent("SIGSTOP");
@@ -193,14 +195,13 @@ async function brokenReplica({ lab, page, home }: Scene) {
   await page.getByRole("progressbar").waitFor();
   await tab(page, "Overview");
   await heading(page, "Healthy");
-  await assertSameData(lab.nodes);
+  await assertSameData(cluster.nodes);
 }
 
-async function failover({ lab, page }: Scene) {
-  const { primary } = await rolesOf(lab);
+async function failover({ cluster, page }: Scene) {
+  const { primary } = await rolesOf(cluster);
   await primary.signalServer("SIGKILL");
-  const next = await lab.waitForLeader(timeoutMs, [primary]);
-  assert.ok(next);
+  const next = await cluster.waitForPrimary({ except: primary });
   await showsPrimary(page, next);
   await tab(page, "History");
   const change = page.locator("details[open]", { hasText: `Failover: ${primary.id} → ${next.id}` });
@@ -212,8 +213,8 @@ async function failover({ lab, page }: Scene) {
 }
 
 /** A frozen agent keeps the connection open, so only the missing updates reveal it. */
-async function stale({ lab, page, home }: Scene) {
-  const { replica: other } = await rolesOf(lab, home);
+async function stale({ cluster, page, home }: Scene) {
+  const { replica: other } = await rolesOf(cluster, home);
   home.signalAgent("SIGSTOP");
   try {
     await heading(page, /^Stale data/);

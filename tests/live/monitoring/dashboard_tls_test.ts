@@ -1,12 +1,10 @@
 /** The web dashboard in Chromium, on a cluster that requires mutual TLS between its agents. */
 import assert from "node:assert/strict";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { requireTls } from "../../../lab/tls.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { openAgents } from "../support/agents_lab.ts";
 import { launchBrowser, openPage } from "../support/browser.ts";
-
-const timeoutMs = 60_000;
 
 Deno.test({
   ...skippable("the dashboard works over TLS without a client certificate", whyMissing("chromium")),
@@ -14,11 +12,11 @@ Deno.test({
   sanitizeOps: false,
   sanitizeResources: false,
   async fn() {
-    await using lab = await openAgents(timeoutMs, { timing: "patient", prepare: requireTls() });
-    const primary = await lab.waitForLeader(timeoutMs);
-    const [home, next] = lab.nodes.filter((node) => node !== primary);
+    await using cluster = await startCluster({ prepare: requireTls() });
+    const primary = await cluster.waitForPrimary();
+    const [home, next] = cluster.nodes.filter((node) => node !== primary);
     assert.ok(home && next);
-    const link = await lab.xenon(home, ["ui"]);
+    const link = await home.xenon(["ui"]);
     assert.ok(succeeded(link), link.stderrTail);
     await using browser = await launchBrowser();
     const errors: string[] = [];

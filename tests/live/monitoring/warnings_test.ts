@@ -2,56 +2,55 @@
  * Clusters that replicate normally but would fail at the next failover get a warning in advance.
  */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
 
-/** A busy machine is slow. */
-const patienceMs = 60_000;
 const quick = { deadlineMs: 20_000 } as const;
 const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
 
 Deno.test("problems that would break the next failover are reported while the primary is up", async (test) => {
-  await using lab = await openAgents(patienceMs);
-  const leader = await lab.leader();
+  await using cluster = await startCluster();
+  const leader = await cluster.primary();
   assert.ok(leader !== null);
-  const [one, other] = lab.nodes.filter((node) => node !== leader);
+  const [one, other] = cluster.nodes.filter((node) => node !== leader);
   assert.ok(one !== undefined && other !== undefined);
   await changePassword(leader, one);
-  await run(one, "SET GLOBAL server_id = 1");
-  await run(leader, "SET GLOBAL server_id = 1");
+  await one.sql("SET GLOBAL server_id = 1");
+  await leader.sql("SET GLOBAL server_id = 1");
 
   await test.step("a dump loaded without binary logging, which blocks a switchover to nodes that lack it", async () => {
-    await run(leader, `SET GLOBAL gtid_purged = '+${dump}'`);
-    const sentence = await named(lab, leader, "transactions_out_of_reach");
+    await leader.sql(`SET GLOBAL gtid_purged = '+${dump}'`);
+    const sentence = await named(cluster, leader, "transactions_out_of_reach");
     assert.match(sentence, new RegExp(`can never get ${dump} .* rebuildme --from=${leader.id}`));
-    const result = await lab.xenon(other, ["raft", "trytoleader"]);
+    const result = await other.xenon(["raft", "trytoleader"]);
     assert.ok(!succeeded(result), describeResult(result));
     assert.match(describeResult(result), new RegExp(`${other.id} lacks ${dump}`));
   });
 
   await test.step("a duplicate server_id, before any receiver reconnects", async () => {
-    const sentence = await named(lab, one, "server_id_twice");
+    const sentence = await named(cluster, one, "server_id_twice");
     assert.match(sentence, /both have server_id 1: set a unique server_id/);
     assert.ok((await one.status())?.mysql.receiverRunning);
   });
 
   await test.step("a replica whose binary logs were reset", async () => {
-    await run(one, "RESET BINARY LOGS AND GTIDS");
-    assert.match(await named(lab, one, "history_forgotten"), /a reset removed those GTIDs/);
+    await one.sql("RESET BINARY LOGS AND GTIDS");
+    assert.match(await named(cluster, one, "history_forgotten"), /a reset removed those GTIDs/);
   });
 
   await test.step("a table created without binary logging stops the appliers", async () => {
     const unlogged = ["SET sql_log_bin = 0", "CREATE DATABASE shop", "CREATE TABLE shop.t (i INT)"];
-    await run(leader, ...unlogged);
-    await run(leader, "INSERT INTO shop.t VALUES (1)");
-    const sentence = await named(lab, other, "applier_stopped");
+    await leader.sql(...unlogged);
+    await leader.sql("INSERT INTO shop.t VALUES (1)");
+    const sentence = await named(cluster, other, "applier_stopped");
     assert.match(
       sentence,
       /\(1049: .*Unknown database 'shop'.*sql_log_bin=0.*xenon mysql rebuildme/,
     );
-    const margin = await poll(patienceMs, async () => {
+    const margin = await waitFor(async () => {
       const said = (await leader.status())?.margin;
       return said?.losses === 0 ? said.sentence : null;
     });
@@ -59,12 +58,12 @@ Deno.test("problems that would break the next failover are reported while the pr
   });
 
   await test.step("a password that fails for new logins while the receiver still runs", async () => {
-    const sentence = await named(lab, one, "replica_login_failed");
+    const sentence = await named(cluster, one, "replica_login_failed");
     assert.match(sentence, /refuses replication\.passwd of this node \(1045: Access denied/);
     assert.ok((await one.status())?.mysql.receiverRunning);
-    await run(one, "STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD");
+    await one.sql("STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD");
     assert.match(
-      await named(lab, one, "receiver_refused"),
+      await named(cluster, one, "receiver_refused"),
       /1045: Access denied.*replication\.passwd/,
     );
   });
@@ -78,23 +77,17 @@ Deno.test("problems that would break the next failover are reported while the pr
 });
 
 /** Changes this replica's password on the primary, without telling the replica's agent. */
-async function changePassword(leader: LabNode, node: LabNode): Promise<void> {
-  await using root = await node.root(patienceMs);
+async function changePassword(leader: ClusterNode, node: ClusterNode): Promise<void> {
+  await using root = await node.root();
   const [row] = await root.query("SHOW REPLICA STATUS", quick);
-  await run(leader, `ALTER USER '${row?.["Source_User"]}'@'%' IDENTIFIED BY 'another'`);
-}
-
-async function run(node: LabNode, ...statements: readonly string[]): Promise<void> {
-  await using root = await node.root(patienceMs);
-  for (const sql of statements) await root.query(sql, quick);
+  await leader.sql(`ALTER USER '${row?.["Source_User"]}'@'%' IDENTIFIED BY 'another'`);
 }
 
 /** Waits for this warning on the node, and returns its message. */
-async function named(lab: Lab, node: LabNode, name: string): Promise<string> {
-  const sentence = await poll(patienceMs, async () => {
+async function named(cluster: Cluster, node: ClusterNode, name: string): Promise<string> {
+  const sentence = await waitFor(async () => {
     const status = await node.status();
     return status?.troubles.find((trouble) => trouble.name === name)?.sentence ?? null;
-  });
-  assert.ok(sentence !== undefined, `${name} is not named:\n${await statusLines(lab)}`);
+  }, async () => `${name} is not named:\n${await cluster.describe()}`);
   return sentence;
 }

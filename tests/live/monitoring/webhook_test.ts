@@ -1,11 +1,8 @@
 /** Webhook notifications for leadership changes on real servers. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { WebhookEvent } from "../../../agent/webhooks/webhook_event.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-
-const leadMs = 60_000;
-const toldMs = 30_000;
 
 Deno.test("a receiver gets each change once, including one whose first delivery failed", async (t) => {
   const heard: WebhookEvent[] = [];
@@ -20,18 +17,16 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
   );
   const url = `http://127.0.0.1:${server.addr.port}/hook?token=s3cret`;
   const edit = (config: string) => `${config}\n[webhooks]\nurls = "${url}"\n`;
-  await using lab = await openAgents(leadMs, { edit });
+  await using cluster = await startCluster({ edit });
   const changed = (leader: string) =>
-    poll(toldMs, () =>
-      Promise.resolve(
-        heard.find((event) => event.type === "leader_changed" && event.leader === leader) ?? null,
-      ));
-  const first = await lab.waitForLeader(leadMs);
-  assert.ok(first !== null, await statusLines(lab));
+    waitFor(() =>
+      heard.find((event) => event.type === "leader_changed" && event.leader === leader) ?? null
+    );
+  const first = await cluster.waitForPrimary();
 
   await t.step("the bootstrap, and a test notification from every node", async () => {
     assert.equal((await changed(first.id))?.cause.name, "founding");
-    const { stdoutTail } = await lab.xenon(first, ["webhook", "test", "--all"]);
+    const { stdoutTail } = await first.xenon(["webhook", "test", "--all"]);
     assert.equal(stdoutTail.match(/ posted to http:\/\/127\.0\.0\.1:\d+$/gm)?.length, 3);
     assert.equal(heard.filter(({ type }) => type === "test").length, 3);
   });
@@ -39,16 +34,14 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
   await t.step("a failover, posted by a leader whose agent restarted meanwhile", async () => {
     works = false;
     await first.signalServer("SIGKILL");
-    const next = await lab.waitForLeader(leadMs, [first]);
-    assert.ok(next !== null, await statusLines(lab));
-    assert.ok(await lab.waitHealthy(leadMs), await statusLines(lab));
-    const said = await poll(toldMs, () => {
+    const next = await cluster.waitForPrimary({ except: first });
+    await cluster.waitHealthy();
+    const said = await waitFor(() => {
       const text = Deno.readTextFileSync(next.logPath);
-      return Promise.resolve(/Cannot post to .* it answers 503/.exec(text)?.[0] ?? null);
+      return /Cannot post to .* it answers 503/.exec(text)?.[0] ?? null;
     });
     assert.doesNotMatch(said ?? "s3cret", /s3cret/);
-    next.signalAgent("SIGKILL");
-    await next.agentGone();
+    await next.stopAgent("SIGKILL");
     works = true;
     await next.startAgent();
     const event = await changed(next.id);

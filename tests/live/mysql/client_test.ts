@@ -1,7 +1,7 @@
 /** `Connection` against a real server: results, errors and timeouts. */
 
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { Connection, killAndVerify } from "../../../mysql/client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../../mysql/client/client_error.ts";
 import { connectAsRoot, findFreePorts, openForWrites } from "../../../lab/sandbox.ts";
@@ -222,7 +222,7 @@ Deno.test("killAndVerify() kills a session or a statement and confirms it", asyn
 async function untilRunning(root: Connection, id: number): Promise<void> {
   const sql = "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = ? AND INFO LIKE '%SLEEP%'";
   const runs = async () => (await root.query(sql, { ...quick, values: [id] })).length > 0 || null;
-  assert.ok(await poll(patienceMs, runs), `Session ${id} does not run its statement`);
+  await waitFor(runs, () => `Session ${id} does not run its statement`);
 }
 
 /** Waits until every thread of a process is stopped. */

@@ -1,6 +1,7 @@
 /** `MysqlDatabase` against three real servers, through bootstrap, failover and switchover. */
 
 import assert from "node:assert/strict";
+import { waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { programName } from "../../../mysql/client/sessions.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
@@ -8,7 +9,6 @@ import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
-import { poll } from "../../../lab/lab.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
@@ -312,9 +312,7 @@ async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
     const process = await c.lab.sandbox.server.identify();
     assert.ok(process !== null);
     Deno.kill(process.pid, "SIGSTOP");
-    assert.ok(
-      await poll(20_000, () => Promise.resolve(checkProcess(process) === "stopped" || null)),
-    );
+    await waitFor(() => checkProcess(process) === "stopped");
     const [look, lookedMs] = await timed("poll a frozen server", () => c.database.poll(200));
     const [fenced, fencedMs] = await timed("fence a frozen one", () => c.database.fence(300));
     Deno.kill(process.pid, "SIGCONT");

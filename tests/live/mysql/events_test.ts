@@ -1,11 +1,10 @@
 /** Scheduled events on real servers run only on the primary. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
-const patienceMs = 60_000;
 const quick = { deadlineMs: 20_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
@@ -39,7 +38,7 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
       const round = await node.database.reconcilePrimary(wish, await node.facts());
       return round.settled ? round : null;
     };
-    const round = await poll(patienceMs, settled);
+    const round = await waitFor(settled);
     assert.ok(round !== null && round !== undefined);
     return round.because;
   };
@@ -73,14 +72,14 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
   await test.step("the former primary runs none of them as a replica", async () => {
     await a.followUntilSettled(b);
     const off = async () => (await states(a)).every((state) => state !== "ENABLED") || null;
-    assert.ok(await poll(patienceMs, off));
+    await waitFor(off);
   });
 });
 
 async function ran(root: Connection, name: string, server: number): Promise<void> {
   const sql = `SELECT 1 FROM shop.ran WHERE name = '${name}' AND server = ${server} LIMIT 1`;
   const found = async () => (await root.query(sql, quick))[0] ?? null;
-  assert.ok(await poll(patienceMs, found), `${name} never ran on ${server}`);
+  await waitFor(found, () => `${name} never ran on ${server}`);
 }
 
 async function states(node: DatabaseNode): Promise<readonly unknown[]> {

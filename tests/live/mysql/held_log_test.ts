@@ -1,9 +1,9 @@
 /** The server monitor when a real server's binary log is legitimately blocked for a long time. */
 import assert from "node:assert/strict";
+import { waitFor } from "../../../lab/wait.ts";
 import type { Database } from "../../../agent/ports.ts";
 import { createClock, pause } from "../../../lib/real_clock.ts";
 import { Watch } from "../../../agent/watch/watch.ts";
-import { poll } from "../../../lab/lab.ts";
 import type { ServerView } from "../../../raft/types.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
@@ -58,10 +58,10 @@ Deno.test("a server is not declared hung only because its binary log is blocked"
     await using third = await node.client();
     await run(third, ["SET GLOBAL rpl_semi_sync_source_enabled = OFF"]);
     await Promise.all([waiting, rotating]);
-    const free = await poll(slow.deadlineMs, () => {
-      return Promise.resolve(seen.last?.health === "alive" && seen.last.logEnd !== null || null);
-    });
-    assert.ok(free, "the binary log position is available again");
+    await waitFor(
+      () => seen.last?.health === "alive" && seen.last.logEnd !== null,
+      "the binary log position is available again",
+    );
     assert.deepEqual(seen.odd, []);
     assert.ok(lateMs > heldMs / 2, `the log was held for ${lateMs} ms only`);
     assert.equal(last?.health, "blocked");

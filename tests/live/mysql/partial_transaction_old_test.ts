@@ -1,11 +1,11 @@
 /** On MySQL 5.7, a partially received transaction must not block the stop of a parallel applier. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { killPartialAppliers } from "../../../mysql/replication/partial_transaction.ts";
 import { LabServer } from "../support/lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 
 /** Less than the minute for which STOP SLAVE would wait. */
@@ -34,13 +34,12 @@ await testWithSeries(name, { series: ["5.7"] }, async (_test, [mysqld]) => {
     "MASTER_USER = 'r', MASTER_PASSWORD = 'r', MASTER_AUTO_POSITION = 1",
     "START SLAVE",
   ]);
-  const waits = await poll(deadlineMs, async () => {
+  await waitFor(async () => {
     const sql = "SELECT 1 FROM information_schema.innodb_trx WHERE trx_rows_modified >= 30";
     // The table is refreshed only if it has not been read for 0.1 s.
     await run(atReplica, ["DO SLEEP(0.2)"]);
-    return (await atReplica.query(sql, { deadlineMs })).length > 0 || null;
-  });
-  assert.ok(waits, "the applier did not begin the transaction");
+    return (await atReplica.query(sql, { deadlineMs })).length > 0;
+  }, "the applier did not begin the transaction");
   await run(atReplica, ["STOP SLAVE IO_THREAD"]);
 
   const { version } = replica.sandbox;

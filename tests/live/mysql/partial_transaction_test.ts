@@ -1,11 +1,11 @@
 /** A partially received transaction must not block a promotion. */
 import assert from "node:assert/strict";
+import { waitFor } from "../../../lab/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
-import { poll } from "../../../lab/lab.ts";
 import { killPartialAppliers } from "../../../mysql/replication/partial_transaction.ts";
 import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
 import { LabServer } from "../support/lab.ts";
-import { assertSafe } from "../support/safety.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 
 /** A busy machine is slow. */
 const deadlineMs = 120_000;
@@ -73,7 +73,7 @@ async function sendHalf(source: Connection, replica: Connection): Promise<number
     const [row] = await replica.query(sql, { deadlineMs, values: [String(retrieved)] });
     if (Number(row?.whole) === 0) {
       const waits = async () => await openTransactions(replica) > 0 || null;
-      assert.ok(await poll(deadlineMs, waits), "the applier never started the transaction");
+      await waitFor(waits, "the applier never started the transaction");
       return sent;
     }
     await replica.query("START REPLICA IO_THREAD", { deadlineMs });

@@ -4,7 +4,8 @@
  */
 
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
@@ -17,7 +18,7 @@ import {
   livingProcess,
   type ServerProcess,
 } from "../../../mysql/server/server_process.ts";
-import { cacheDirectory, findMysqld, LabServer, TemporaryDirectory } from "../support/lab.ts";
+import { LabServer, TemporaryDirectory } from "../support/lab.ts";
 import { installServiceManager, serviceName } from "../support/service_manager.ts";
 import { skippable, whyNoNamespaces } from "../../programs.ts";
 
@@ -179,7 +180,7 @@ async function leavesAlone(
         return await connection.query(sql, { deadlineMs: startMs });
       },
     });
-  assert.ok(await poll(startMs, async () => (await ask()).kind === "server" || null));
+  await waitFor(async () => (await ask()).kind === "server");
   const settings = { mysqld, defaultsFile, pidFile, errorLog, ask };
   const server = new MysqlServer({ kind: "direct", ...settings });
   assert.equal(await server.identify(), null);
@@ -214,8 +215,8 @@ async function startContainer(
     await child.status;
     Deno.removeSync(image, { recursive: true });
   };
-  const works = () => Deno.readLinkSync(`/proc/${child.pid}/cwd`) === dataDirectory || null;
-  if (await poll(startMs, () => Promise.resolve(works())) === undefined) {
+  const works = () => Deno.readLinkSync(`/proc/${child.pid}/cwd`) === dataDirectory;
+  if (!await nullOnTimeout(waitFor(works))) {
     await remove();
     throw new Error("The server of the container does not start");
   }

@@ -1,5 +1,5 @@
 /** Pauses a clone, because a small one finishes before a test could disturb it. */
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { argumentsOf } from "../../../mysql/server/server_process.ts";
 
 /**
@@ -21,15 +21,18 @@ export function holdCopy(
 export async function holdCopyBelow(directory: string, patienceMs: number): Promise<() => void> {
   const isOption = (word: string) =>
     word.startsWith(`--defaults-file=${directory}/`) && word.endsWith("/scratch.cnf");
-  const pid = await poll(patienceMs, () => {
-    const pids = [...Deno.readDirSync("/proc")].map(({ name }) => Number(name));
-    const found = pids.find((one) => {
-      const words = one > 0 ? argumentsOf(one) : [];
-      return words.some(isOption) && !words.includes("--initialize-insecure");
-    });
-    return Promise.resolve(found ?? null);
-  });
-  if (pid === undefined) throw new Error(`No server below ${directory} received a copy`);
+  const pid = await waitFor(
+    () => {
+      const pids = [...Deno.readDirSync("/proc")].map(({ name }) => Number(name));
+      const found = pids.find((one) => {
+        const words = one > 0 ? argumentsOf(one) : [];
+        return words.some(isOption) && !words.includes("--initialize-insecure");
+      });
+      return found ?? null;
+    },
+    () => `No server below ${directory} received a copy`,
+    patienceMs,
+  );
   Deno.kill(pid, "SIGSTOP");
   return () => Deno.kill(pid, "SIGCONT");
 }

@@ -1,40 +1,42 @@
 /** MySQL serves one clone at a time, so a rebuild can meet a backup on its donor. */
 import assert from "node:assert/strict";
+import { findMysqld } from "../../../lab/checkout.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { ArchivedServer } from "../../../lab/archived_server.ts";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { findMysqld } from "../support/lab.ts";
 import { RecoveryLab } from "../recovery/recovery_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 const timeoutMs = 120_000;
 const limit = { deadlineMs: timeoutMs };
 
 Deno.test("a rebuild waits until its donor has finished another clone", async () => {
-  await using lab = await openAgents(timeoutMs, { timing: "guide" });
-  const donor = await lab.waitForLeader(timeoutMs);
-  const replica = lab.nodes.find((node) => node !== donor);
+  await using cluster = await startCluster();
+  const donor = await cluster.waitForPrimary();
+  const replica = cluster.nodes.find((node) => node !== donor);
   assert.ok(donor && replica);
   await using others = new RecoveryLab(await findMysqld());
   const endOtherClone = await suspendClone(donor, await others.server());
 
-  const rebuild = lab.xenon(replica, ["mysql", "rebuildme", "--from", donor.id], limit);
-  const waited = await poll(timeoutMs / 2, async () => {
-    return (await Deno.readTextFile(replica.logPath)).includes("Waiting for another clone") || null;
-  });
+  const rebuild = replica.xenon(["mysql", "rebuildme", "--from", donor.id], limit);
+  const waited = await waitFor(
+    async () => {
+      return (await Deno.readTextFile(replica.logPath)).includes("Waiting for another clone");
+    },
+  );
   await endOtherClone();
   const result = await rebuild;
   assert.ok(waited && succeeded(result), `${describeResult(result)}\n${result.stdoutTail}`);
-  assert.ok(await lab.waitHealthy(timeoutMs), await statusLines(lab));
-  await assertSameData(lab.nodes);
+  await cluster.waitHealthy();
+  await assertSameData(cluster.nodes);
 });
 
 /** Starts a clone and suspends its recipient. Returns the function that ends it. */
-async function suspendClone(donor: LabNode, recipient: ArchivedServer) {
+async function suspendClone(donor: ClusterNode, recipient: ArchivedServer) {
   const install = "INSTALL PLUGIN clone SONAME 'mysql_clone.so'";
-  await using admin = await donor.root(timeoutMs);
+  await using admin = await donor.root();
   const account = ["CREATE USER other IDENTIFIED BY 'other'", "GRANT BACKUP_ADMIN ON *.* TO other"];
   for (const sql of [install, ...account]) await admin.query(sql, limit);
   const { port } = donor.sandbox;
@@ -47,7 +49,7 @@ async function suspendClone(donor: LabNode, recipient: ArchivedServer) {
   ));
   const copying =
     "SELECT 1 FROM performance_schema.clone_progress WHERE STAGE = 'FILE COPY' AND STATE = 'In Progress'";
-  assert.ok(await poll(timeoutMs, async () => (await recipient.sql(copying))[0] ?? null));
+  await waitFor(async () => (await recipient.sql(copying))[0] ?? null);
   const pid = Number(Deno.readTextFileSync(pidFile));
   Deno.kill(pid, "SIGSTOP");
   return async () => {

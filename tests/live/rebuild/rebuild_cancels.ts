@@ -4,27 +4,30 @@
  * every step.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { Cluster, Roles } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { leftovers, patienceMs, type RebuildLab, uuidOf } from "./rebuild_lab.ts";
+import {
+  leftovers,
+  pauseCopy,
+  submitRebuild,
+  uuidOf,
+  waitForJob,
+  waitForOutput,
+  waitForStep,
+} from "./rebuild_jobs.ts";
 
 const statementMs = 30_000;
 
-interface Cast {
-  readonly leader: LabNode;
-  readonly joiner: LabNode;
-  readonly other: LabNode;
-}
-
 interface Cancel {
   /** Sets up the hold before the job starts; disposing of it releases the hold. */
-  readonly hold: (cast: Cast) => Promise<AsyncDisposable>;
+  readonly hold: (roles: Roles) => Promise<AsyncDisposable>;
   /** Waits until the job reaches the point of the cancel. */
-  readonly reach: (ward: RebuildLab, cast: Cast, job: number) => Promise<void>;
+  readonly reach: (roles: Roles, job: number) => Promise<void>;
   /** Defaults to the RPC behind `xenon jobs cancel`, because the command is slow to start. */
-  readonly by?: (ward: RebuildLab, joiner: LabNode) => Promise<void>;
+  readonly by?: (replica: ClusterNode) => Promise<void>;
   readonly becomes: "asBefore" | "rebuilt";
 }
 
@@ -36,11 +39,11 @@ const nothing = () => Promise.resolve({ [Symbol.asyncDispose]: () => Promise.res
 export const cancels: Readonly<Record<string, Cancel>> = {
   "during the copy": {
     hold: nothing,
-    reach: async (ward, { joiner }, job) => {
-      await ward.holdCopy(joiner, job);
-      await ward.reached(joiner, "S9");
-      assert.equal((await joiner.status())?.role, "LEARNER");
-      assert.equal((await joiner.status())?.backup.state, "BACKUPING");
+    reach: async ({ replica }, job) => {
+      await pauseCopy(replica, job);
+      await waitForStep(replica, "S9");
+      assert.equal((await replica.status())?.role, "LEARNER");
+      assert.equal((await replica.status())?.backup.state, "BACKUPING");
     },
     by: cancelByCommand,
     becomes: "asBefore",
@@ -50,86 +53,85 @@ export const cancels: Readonly<Record<string, Cancel>> = {
       Promise.resolve({
         [Symbol.asyncDispose]: () => Promise.resolve(other.signalAgent("SIGCONT")),
       }),
-    reach: async (ward, { joiner, other }, job) => {
-      await ward.said(joiner, job, /^Donor: /);
+    reach: async ({ replica, other }, job) => {
+      await waitForOutput(replica, job, /^Donor: /);
       other.signalAgent("SIGSTOP");
     },
     becomes: "asBefore",
   },
   "while the server stops": {
     hold: lockTable,
-    reach: (ward, { joiner }) => ward.reached(joiner, "S4"),
+    reach: ({ replica }) => waitForStep(replica, "S4"),
     becomes: "asBefore",
   },
   "while a table lock keeps the donor from catching up": {
     hold: lockTable,
-    reach: (ward, { joiner }, job) => ward.said(joiner, job, /^Stopped MySQL/),
+    reach: ({ replica }, job) => waitForOutput(replica, job, /^Stopped MySQL/),
     becomes: "asBefore",
   },
   "while the new server is frozen during its start": {
     hold: nothing,
-    reach: async (ward, { joiner }) => {
-      await ward.reached(joiner, "S11");
-      const started = await poll(patienceMs, () => joiner.serverProcess());
-      assert.ok(started, "the new server is started");
-      await joiner.signalServer("SIGSTOP");
+    reach: async ({ replica }) => {
+      await waitForStep(replica, "S11");
+      await waitFor(() => replica.serverProcess(), "the new server is started");
+      await replica.signalServer("SIGSTOP");
     },
     becomes: "asBefore",
   },
   "after the agent takes over, while the primary refuses new replicas": {
     hold: lockReplicas,
-    reach: (ward, { joiner }) => ward.reached(joiner, "S16"),
+    reach: ({ replica }) => waitForStep(replica, "S16"),
     becomes: "rebuilt",
   },
 };
 
 /** Runs one cancel, and asserts that the cluster is healthy and nothing is left behind. */
-export async function cancelOnce(ward: RebuildLab, cancel: Cancel): Promise<void> {
-  const cast = await ward.cast();
-  const { joiner, other } = cast;
-  const before = await uuidOf(joiner);
+export async function cancelOnce(cluster: Cluster, cancel: Cancel): Promise<void> {
+  const roles = await cluster.roles();
+  const { replica, other } = roles;
+  const before = await uuidOf(replica);
   let job = 0;
   {
-    await using held = await cancel.hold(cast);
+    await using held = await cancel.hold(roles);
     void held;
-    job = await ward.begin(joiner, { from: other.id });
-    await cancel.reach(ward, cast, job);
-    await (cancel.by ?? cancelByCall)(ward, joiner);
+    job = await submitRebuild(replica, { from: other.id });
+    await cancel.reach(roles, job);
+    await (cancel.by ?? cancelByCall)(replica);
   }
-  const { job: { state, sentence } } = await ward.ended(joiner, job);
+  const { job: { state, sentence } } = await waitForJob(replica, job);
   assert.equal(state, "canceled", sentence);
-  await ward.whole();
+  await cluster.waitHealthy();
   if (cancel.becomes === "asBefore") {
-    assert.equal(await uuidOf(joiner), before);
-    assert.deepEqual(leftovers(joiner), []);
+    assert.equal(await uuidOf(replica), before);
+    assert.deepEqual(leftovers(replica), []);
   } else {
     assert.match(sentence, /not rolled back, because the new server .*; the old data is kept in /);
-    assert.notEqual(await uuidOf(joiner), before);
-    assert.deepEqual(leftovers(joiner), [`.xenon-old-${job}`]);
-    Deno.removeSync(`${joiner.sandbox.dataDirectory}/.xenon-old-${job}`, { recursive: true });
+    assert.notEqual(await uuidOf(replica), before);
+    assert.deepEqual(leftovers(replica), [`.xenon-old-${job}`]);
+    Deno.removeSync(`${replica.sandbox.dataDirectory}/.xenon-old-${job}`, { recursive: true });
   }
 }
 
-async function cancelByCommand({ lab }: RebuildLab, joiner: LabNode): Promise<void> {
-  const result = await lab.xenon(joiner, ["jobs", "cancel"]);
+async function cancelByCommand(replica: ClusterNode): Promise<void> {
+  const result = await replica.xenon(["jobs", "cancel"]);
   assert.ok(succeeded(result), describeResult(result));
 }
 
-async function cancelByCall(ward: RebuildLab, joiner: LabNode): Promise<void> {
-  await ward.call(joiner, "jobs.cancel", { number: null });
+async function cancelByCall(replica: ClusterNode): Promise<void> {
+  await replica.call("jobs.cancel", { number: null });
 }
 
 /** The donor keeps receiving and acknowledging, but cannot apply. */
-async function lockTable({ other }: Cast): Promise<AsyncDisposable> {
-  const connection = await other.root(statementMs);
+async function lockTable({ other }: Roles): Promise<AsyncDisposable> {
+  const connection = await other.root();
   await connection.query(`LOCK TABLES ${tableName} READ`, { deadlineMs: statementMs });
   return connection;
 }
 
 /** Connected replicas stay connected; a new one cannot connect. */
-export async function lockReplicas({ leader }: Cast): Promise<AsyncDisposable> {
+export async function lockReplicas({ primary }: Roles): Promise<AsyncDisposable> {
   const turn = async (word: "LOCK" | "UNLOCK") => {
-    await using connection = await leader.root(statementMs);
+    await using connection = await primary.root();
     const sql = "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user " +
       "WHERE Repl_slave_priv = 'Y' AND User <> 'root'";
     for (const { account } of await connection.query(sql, { deadlineMs: statementMs })) {

@@ -2,121 +2,131 @@
  * After any fault during a rebuild, the node is rolled back or rebuilt, and the cluster is healthy.
  */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { cancelOnce, cancels, lockReplicas } from "./rebuild_cancels.ts";
-import { leftovers, RebuildLab, uuidOf } from "./rebuild_lab.ts";
+import {
+  assertRecovered,
+  leftovers,
+  pauseCopy,
+  startUnderLoad,
+  submitRebuild,
+  uuidOf,
+  waitForJob,
+  waitForOutput,
+  waitForStep,
+} from "./rebuild_jobs.ts";
 
 /** Copying a data directory on a busy machine is slow. */
 const mountMs = 120_000;
 const megabyte = new Uint8Array(1 << 20);
 
 Deno.test("a fault during a rebuild loses nothing and leaves nothing behind", async (test) => {
-  await using ward = await RebuildLab.open();
+  await using cluster = await startUnderLoad();
 
   for (const [where, cancel] of Object.entries(cancels)) {
-    await test.step(`canceled ${where}`, () => cancelOnce(ward, cancel));
+    await test.step(`canceled ${where}`, () => cancelOnce(cluster, cancel));
   }
   await test.step("the recipient's agent is killed during the copy: rollback", () =>
-    killAgentInCopy(ward));
+    killAgentInCopy(cluster));
   await test.step("the recipient's agent is killed after the copy: resume", () =>
-    killAgentAfterCopy(ward));
-  await test.step("the donor crashes: rollback", () => loseDonor(ward));
-  await test.step("the primary changes meanwhile: the rebuild succeeds", () => changeLeader(ward));
-  await test.step("the disk fills up: rollback", () => fillDisk(ward));
-  await ward.verdict();
+    killAgentAfterCopy(cluster));
+  await test.step("the donor crashes: rollback", () => loseDonor(cluster));
+  await test.step("the primary changes meanwhile: the rebuild succeeds", () =>
+    changeLeader(cluster));
+  await test.step("the disk fills up: rollback", () => fillDisk(cluster));
+  await assertRecovered(cluster);
 });
 
-async function killAgentInCopy(ward: RebuildLab): Promise<void> {
-  const { joiner } = await ward.cast();
+async function killAgentInCopy(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   const before = await uuidOf(joiner);
-  const job = await ward.begin(joiner);
-  await ward.holdCopy(joiner, job);
-  await ward.said(joiner, job, /^Copying data/);
-  joiner.signalAgent("SIGKILL");
-  await joiner.agentGone();
+  const job = await submitRebuild(joiner);
+  await pauseCopy(joiner, job);
+  await waitForOutput(joiner, job, /^Copying data/);
+  await joiner.stopAgent("SIGKILL");
   await joiner.startAgent();
-  const { job: ended, lines } = await ward.ended(joiner, job);
+  const { job: ended, lines } = await waitForJob(joiner, job);
   assert.equal(ended.state, "failed");
   assert.match(lines.join("\n"), /restarted in the rebuild phase "copying": rolling back/);
-  await asBefore(ward, joiner, before);
+  await asBefore(cluster, joiner, before);
 }
 
-async function killAgentAfterCopy(ward: RebuildLab): Promise<void> {
-  const cast = await ward.cast();
-  const { joiner } = cast;
+async function killAgentAfterCopy(cluster: Cluster): Promise<void> {
+  const roles = await cluster.roles();
+  const { replica: joiner } = roles;
   const before = await uuidOf(joiner);
   let job = 0;
   {
     // Keeps the job from finishing before the kill.
-    await using held = await lockReplicas(cast);
+    await using held = await lockReplicas(roles);
     void held;
-    job = await ward.begin(joiner);
-    await ward.reached(joiner, "S11");
-    joiner.signalAgent("SIGKILL");
-    await joiner.agentGone();
+    job = await submitRebuild(joiner);
+    await waitForStep(joiner, "S11");
+    await joiner.stopAgent("SIGKILL");
   }
   await joiner.startAgent();
-  const { job: ended, lines } = await ward.ended(joiner, job);
+  const { job: ended, lines } = await waitForJob(joiner, job);
   assert.equal(ended.state, "done", ended.sentence);
   assert.match(
     lines.join("\n"),
     /restarted in the rebuild phase "(placing|starting|following)": resuming/,
   );
-  await ward.whole();
+  await cluster.waitHealthy();
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
 }
 
-async function loseDonor(ward: RebuildLab): Promise<void> {
-  const { joiner, other: donor } = await ward.cast();
+async function loseDonor(cluster: Cluster): Promise<void> {
+  const { replica: joiner, other: donor } = await cluster.roles();
   const before = await uuidOf(joiner);
-  const job = await ward.begin(joiner, { from: donor.id });
-  const goOn = await ward.holdCopy(joiner, job);
-  await ward.said(joiner, job, /^Copying data/);
+  const job = await submitRebuild(joiner, { from: donor.id });
+  const goOn = await pauseCopy(joiner, job);
+  await waitForOutput(joiner, job, /^Copying data/);
   // Otherwise its agent would restart it.
   donor.signalAgent("SIGSTOP");
   await donor.signalServer("SIGKILL");
   goOn();
-  const { job: ended } = await ward.ended(joiner, job);
+  const { job: ended } = await waitForJob(joiner, job);
   donor.signalAgent("SIGCONT");
   assert.equal(ended.state, "failed");
   assert.match(ended.sentence, /rolled back to the old data, nothing was lost/);
-  await asBefore(ward, joiner, before);
+  await asBefore(cluster, joiner, before);
 }
 
-async function changeLeader(ward: RebuildLab): Promise<void> {
-  const { joiner, other: donor } = await ward.cast();
-  const job = await ward.begin(joiner, { from: donor.id });
-  const goOn = await ward.holdCopy(joiner, job);
-  await ward.reached(joiner, "S9");
-  const result = await ward.lab.xenon(donor, ["raft", "trytoleader"]);
+async function changeLeader(cluster: Cluster): Promise<void> {
+  const { replica: joiner, other: donor } = await cluster.roles();
+  const job = await submitRebuild(joiner, { from: donor.id });
+  const goOn = await pauseCopy(joiner, job);
+  await waitForStep(joiner, "S9");
+  const result = await donor.xenon(["raft", "trytoleader"]);
   assert.ok(succeeded(result), describeResult(result));
   goOn();
-  const { job: ended } = await ward.ended(joiner, job);
+  const { job: ended } = await waitForJob(joiner, job);
   assert.equal(ended.state, "done", ended.sentence);
-  await ward.whole();
+  await cluster.waitHealthy();
 }
 
-async function fillDisk(ward: RebuildLab): Promise<void> {
-  const { joiner } = await ward.cast();
+async function fillDisk(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   await using disk = await smallDisk(joiner);
-  await ward.whole();
+  await cluster.waitHealthy();
   const before = await uuidOf(joiner);
-  const job = await ward.begin(joiner);
-  const goOn = await ward.holdCopy(joiner, job);
-  await ward.reached(joiner, "S9");
+  const job = await submitRebuild(joiner);
+  const goOn = await pauseCopy(joiner, job);
+  await waitForStep(joiner, "S9");
   disk.fill();
   goOn();
-  const { job: ended } = await ward.ended(joiner, job);
+  const { job: ended } = await waitForJob(joiner, job);
   disk.empty();
   assert.equal(ended.state, "failed");
   assert.match(ended.sentence, /rolled back to the old data, nothing was lost/);
-  await asBefore(ward, joiner, before);
+  await asBefore(cluster, joiner, before);
 }
 
-async function asBefore(ward: RebuildLab, node: LabNode, uuid: string): Promise<void> {
-  await ward.whole();
+async function asBefore(cluster: Cluster, node: ClusterNode, uuid: string): Promise<void> {
+  await cluster.waitHealthy();
   assert.equal(await uuidOf(node), uuid);
   assert.deepEqual(leftovers(node), []);
 }
@@ -125,10 +135,10 @@ async function asBefore(ward: RebuildLab, node: LabNode, uuid: string): Promise<
  * Moves the node's data to its own file system, so that it can fill up. This also tests a mount
  * point.
  */
-async function smallDisk(node: LabNode) {
+async function smallDisk(node: ClusterNode) {
   const { dataDirectory } = node.sandbox;
   const filler = `${dataDirectory}/.xenon-filler`;
-  await node.end();
+  await node.kill();
   Deno.renameSync(dataDirectory, `${dataDirectory}.away`);
   Deno.mkdirSync(dataDirectory);
   await command("mount", "-t", "tmpfs", "-o", "size=1200m,mode=0750", "tmpfs", dataDirectory);
@@ -146,7 +156,7 @@ async function smallDisk(node: LabNode) {
     },
     empty: () => Deno.removeSync(filler),
     [Symbol.asyncDispose]: async () => {
-      await node.end();
+      await node.kill();
       await command("cp", "-a", dataDirectory, `${dataDirectory}.away`);
       // A process that was just killed may still be exiting.
       await command("umount", "--lazy", dataDirectory);

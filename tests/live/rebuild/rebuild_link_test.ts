@@ -2,63 +2,59 @@
  * Clone rebuilds between namespace hosts: the network fails during one, and the next one succeeds.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { testWithHosts } from "../support/hosts.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { sampleCommandLines } from "../support/command_lines.ts";
 import { holdCopy } from "./held_copy.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { parted } from "../support/hosts_faults.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
+import { parted } from "../../../lab/hosts/network_faults.ts";
 import { whyNotNow } from "../support/thorough.ts";
 import { assertNothingTold } from "../support/secret_scan.ts";
 
 const patienceMs = 90_000;
-const commandMs = 180_000;
 
 await testWithHosts("clone rebuilds between namespace hosts", async (test) => {
-  await using lab = await HostsLab.open(3, { ownDisks: false });
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  const leader = await lab.leader(patienceMs);
-  const [joiner, donor] = lab.nodes.filter((node) => node !== leader);
+  await using cluster = await startCluster({ hosts: "namespace" });
+  const leader = await cluster.waitHealthy();
+  const [joiner, donor] = cluster.nodes.filter((node) => node !== leader);
   assert.ok(joiner !== undefined && donor !== undefined);
   const stop = new AbortController();
   const commandLines = sampleCommandLines(stop.signal);
   await test.step("a network failure rolls the rebuild back", () =>
-    breakLink(lab, { joiner, donor }));
+    breakLink(cluster, { joiner, donor }));
   await test.step("the rebuild succeeds once the network is back", async () => {
     const words = ["mysql", "rebuildme", "--method=clone", `--from=${donor.id}`];
     // Packets of old connections arrive for seconds after the link is restored.
-    const reached = await poll(patienceMs, async () => {
-      return succeeded(await joiner.xenon([...words, "--dry-run"], commandMs)) || null;
+    await cluster.waitFor(async () => {
+      return succeeded(await joiner.xenon([...words, "--dry-run"]));
     });
-    assert.ok(reached, await lab.sentences());
-    const result = await joiner.xenon(words, commandMs);
+    const result = await joiner.xenon(words);
     assert.ok(succeeded(result), describeResult(result));
-    assert.ok(await lab.whole(patienceMs), await lab.sentences());
+    await cluster.waitHealthy();
   });
   stop.abort();
   const seen = [...await commandLines];
   await test.step("no password was in a command line, a log, a table or an error", async () => {
     assert.ok(seen.some((line) => line.includes("scratch.cnf")), "the copies were seen");
-    await assertNothingTold(lab, seen);
+    await assertNothingTold(cluster, seen);
   });
 }, whyNotNow);
 
 async function breakLink(
-  lab: HostsLab,
-  { joiner, donor }: { readonly joiner: HostNode; readonly donor: HostNode },
+  cluster: NamespaceCluster,
+  { joiner, donor }: { readonly joiner: NamespaceNode; readonly donor: NamespaceNode },
 ): Promise<void> {
   const before = (await joiner.status())?.mysql.serverUuid;
   const words = ["mysql", "rebuildme", "--method=clone", `--from=${donor.id}`];
-  const running = joiner.xenon(words, commandMs);
+  const running = joiner.xenon(words);
   // Holds this node's first job; otherwise the copy might finish before the link is cut.
-  const goOn = await holdCopy({ dataDirectory: joiner.dataDirectory, job: 1, patienceMs });
-  const copying = await poll(patienceMs, async () => {
-    return (await joiner.status())?.sentence.includes("(copying data)") ? true : null;
+  const goOn = await holdCopy({ dataDirectory: joiner.sandbox.dataDirectory, job: 1, patienceMs });
+  await cluster.waitFor(async () => {
+    return (await joiner.status())?.sentence.includes("(copying data)");
   });
-  assert.ok(copying, await lab.sentences());
-  await lab.network.fault(parted([joiner.host.name], [donor.host.name]));
+  await cluster.network.fault(parted([joiner.host.name], [donor.host.name]));
   goOn();
   const result = await running;
   assert.match(
@@ -66,7 +62,7 @@ async function breakLink(
     /rolled back to the old data, nothing was lost/,
     describeResult(result),
   );
-  await lab.network.heal();
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
+  await cluster.network.heal();
+  await cluster.waitHealthy();
   assert.equal((await joiner.status())?.mysql.serverUuid, before);
 }

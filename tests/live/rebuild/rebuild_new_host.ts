@@ -2,12 +2,10 @@
  * A new host with xenon, a config and mysqld, but no data. Its server runs as a service, and its
  * option file names a separate directory for each kind of log.
  */
-import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import { LabNode } from "../../../lab/lab_node.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
-import { cacheDirectory, program } from "../support/lab.ts";
-import { onlyTls, patienceMs, type RebuildLab } from "./rebuild_lab.ts";
+import { program } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import { ClusterNode } from "../../../lab/cluster_node.ts";
+import { onlyTls } from "./rebuild_jobs.ts";
 import {
   installServiceManager,
   type ServiceManager,
@@ -15,12 +13,12 @@ import {
 } from "../support/service_manager.ts";
 
 export class NewHost implements AsyncDisposable {
-  readonly node: LabNode;
+  readonly node: ClusterNode;
   readonly manager: ServiceManager;
   /** The redo, undo, binary and relay log directories, outside the data directory. */
   readonly logDirectories: readonly string[];
 
-  private constructor(node: LabNode) {
+  private constructor(node: ClusterNode) {
     const { sandbox } = node;
     this.node = node;
     this.manager = installServiceManager(sandbox);
@@ -43,34 +41,23 @@ export class NewHost implements AsyncDisposable {
     Deno.removeSync(sandbox.dataDirectory, { recursive: true });
   }
 
-  static async open({ lab }: RebuildLab): Promise<NewHost> {
-    const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
-    const [other] = lab.nodes;
-    assert.ok(other !== undefined);
-    const path = `PATH=${lab.directory}/mysql4:${Deno.env.get("PATH")}`;
-    const node = new LabNode({
-      number: 4,
-      directory: lab.directory,
-      agentPort,
-      mysqlPort,
-      mysqld: other.sandbox.mysqld,
-      cacheDirectory,
-      timing: "patient",
-      rootPassword: Deno.readTextFileSync(`${lab.directory}/root.password`).trim(),
+  static async open(cluster: Cluster): Promise<NewHost> {
+    const path = `PATH=${cluster.directory}/mysql${cluster.nodes.length + 1}:${
+      Deno.env.get("PATH")
+    }`;
+    const node = await cluster.addNode({
+      serverLines: [],
       program: ["env", path, ...program],
       edit: (config) => config.replace("[mysql]\n", `[mysql]\nservice = "${serviceName}"\n`),
     });
-    await node.createServer();
+
     const host = new NewHost(node);
     await node.startAgent();
-    assert.ok(
-      await poll(patienceMs, async () => await node.healthy() ? true : null),
-      "the agent responds",
-    );
+    await node.waitForAgent();
     return host;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.node.end();
+    await this.node.kill();
   }
 }

@@ -1,10 +1,11 @@
 /** Rebuilds with the clone plugin under write load. */
 import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { findFreePorts } from "../../../lab/sandbox.ts";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { leftovers, patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
+import { assertRecovered, leftovers, startUnderLoad, uuidOf, waitForJob } from "./rebuild_jobs.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { thoroughStep } from "../support/thorough.ts";
 
@@ -13,72 +14,72 @@ const statementMs = 30_000;
 const long = { deadlineMs: 240_000 };
 
 Deno.test("rebuildme rebuilds a node while writes continue", async (test) => {
-  await using ward = await RebuildLab.open();
+  await using cluster = await startUnderLoad();
 
-  await test.step("a healthy replica", () => rebuildFollower(ward));
-  await thoroughStep(test, "a node whose data was deleted by accident", () => rebuildEmptied(ward));
-  await test.step("errant transactions are saved first", () => saveExtra(ward));
-  await test.step("the primary and an unknown donor are refused", () => refuseWrongNodes(ward));
+  await test.step("a healthy replica", () => rebuildFollower(cluster));
+  await thoroughStep(
+    test,
+    "a node whose data was deleted by accident",
+    () => rebuildEmptied(cluster),
+  );
+  await test.step("errant transactions are saved first", () => saveExtra(cluster));
+  await test.step("the primary and an unknown donor are refused", () => refuseWrongNodes(cluster));
   await test.step(
     "an empty host becomes a member by rebuildme and cluster add; its server is a service that " +
       "keeps its logs in separate directories, which a second rebuild also moves",
-    () => addNewHost(ward),
+    () => addNewHost(cluster),
   );
   await thoroughStep(
     test,
     "a diverged former primary rebuilds automatically if rejoin is set to that",
-    () => rejoinByItself(ward),
+    () => rejoinByItself(cluster),
   );
-  await ward.verdict();
+  await assertRecovered(cluster);
 });
 
-async function rebuildFollower(ward: RebuildLab): Promise<void> {
-  const { lab } = ward;
-  const { joiner } = await ward.cast();
+async function rebuildFollower(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   const before = await uuidOf(joiner);
-  const result = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
+  const result = await joiner.xenon(["mysql", "rebuildme"], long);
   assert.ok(succeeded(result), describeResult(result));
   assert.match(result.stdoutTail, /^Donor: [^]*^Stopped MySQL[^]*^Copied [^]*^Caught up/m);
   assert.match(result.stdoutTail, /^Moved the old data to .*\/\.xenon-old-\d+$/m);
   assert.match(result.stdoutTail, /^completed OK!$/m);
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
-  await ward.whole();
+  await cluster.waitHealthy();
 }
 
-async function rebuildEmptied(ward: RebuildLab): Promise<void> {
-  const { lab } = ward;
-  const { joiner } = await ward.cast();
+async function rebuildEmptied(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   await joiner.signalServer("SIGKILL");
   Deno.removeSync(joiner.sandbox.dataDirectory, { recursive: true });
-  const refused = await lab.xenon(joiner, ["mysql", "rebuildme", "--dry-run"], long);
+  const refused = await joiner.xenon(["mysql", "rebuildme", "--dry-run"], long);
   assert.ok(succeeded(refused), describeResult(refused));
   assert.match(refused.stdoutTail, /^Would skip \(there is no old data\): move the old data.*$/m);
-  const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--method=clone"], long);
+  const result = await joiner.xenon(["mysql", "rebuildme", "--method=clone"], long);
   assert.ok(succeeded(result), describeResult(result));
-  await ward.whole();
+  await cluster.waitHealthy();
 }
 
-async function saveExtra(ward: RebuildLab): Promise<void> {
-  const { lab } = ward;
-  const { joiner } = await ward.cast();
+async function saveExtra(cluster: Cluster): Promise<void> {
+  const { replica: joiner } = await cluster.roles();
   const uuid = await uuidOf(joiner);
-  const kept = await lab.xenon(
-    joiner,
+  const kept = await joiner.xenon(
     ["config", "set", "--yes", "raft.reconcile-errant", "false"],
     long,
   );
   assert.ok(succeeded(kept), describeResult(kept));
-  await using connection = await joiner.root(statementMs);
+  await using connection = await joiner.root();
   // Under super_read_only this creates an errant transaction.
   await connection.query("FLUSH PRIVILEGES", { deadlineMs: statementMs });
   await connection.close();
-  const refused = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
+  const refused = await joiner.xenon(["mysql", "rebuildme"], long);
   assert.match(
     refused.stderrTail,
     /that the primary lacks, but backup.max-allowed-local-trx-count is 0/,
   );
-  const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--force"], long);
+  const result = await joiner.xenon(["mysql", "rebuildme", "--force"], long);
   assert.ok(succeeded(result), describeResult(result));
   const [, directory = "", log] =
     /^Saved the transactions that the primary lacks to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
@@ -87,31 +88,29 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
     assert.match(Deno.readTextFileSync(`${directory}/extra.sql`), new RegExp(`${uuid}:1'.*`, "i"));
   } else assert.ok(Deno.statSync(`${directory}/${log}`).size > 0, "no mysqlbinlog here");
   assert.match(Deno.readTextFileSync(`${directory}/README`), new RegExp(`${uuid}:1`));
-  await ward.whole();
+  await cluster.waitHealthy();
 }
 
-async function refuseWrongNodes(ward: RebuildLab): Promise<void> {
-  const { lab } = ward;
-  const { leader, joiner } = await ward.cast();
-  const leading = await lab.xenon(leader, ["mysql", "rebuildme"], long);
+async function refuseWrongNodes(cluster: Cluster): Promise<void> {
+  const { primary: leader, replica: joiner } = await cluster.roles();
+  const leading = await leader.xenon(["mysql", "rebuildme"], long);
   assert.match(leading.stderrTail, /This node is the primary/);
   const [port = 0] = findFreePorts(1);
-  const nobody = await lab.xenon(joiner, ["mysql", "rebuildme", `--from=127.0.0.1:${port}`], long);
+  const nobody = await joiner.xenon(["mysql", "rebuildme", `--from=127.0.0.1:${port}`], long);
   assert.match(nobody.stderrTail, /cannot be the donor: its agent is not responding/);
 }
 
-async function addNewHost(ward: RebuildLab): Promise<void> {
-  const { lab } = ward;
-  const { leader, other } = await ward.cast();
-  await using host = await NewHost.open(ward);
+async function addNewHost(cluster: Cluster): Promise<void> {
+  const { primary: leader, other } = await cluster.roles();
+  await using host = await NewHost.open(cluster);
   const { node } = host;
-  const rebuilt = await lab.xenon(node, ["mysql", "rebuildme", `--from=${other.id}`], long);
+  const rebuilt = await node.xenon(["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(rebuilt), describeResult(rebuilt));
   assert.match(rebuilt.stdoutTail, new RegExp(`xenon cluster add ${node.id}`));
-  const joined = await lab.xenon(leader, ["cluster", "add", node.id]);
+  const joined = await leader.xenon(["cluster", "add", node.id]);
   assert.ok(succeeded(joined), describeResult(joined));
-  await votes(ward, node);
-  const again = await lab.xenon(node, ["mysql", "rebuildme", `--from=${other.id}`], long);
+  await votes(node);
+  const again = await node.xenon(["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(again), describeResult(again));
   for (const directory of [node.sandbox.dataDirectory, ...host.logDirectories]) {
     assert.match(
@@ -123,36 +122,32 @@ async function addNewHost(ward: RebuildLab): Promise<void> {
     assert.notDeepEqual(names, [], directory);
   }
   assert.match(host.manager.calls(), /^--no-ask-password stop --no-block -- /m);
-  await votes(ward, node);
-  const removed = await lab.xenon(leader, ["cluster", "remove", "--wait", node.id]);
+  await votes(node);
+  const removed = await leader.xenon(["cluster", "remove", "--wait", node.id]);
   assert.ok(succeeded(removed), describeResult(removed));
   // Replicas learn by the next heartbeat that the change is final. Until then an election needs all votes.
-  const isFinal = (member: LabNode) =>
+  const isFinal = (member: ClusterNode) =>
     !Deno.readTextFileSync(`${metaOf(member)}/state.json`).includes('"unsettled"');
-  assert.ok(await poll(patienceMs, () => Promise.resolve(lab.nodes.every(isFinal) || null)));
+  await waitFor(() => cluster.nodes.every(isFinal));
 }
 
-function votes(ward: RebuildLab, node: LabNode): Promise<void> {
-  return ward.until(
-    node,
-    ({ role, voters, mysql }) =>
-      role === "FOLLOWER" && voters.length === 4 && mysql.semiSync.replica && mysql.receiverRunning,
+function votes(node: ClusterNode): Promise<unknown> {
+  return node.waitForStatus(({ role, voters, mysql }) =>
+    role === "FOLLOWER" && voters.length === 4 && mysql.semiSync.replica && mysql.receiverRunning
   );
 }
 
-async function rejoinByItself(ward: RebuildLab): Promise<void> {
-  const { leader: former } = await ward.cast();
+async function rejoinByItself(cluster: Cluster): Promise<void> {
+  const { primary: former } = await cluster.roles();
   const before = await uuidOf(former);
   letRejoin(former);
-  await leaveTail(ward, former);
+  await leaveTail(cluster, former);
   await former.startAgent();
-  await ward.until(
-    former,
-    (status) =>
-      status.role === "FOLLOWER" && status.mysql.receiverRunning &&
-      !["", before].includes(status.mysql.serverUuid),
+  await former.waitForStatus((status) =>
+    status.role === "FOLLOWER" && status.mysql.receiverRunning &&
+    !["", before].includes(status.mysql.serverUuid)
   );
-  const { job } = await ward.ended(former, null);
+  const { job } = await waitForJob(former, null);
   assert.equal(job.state, "done", job.sentence);
   const [saved] = [...Deno.readDirSync(metaOf(former))]
     .filter(({ name }) => name.startsWith("saved-job-"));
@@ -160,12 +155,12 @@ async function rejoinByItself(ward: RebuildLab): Promise<void> {
 }
 
 /** Changes the config for the node's next agent start. */
-function letRejoin(node: LabNode): void {
+function letRejoin(node: ClusterNode): void {
   const text = Deno.readTextFileSync(node.configPath);
   Deno.writeTextFileSync(node.configPath, text.replace("[raft]", '[raft]\nrejoin = "rebuild"'));
 }
 
-function metaOf(node: LabNode): string {
+function metaOf(node: ClusterNode): string {
   return /meta-datadir = "([^"]+)"/.exec(Deno.readTextFileSync(node.configPath))?.[1] ?? "";
 }
 
@@ -173,16 +168,16 @@ function metaOf(node: LabNode): string {
  * The primary crashes with a commit that no other server has, and fails over. The commit is
  * non-transactional, so it cannot be rewound.
  */
-async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
-  const followers = ward.lab.nodes.filter((node) => node !== former);
+async function leaveTail(cluster: Cluster, former: ClusterNode): Promise<void> {
+  const followers = cluster.nodes.filter((node) => node !== former);
   // Otherwise it would fence its server when the replicas are unreachable.
   former.signalAgent("SIGSTOP");
   for (const node of followers) node.signalAgent("SIGSTOP");
   for (const node of followers) {
-    await using connection = await node.root(statementMs);
+    await using connection = await node.root();
     await connection.query("STOP REPLICA IO_THREAD", { deadlineMs: statementMs });
   }
-  const writer = await former.root(statementMs);
+  const writer = await former.root();
   // It waits for an acknowledgement until its server is killed.
   const tail = "CREATE TABLE xenon_demo.tail (a INT) ENGINE = MyISAM";
   const waiting = writer.query(tail, { deadlineMs: statementMs }).catch(() => {});
@@ -192,12 +187,12 @@ async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
   await waiting;
   await former.agentGone();
   for (const node of followers) node.signalAgent("SIGCONT");
-  await Promise.all(followers.map((node) => ward.lab.xenon(node, ["mysql", "release"])));
-  assert.ok(await ward.lab.waitForLeader(patienceMs, [former]), await ward.sentences());
+  await Promise.all(followers.map((node) => node.xenon(["mysql", "release"])));
+  await cluster.waitForPrimary({ except: former });
 }
 
 /** A transaction in the binary log survives the crash. The writers' commits are waiting too. */
-async function isLogged(node: LabNode, statement: string): Promise<void> {
+async function isLogged(node: ClusterNode, statement: string): Promise<void> {
   const { dataDirectory } = node.sandbox;
   const logged = () => {
     const names = [...Deno.readDirSync(dataDirectory)].map(({ name }) => name);
@@ -205,5 +200,5 @@ async function isLogged(node: LabNode, statement: string): Promise<void> {
     const log = new TextDecoder("latin1").decode(Deno.readFileSync(`${dataDirectory}/${newest}`));
     return Promise.resolve(log.includes(statement) || null);
   };
-  assert.ok(await poll(patienceMs, logged), "the statement never reached the binary log");
+  await waitFor(logged, "the statement never reached the binary log");
 }

@@ -1,92 +1,85 @@
 /** A replica is rebuilt from a primary that cannot commit until that replica acknowledges. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { Ward } from "../support/bad_input_lab.ts";
-import { jobLimit, ok, refusal, sql, withoutSsh } from "../backup/copy_data_lab.ts";
-import { patienceMs } from "./rebuild_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { outputOf } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { refusal, withoutSsh } from "../backup/copy_steps.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 Deno.test("rebuildme clones an elected leader that waits for a replica, and writes resume", async () => {
-  await using lab = await openAgents(patienceMs, { timing: "guide", edit: withoutSsh });
-  const a = await lab.waitForLeader(patienceMs);
-  const [b, c] = lab.nodes.filter((node) => node !== a);
+  await using cluster = await startCluster({ edit: withoutSsh });
+  const a = await cluster.waitForPrimary();
+  const [b, c] = cluster.nodes.filter((node) => node !== a);
   assert.ok(a !== null && b !== undefined && c !== undefined);
-  await c.end();
-  await sql(
-    a,
+  await c.kill();
+  await a.sql(
     "INSERT INTO xenon_demo.probes VALUES (1), (2), (3)",
     "CREATE TABLE xenon_demo.old (n INT) ENGINE=MyISAM",
     "INSERT INTO xenon_demo.old VALUES (1)",
   );
   await assertSameData([a, b]);
   for (const node of [a, b]) {
-    const logs = await sql(node, "FLUSH LOCAL BINARY LOGS", "SHOW BINARY LOGS");
-    await sql(node, `PURGE BINARY LOGS TO '${logs.at(-1)?.["Log_name"]}'`);
+    const logs = await node.sql("FLUSH LOCAL BINARY LOGS", "SHOW BINARY LOGS");
+    await node.sql(`PURGE BINARY LOGS TO '${logs.at(-1)?.["Log_name"]}'`);
   }
   await c.startAgent();
-  assert.ok(await poll(patienceMs, async () => (await c.status())?.leader === a.id || null));
-  await a.end();
-  const waits = await poll(patienceMs, async () => {
-    const [row] = await sql(b, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%_wait_sessions'");
-    return Number(row?.["Value"]) > 0 || null;
+  await waitFor(async () => (await c.status())?.leader === a.id);
+  await a.kill();
+  await cluster.waitFor(async () => {
+    const [row] = await b.sql("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%_wait_sessions'");
+    return Number(row?.["Value"]) > 0;
   });
-  assert.ok(waits, await statusLines(lab));
 
   const rebuild = ["mysql", "rebuildme", `--from=${b.id}`];
-  const said = refusal(await lab.xenon(c, rebuild, jobLimit));
+  const said = refusal(await c.xenon(rebuild));
   const remedy = /on the donor.*? "(SET sql_log_bin = 0; .*?)"/.exec(said)?.[1];
   assert.ok(remedy !== undefined, said);
-  await sql(b, ...remedy.split("; "));
-  ok(await lab.xenon(c, rebuild, jobLimit));
-  const primary = await lab.waitForLeader(patienceMs);
-  assert.ok(primary !== null, await statusLines(lab));
-  await sql(primary, "INSERT INTO xenon_demo.probes VALUES (4)");
+  await b.sql(...remedy.split("; "));
+  outputOf(await c.xenon(rebuild));
+  const primary = await cluster.waitForPrimary();
+  await primary.sql("INSERT INTO xenon_demo.probes VALUES (4)");
   await assertSameData(primary === b ? [b, c] : [c, b]);
 
   // The former primary has neither the converted table nor the account for clones.
   await a.startAgent();
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-  await sql(primary, "ALTER TABLE xenon_demo.old ENGINE=InnoDB");
+  await cluster.waitHealthy();
+  await primary.sql("ALTER TABLE xenon_demo.old ENGINE=InnoDB");
   await assertSameData([primary, a]);
-  ok(await lab.xenon(c, ["mysql", "rebuildme", `--from=${a.id}`, "--dry-run"], jobLimit));
-  await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
+  await c.xenonOk("mysql", "rebuildme", `--from=${a.id}`, "--dry-run");
+  await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
 });
 
 Deno.test("the only replica beside a witness loses its data while a client commits", async () => {
-  await using ward = new Ward();
+  await using cluster = await startCluster({ size: 0 });
   const [one, two, witness] = await Promise.all([
-    ward.start({ edit: withoutSsh }),
-    ward.start({ edit: withoutSsh }),
-    ward.start({ witness: true }),
+    cluster.startNode({ edit: withoutSsh }),
+    cluster.startNode({ edit: withoutSsh }),
+    cluster.startNode({ witness: true }),
   ]);
-  ok(await one.xenon("cluster", "add", `${two.id},${witness.id}`, "--wait"));
-  const status = await two.until((seen) => (seen?.leader ?? "") !== "");
+  await one.xenonOk("cluster", "add", `${two.id},${witness.id}`, "--wait");
+  const status = await two.waitForStatus((seen) => (seen.leader ?? "") !== "");
   const [primary, replica] = status?.leader === one.id ? [one, two] : [two, one];
-  await primary.until((seen) => seen?.margin.losses === 1);
-  const server = { root: (ms: number) => connectAsRoot(primary.sandbox, ms) };
-  await sql(server, "CREATE DATABASE shop", "CREATE TABLE shop.t (n INT PRIMARY KEY)");
-  await replica.endAgent();
+  await primary.waitForStatus((seen) => seen.margin.losses === 1);
+  await primary.sql("CREATE DATABASE shop", "CREATE TABLE shop.t (n INT PRIMARY KEY)");
+  await replica.stopAgent("SIGKILL");
   await replica.sandbox.server.shutdown({ termMs: 0 });
   Deno.removeSync(replica.sandbox.dataDirectory, { recursive: true });
   await replica.startAgent();
-  const insert = sql(server, "INSERT INTO shop.t VALUES (1)").then(() => "committed", String);
-  const waits = await poll(patienceMs, async () => {
-    const counts = await sql(
-      server,
+  await replica.waitForAgent();
+  const insert = primary.sql("INSERT INTO shop.t VALUES (1)").then(() => "committed", String);
+  await waitFor(async () => {
+    const counts = await primary.sql(
       "SHOW GLOBAL STATUS WHERE Variable_name REGEXP '^Rpl_semi_sync.*_(clients|wait_sessions)$'",
     );
-    return counts.map((row) => Math.sign(Number(row["Value"]))).join() === "0,1" || null;
+    return counts.map((row) => Math.sign(Number(row["Value"]))).join() === "0,1";
   });
-  assert.ok(waits);
 
-  const said = refusal(await replica.xenon("mysql", "rebuildme"));
+  const said = refusal(await replica.xenon(["mysql", "rebuildme"]));
   const remedy = /"xenon (cluster remove .*?)"/.exec(said)?.[1];
   assert.ok(remedy !== undefined, said);
-  ok(await primary.xenon(...remedy.split(" ")));
+  await primary.xenonOk(...remedy.split(" "));
   assert.equal(await insert, "committed");
-  ok(await replica.xenon("mysql", "rebuildme", `--from=${primary.id}`));
-  ok(await primary.xenon("cluster", "add", witness.id, "--wait"));
+  await replica.xenonOk("mysql", "rebuildme", `--from=${primary.id}`);
+  await primary.xenonOk("cluster", "add", witness.id, "--wait");
   await assertSameData([primary.sandbox, replica.sandbox]);
 });

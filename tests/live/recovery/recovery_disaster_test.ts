@@ -1,31 +1,22 @@
 /** Writers, two failovers, a rewind, a rebuild, an S3 outage and a DROP TABLE; then the loss of all three hosts. */
 import assert from "node:assert/strict";
+import { program } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import { LabNode } from "../../../lab/lab_node.ts";
 import { Ledger } from "../../../lab/ledger.ts";
-import { Locator } from "../../../lab/locator.ts";
 import { findSeaweedfs, S3Server } from "../../../lab/s3_server.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
 import { tableName, Workload } from "../../../lab/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { callAgent } from "../support/agent_call.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { cacheDirectory, program } from "../support/lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
-import {
-  clientFileIn,
-  copyBack,
-  patienceMs,
-  shell,
-  untilRepository,
-  xenon,
-} from "./repository_lab.ts";
-import { assertSafe, assertSameData } from "../support/safety.ts";
+import { clientFileIn, copyBack, patienceMs, shell, untilRepository } from "./repository_steps.ts";
+import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
 const weed = await findSeaweedfs();
 const limits = { deadlineMs: patienceMs };
@@ -33,7 +24,7 @@ const fastInterval = "archive-interval = 300\n";
 const rewoundNumber = -1;
 
 interface Scene {
-  readonly lab: Lab;
+  readonly cluster: Cluster;
   readonly s3: S3Server;
   readonly ledger: Ledger;
   readonly keyFile: string;
@@ -48,23 +39,15 @@ Deno.test({
     await shell(`age-keygen -o ${keyFile}`, "");
     const section = `[repository]\nurl = "s3://backups/prod"\ns3-endpoint = "${s3.endpoint}"\n` +
       `s3-credentials-command = "cat ${s3.credentialsFile}"\nkey-file = "${keyFile}"\n`;
-    await using lab = await openAgents(patienceMs, {
-      timing: "guide",
+    await using cluster = await startCluster({
       edit: (text) => text + section + fastInterval,
     });
-    const scene = { lab, s3, keyFile, section, ledger: new Ledger() };
-    await using locator = new Locator(lab.nodes.map(({ id }) => id));
-    locator.start();
-    const { ledger } = scene;
-    await using workload = new Workload({
-      locator,
-      ledger,
-      account: lab.account,
-      writers: 2,
-      everyMs: 20,
-    });
-    workload.start();
-    await untilRepository(lab, await primaryOf(lab), ({ overview }) => overview?.backups.length);
+    const scene = { cluster, s3, keyFile, section, ledger: cluster.ledger };
+    await using workload = cluster.startWorkload({ writers: 2, everyMs: 20 });
+    await untilRepository(
+      await cluster.waitHealthy(),
+      ({ overview }) => overview?.backups.length,
+    );
     const steps: readonly (readonly [string, () => Promise<void>])[] = [
       ["a commit that a failover rewinds is never archived", () => failOverWithRewind(scene)],
       [
@@ -84,56 +67,48 @@ Deno.test({
   },
 });
 
-async function primaryOf(lab: Lab): Promise<LabNode> {
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-  return (await lab.waitForLeader(patienceMs))!;
-}
-
 async function moreWrites({ ledger }: Scene, count = 50): Promise<void> {
   const wanted = ledger.acknowledged.length + count;
-  assert.ok(
-    await poll(patienceMs, () => Promise.resolve(ledger.acknowledged.length >= wanted || null)),
-  );
+  await waitFor(() => ledger.acknowledged.length >= wanted);
 }
 
-async function untilArchived(lab: Lab, primary: LabNode) {
+async function untilArchived(primary: ClusterNode) {
   const executed = parse((await primary.status())?.mysql.executed ?? "");
   return await untilRepository(
-    lab,
     primary,
     ({ overview }) => contains(parse(overview?.covered ?? ""), executed),
   );
 }
 
 async function failOverWithRewind(scene: Scene): Promise<void> {
-  const { lab } = scene;
-  const former = await primaryOf(lab);
-  await using root = await former.root(patienceMs);
-  await using client = await former.root(patienceMs);
+  const { cluster } = scene;
+  const former = await cluster.waitHealthy();
+  await using root = await former.root();
+  await using client = await former.root();
   // The replicas lose their connections and cannot open new ones, so the next commit reaches none of them.
   await root.query("SET GLOBAL max_connections = 1", limits);
   const dumps =
     "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'";
   for (const { id } of await root.query(dumps, limits)) await root.query(`KILL ${id}`, limits);
-  await poll(patienceMs, async () => (await root.query(dumps, limits)).length === 0 || null);
+  await waitFor(async () => (await root.query(dumps, limits)).length === 0);
   const waiting = client.query(`INSERT INTO ${tableName} VALUES (${rewoundNumber})`, limits).catch(
     () => {},
   );
-  const gtid = await poll(patienceMs, async () => {
+  const gtid = await waitFor(async () => {
     const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", limits);
     return /([0-9a-f-]{36}:\d+)/.exec(String(row?.["owned"]))?.[1] ?? null;
   });
   // Three rounds of the archiver see that transaction in the binary log.
   await pause(900);
-  await untilRepository(lab, former, ({ error }) => error === null);
+  await untilRepository(former, ({ error }) => error === null);
   await former.signalServer("SIGKILL");
   await waiting;
-  assert.ok(await lab.waitForLeader(patienceMs, [former]));
-  const primary = await primaryOf(lab);
-  const rewinds = await callAgent(lab, former, { method: "node.takenBack", params: {} });
+  await cluster.waitForPrimary({ except: former });
+  const primary = await cluster.waitHealthy();
+  const rewinds = await former.call("node.takenBack");
   assert.ok(JSON.stringify(rewinds).includes(gtid!.slice(0, 36)), "the commit was rewound");
   await moreWrites(scene);
-  const { overview } = await untilArchived(lab, primary);
+  const { overview } = await untilArchived(primary);
   assertSafe(
     !contains(parse(overview!.covered), parse(gtid!)),
     `The rewound ${gtid} is in the archive`,
@@ -142,38 +117,35 @@ async function failOverWithRewind(scene: Scene): Promise<void> {
 }
 
 async function outage(scene: Scene): Promise<void> {
-  const { lab, s3 } = scene;
-  const former = await primaryOf(lab);
-  const rebuilt = lab.nodes.find((node) => node !== former)!;
+  const { cluster, s3 } = scene;
+  const former = await cluster.waitHealthy();
+  const rebuilt = cluster.nodes.find((node) => node !== former)!;
   s3.signal("SIGSTOP");
   await moreWrites(scene);
-  await xenon(lab, rebuilt, "mysql", "rebuildme");
-  await primaryOf(lab);
+  await rebuilt.xenonOk("mysql", "rebuildme");
+  await cluster.waitHealthy();
   await former.signalServer("SIGKILL");
-  assert.ok(await lab.waitForLeader(patienceMs, [former]));
+  await cluster.waitForPrimary({ except: former });
   // The rebuilt server's binary log lacks the transactions from the start of the outage.
-  if (await primaryOf(lab) !== rebuilt) {
-    await xenon(lab, rebuilt, "cluster", "switchover", "--to", rebuilt.id, "--yes");
+  if (await cluster.waitHealthy() !== rebuilt) {
+    await rebuilt.xenonOk("cluster", "switchover", "--to", rebuilt.id, "--yes");
   }
   await moreWrites(scene);
-  const warned = await poll(
-    patienceMs,
-    async () =>
-      (await rebuilt.status())?.troubles.some(({ name }) => name === "archive_lagging") || null,
+  await cluster.waitFor(async () =>
+    (await rebuilt.status())?.troubles.some(({ name }) => name === "archive_lagging")
   );
-  assert.ok(warned, await statusLines(lab));
   assert.match(
-    (await lab.xenon(rebuilt, ["doctor"])).stdoutTail,
+    (await rebuilt.xenon(["doctor"])).stdoutTail,
     /binary log archive is more than/,
   );
   s3.signal("SIGCONT");
-  const { overview } = await untilArchived(lab, rebuilt);
+  const { overview } = await untilArchived(rebuilt);
   assert.deepEqual([overview?.ranges.length, overview?.backups.length, overview?.gap], [1, 1, ""]);
   assert.match(
-    lab.nodes.map(({ logPath }) => Deno.readTextFileSync(logPath)).join(),
+    cluster.nodes.map(({ logPath }) => Deno.readTextFileSync(logPath)).join(),
     /which the primary's binary log lacks/,
   );
-  for (const node of lab.nodes) {
+  for (const node of cluster.nodes) {
     Deno.writeTextFileSync(
       node.configPath,
       Deno.readTextFileSync(node.configPath).replace(fastInterval, ""),
@@ -188,9 +160,9 @@ async function numbersOn(connection: Connection): Promise<readonly number[]> {
 }
 
 async function dropAndRestore(scene: Scene): Promise<void> {
-  const { lab, ledger } = scene;
-  const primary = await primaryOf(lab);
-  await using root = await primary.root(patienceMs);
+  const { cluster, ledger } = scene;
+  const primary = await cluster.waitHealthy();
+  await using root = await primary.root();
   await root.query(`LOCK TABLES ${tableName} WRITE`, limits);
   const expected = await numbersOn(root);
   await root.query(`DROP TABLE ${tableName}`, limits);
@@ -199,18 +171,15 @@ async function dropAndRestore(scene: Scene): Promise<void> {
     String((await root.query("SELECT @@GLOBAL.gtid_executed AS value", limits))[0]?.["value"]),
   );
   await untilRepository(
-    lab,
     primary,
     ({ overview }) => contains(parse(overview?.covered ?? ""), dropped),
   );
   const found = JSON.parse(
-    await xenon(lab, primary, "backup", "find", "--text", "DROP TABLE", "-o", "json"),
+    await primary.xenonOk("backup", "find", "--text", "DROP TABLE", "-o", "json"),
   );
-  const directory = `${lab.directory}/restored`;
+  const directory = `${cluster.directory}/restored`;
   try {
-    const printed = await xenon(
-      lab,
-      primary,
+    const printed = await primary.xenonOk(
       "restore",
       "--before",
       found.transactions.at(-1).gtid,
@@ -229,36 +198,36 @@ async function dropAndRestore(scene: Scene): Promise<void> {
       ledger.acknowledged.every(({ integer }) => present.has(integer)),
       "An acknowledged row is missing",
     );
-    await copyBack(lab, primary, printed);
+    await copyBack(cluster, primary, printed);
   } finally {
     await removeRestore(directory);
   }
 }
 
 async function destroyAndRebuild(scene: Scene, workload: Workload): Promise<void> {
-  const { lab, ledger } = scene;
+  const { cluster, ledger } = scene;
   const copiedBack = ledger.acknowledged.length;
   await moreWrites(scene, 700);
   await Promise.all(
-    lab.nodes.map((node) =>
+    cluster.nodes.map((node) =>
       Promise.all([node.signalAgent("SIGKILL"), node.signalServer("SIGKILL")])
     ),
   );
   await workload.stop();
-  for (const node of lab.nodes) {
-    await node.end().then(() => Deno.remove(node.sandbox.dataDirectory, { recursive: true }));
+  for (const node of cluster.nodes) {
+    await node.kill().then(() => Deno.remove(node.sandbox.dataDirectory, { recursive: true }));
   }
   await using hosts = new AsyncDisposableStack();
-  const nodes: LabNode[] = [];
-  for (const number of [4, 5, 6]) {
-    nodes.push(hosts.adopt(await emptyHost(scene, number), (node) => node.end()));
+  const nodes: ClusterNode[] = [];
+  while (nodes.length < 3) {
+    nodes.push(hosts.adopt(await emptyHost(scene), (node) => node.kill()));
   }
-  const [first, ...others] = nodes as [LabNode, LabNode, LabNode];
+  const [first, ...others] = nodes as [ClusterNode, ClusterNode, ClusterNode];
   await recover(scene, first, others);
-  const { rootPassword } = lab.nodes[0]!.sandbox;
+  const { rootPassword } = cluster.nodes[0]!.sandbox;
   await assertSameData(nodes.map(({ sandbox }) => ({ ...sandbox, rootPassword })));
   await using writer = await Connection.connect({
-    ...lab.account,
+    ...cluster.account,
     socketPath: first.sandbox.socket,
     connectMs: 5_000,
   });
@@ -275,36 +244,25 @@ async function destroyAndRebuild(scene: Scene, workload: Workload): Promise<void
   );
   assert.ok(seconds <= 10, `${seconds} s of writes are lost`);
   const { overview } = await untilRepository(
-    lab,
     first,
     (status) => status.overview?.backups.at(-1)?.history === 2,
   );
   assert.equal(overview?.history.reason, "restore");
-  assert.match(await xenon(lab, first, "backup", "verify"), /all intact/);
+  assert.match(await first.xenonOk("backup", "verify"), /all intact/);
 }
 
 /** A host with MySQL and xenon installed and configured, and no data. */
-async function emptyHost({ lab, section }: Scene, number: number): Promise<LabNode> {
-  const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
-  const { mysqld, rootPassword } = lab.nodes[0]!.sandbox;
-  const place = { number, directory: lab.directory, agentPort, mysqlPort, mysqld, cacheDirectory };
-  const node = new LabNode({
-    ...place,
-    timing: "guide",
-    rootPassword,
-    program,
-    edit: (text) => text + section,
-  });
-  await node.createServer();
+async function emptyHost({ cluster, section }: Scene): Promise<ClusterNode> {
+  const node = await cluster.addNode({ edit: (text) => text + section });
   await Deno.remove(node.sandbox.dataDirectory, { recursive: true });
   return node;
 }
 
 /** The steps of the manual. */
 async function recover(
-  { lab, s3, keyFile }: Scene,
-  first: LabNode,
-  others: readonly LabNode[],
+  { s3, keyFile }: Scene,
+  first: ClusterNode,
+  others: readonly ClusterNode[],
 ): Promise<void> {
   const { dataDirectory, mysqld } = first.sandbox;
   const result = await run([
@@ -325,10 +283,8 @@ async function recover(
   assert.ok(succeeded(result), describeResult(result));
   await first.sandbox.server.start();
   await Promise.all([first, ...others].map((node) => node.startAgent()));
-  assert.ok(
-    await poll(patienceMs, async () => (await first.status())?.mysql.state === "ALIVE" || null),
-  );
-  await xenon(lab, first, "cluster", "add", first.id, "--alone", "--wait");
-  for (const node of others) await xenon(lab, node, "mysql", "rebuildme", "--from", first.id);
-  await xenon(lab, first, "cluster", "add", others.map(({ id }) => id).join(","), "--wait");
+  await waitFor(async () => (await first.status())?.mysql.state === "ALIVE");
+  await first.xenonOk("cluster", "add", first.id, "--alone", "--wait");
+  for (const node of others) await node.xenonOk("mysql", "rebuildme", "--from", first.id);
+  await first.xenonOk("cluster", "add", others.map(({ id }) => id).join(","), "--wait");
 }

@@ -1,5 +1,6 @@
 /** Ten ways in which other tools have lost or misplaced binary logs, each with real servers. */
 import assert from "node:assert/strict";
+import { findMysqld, program } from "../../../lab/checkout.ts";
 import { WorkerTasks } from "../../../agent/backup/worker_tasks.ts";
 import { overviewOf } from "../../../agent/backup/overview.ts";
 import { backupWarnings } from "../../../agent/backup/warnings.ts";
@@ -17,7 +18,6 @@ import type { Repository } from "../../../backup/repository/repository.ts";
 import { type ArchivedServer, labCluster, labRestoreHost } from "../../../lab/archived_server.ts";
 import { run } from "../../../lib/process.ts";
 import { formatLine, isEmpty, parse, subtract } from "../../../mysql/gtid.ts";
-import { findMysqld, program } from "../support/lab.ts";
 import {
   catchUp,
   createTable,
@@ -28,7 +28,7 @@ import {
   requestFor,
   restoredAt,
 } from "./recovery_lab.ts";
-import { assertSameData, tableChecksums } from "../support/safety.ts";
+import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 
 const anyTime = { table: null, text: null, since: 0, until: Infinity, limit: 1 };
 

@@ -1,5 +1,6 @@
 /** Restores with stock tools as the manual describes, and with every kind of binary log and MySQL series. */
 import assert from "node:assert/strict";
+import { findMysqld } from "../../../lab/checkout.ts";
 import { findTransactions } from "../../../backup/archive/find.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { backupSchema, keys } from "../../../backup/repository/records.ts";
@@ -7,10 +8,9 @@ import type { ArchivedServer } from "../../../lab/archived_server.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { findMysqld } from "../support/lab.ts";
 import { createTable, inserts, latest, RecoveryLab } from "./recovery_lab.ts";
-import { shell } from "./repository_lab.ts";
-import { assertSameData, tableChecksums } from "../support/safety.ts";
+import { shell } from "./repository_steps.ts";
+import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 
 const manual = await Deno.readTextFile(new URL("../../../docs/backup.md", import.meta.url));

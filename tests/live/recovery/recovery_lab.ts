@@ -1,4 +1,5 @@
 /** Shared by the tests of point-in-time recovery that run without agents. */
+import { cacheDirectory } from "../../../lab/checkout.ts";
 import { type PlanRequest, planRestore } from "../../../backup/recovery/plan.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { type RestoreOptions, runRestore } from "../../../backup/recovery/run_restore.ts";
@@ -6,8 +7,7 @@ import type { Target } from "../../../backup/recovery/target.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { ArchivedServer, connectToRestored, labRestoreHost } from "../../../lab/archived_server.ts";
 import { dialectOf, sourceKeyword } from "../../../mysql/sql/dialect.ts";
-import { cacheDirectory } from "../support/lab.ts";
-import type { Server } from "../support/safety.ts";
+import type { Server } from "../../../lab/safety.ts";
 
 export const latest: Target = { kind: "latest" };
 

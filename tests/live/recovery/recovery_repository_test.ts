@@ -10,7 +10,7 @@ import { mapAhead } from "../../../backup/repository/streams.ts";
 import { findSeaweedfs, S3Server } from "../../../lab/s3_server.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { shell } from "./repository_lab.ts";
+import { shell } from "./repository_steps.ts";
 
 const weed = await findSeaweedfs();
 const data = randomBytes(3.5 * 2 ** 20);

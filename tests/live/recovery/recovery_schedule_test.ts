@@ -1,25 +1,24 @@
 /** Scheduled backups, retention and the hold on purging with real agents, and a forced failover. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { timeOfName } from "../../../agent/backup/schedule.ts";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { openAgents } from "../support/agents_lab.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { patienceMs, untilRepository, xenon } from "./repository_lab.ts";
+import { patienceMs, untilRepository } from "./repository_steps.ts";
 
 const limits = { deadlineMs: patienceMs };
 
-function reconfigure(node: LabNode, edit: (config: string) => string): void {
+function reconfigure(node: ClusterNode, edit: (config: string) => string): void {
   Deno.writeTextFileSync(node.configPath, edit(Deno.readTextFileSync(node.configPath)));
   node.signalAgent("SIGHUP");
 }
 
-async function untilWarning(node: LabNode, pattern: RegExp): Promise<void> {
-  const found = await poll(
-    patienceMs,
-    async () => pattern.test((await node.status())?.sentence ?? "") || null,
+async function untilWarning(node: ClusterNode, pattern: RegExp): Promise<void> {
+  await waitFor(
+    async () => pattern.test((await node.status())?.sentence ?? ""),
+    async () => `${pattern} is not in: ${(await node.status())?.sentence}`,
   );
-  assert.ok(found, `${pattern} is not in: ${(await node.status())?.sentence}`);
 }
 
 Deno.test("a repository is added to a running cluster", async (t) => {
@@ -27,12 +26,15 @@ Deno.test("a repository is added to a running cluster", async (t) => {
   const path = `${directory.path}/mounted`;
   const purging = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
   const edit = (config: string) => config.replace("purge-binlog-disabled = true", purging);
-  await using lab = await openAgents(patienceMs, { timing: "guide", edit });
-  const primary = (await lab.waitForLeader(patienceMs))!;
-  const [replica, other] = lab.nodes.filter((node) => node !== primary) as [LabNode, LabNode];
+  await using cluster = await startCluster({ edit });
+  const primary = await cluster.waitForPrimary();
+  const [replica, other] = cluster.nodes.filter((node) => node !== primary) as [
+    ClusterNode,
+    ClusterNode,
+  ];
   const section =
     `[repository]\nurl = "${path}"\narchive-interval = 500\nkeep-count = 2\nkeep-days = 0\n`;
-  await using root = await primary.root(patienceMs);
+  await using root = await primary.root();
   const write = () => root.query("INSERT INTO xenon_demo.probes VALUES ()", limits);
 
   await t.step("a missing directory and members without the section are reported", async () => {
@@ -41,7 +43,7 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     await Deno.mkdir(path);
     await untilWarning(primary, /archiving would stop after a failover to \S+, \S+/);
     for (const node of [replica, other]) reconfigure(node, (config) => config + section);
-    await untilRepository(lab, primary, ({ overview }) => overview?.backups.length);
+    await untilRepository(primary, ({ overview }) => overview?.backups.length);
   });
 
   await t.step("binary logs are not purged while the repository is away", async () => {
@@ -54,17 +56,16 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     );
     assert.equal(await logs(), 5);
     await Deno.rename(`${path}.away`, path);
-    assert.ok(await poll(patienceMs, async () => await logs() === 2 || null));
+    await waitFor(async () => await logs() === 2);
   });
 
   await t.step(
     "with a member down, each scheduled time has one backup, and old ones expire",
     async () => {
-      await other.end();
-      const first = (await untilRepository(lab, primary, () => true)).overview!.backups[0]!.name;
+      await other.kill();
+      const first = (await untilRepository(primary, () => true)).overview!.backups[0]!.name;
       reconfigure(primary, (config) => `${config}schedule = "*/20 * * * * *"\n`);
       const { overview } = await untilRepository(
-        lab,
         primary,
         (status) => status.overview?.backups[0]?.name !== first,
       );
@@ -78,32 +79,29 @@ Deno.test("a repository is added to a running cluster", async (t) => {
 
   await t.step("a forced failover starts a new history and a backup", async () => {
     await write();
-    await primary.end();
-    await forceFailover(lab, replica);
+    await primary.kill();
+    await forceFailover(replica);
   });
 });
 
-async function forceFailover(lab: Lab, last: LabNode): Promise<void> {
-  const cluster = await poll(patienceMs, async () => {
+async function forceFailover(last: ClusterNode): Promise<void> {
+  const uuid = await waitFor(async () => {
     const status = await last.status();
     return status?.leader === "" ? status.cluster : null;
   });
-  await xenon(
-    lab,
-    last,
+  await last.xenonOk(
     "cluster",
     "failover",
     "--to",
     last.id,
     "--allow-data-loss",
     "--cluster",
-    cluster!,
+    uuid,
   );
   await untilWarning(last, /history 2 of the archive started .* after a forced failover/);
   await untilRepository(
-    lab,
     last,
     ({ overview, running }) => overview?.backups.at(-1)?.history === 2 && !running,
   );
-  assert.match(await xenon(lab, last, "backup", "drill"), /The drill restored/);
+  assert.match(await last.xenonOk("backup", "drill"), /The drill restored/);
 }

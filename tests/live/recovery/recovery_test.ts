@@ -1,14 +1,13 @@
 /** Point-in-time recovery as an operator uses it, on a cluster with a directory as its repository. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
-import type { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { tableName } from "../../../lab/workload.ts";
-import { openAgents } from "../support/agents_lab.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
-import { clientFileIn, copyBack, patienceMs, untilRepository, xenon } from "./repository_lab.ts";
-import { assertSameData, tableChecksums } from "../support/safety.ts";
+import { clientFileIn, copyBack, patienceMs, untilRepository } from "./repository_steps.ts";
+import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 
 const limits = { deadlineMs: patienceMs };
 
@@ -16,20 +15,19 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   using repository = new TemporaryDirectory();
   const edit = (config: string) =>
     `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
-  await using lab = await openAgents(patienceMs, { timing: "patient", edit });
-  const primary = (await lab.waitForLeader(patienceMs))!;
-  const replica = lab.nodes.find((node) => node !== primary)!;
+  await using cluster = await startCluster({ edit });
+  const primary = await cluster.waitForPrimary();
+  const replica = cluster.nodes.find((node) => node !== primary)!;
   await using cleanup = new AsyncDisposableStack();
   for (const number of [1, 2, 3]) {
     cleanup.defer(async () =>
-      void await removeRestore(`${lab.directory}/meta${number}-work/restore`)
+      void await removeRestore(`${cluster.directory}/meta${number}-work/restore`)
     );
   }
-  await using connection = await primary.root(patienceMs);
+  await using connection = await primary.root();
 
   await t.step("the first backup starts by itself, on a replica", async () => {
     const { overview } = await untilRepository(
-      lab,
       replica,
       (status) => status.overview?.backups.length,
     );
@@ -45,12 +43,10 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   await connection.query("INSERT INTO xenon_demo.probes VALUES ()", limits);
   const [row] = await connection.query("SELECT @@GLOBAL.gtid_executed AS executed", limits);
   const executed = String(row?.["executed"]).replaceAll("\n", "");
-  await untilRepository(lab, primary, ({ overview }) => overview?.covered === executed);
+  await untilRepository(primary, ({ overview }) => overview?.covered === executed);
 
   await t.step("find names the DROP, and restore returns the state before it", async () => {
-    const found = await xenon(
-      lab,
-      replica,
+    const found = await replica.xenonOk(
       "backup",
       "find",
       "--table",
@@ -59,32 +55,35 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
       "drop table",
     );
     const gtid = /xenon restore --before (\S+)/.exec(found)?.[1] ?? "";
-    const printed = await xenon(lab, replica, "restore", "--before", gtid);
+    const printed = await replica.xenonOk("restore", "--before", gtid);
     assert.match(
       printed,
       /Last kept: .* INSERT rows in xenon_demo\.numbers\nFirst left out: .* DROP TABLE/,
     );
     assert.deepEqual(await tableChecksums(restoredAt(clientFileIn(printed))), before);
-    await copyBack(lab, primary, printed);
+    await copyBack(cluster, primary, printed);
     const table = "`xenon_demo`.`numbers`";
     assert.equal((await tableChecksums(primary)).get(table), before.get(table));
-    await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
-    assert.match(await xenon(lab, replica, "restore", "--stop"), /^Removed the restore/);
+    await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+    assert.match(await replica.xenonOk("restore", "--stop"), /^Removed the restore/);
   });
 
   await t.step(
     "a drill is recorded, and list, status and metrics show it",
-    () => drillAndShow(lab, primary, replica),
+    () => drillAndShow(primary, replica),
   );
 });
 
-async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promise<void> {
-  assert.match(await xenon(lab, replica, "backup", "drill"), /The drill restored .* in [\d.]+ s/);
-  await untilRepository(lab, replica, ({ overview }) => overview?.lastDrill?.ok);
+async function drillAndShow(
+  primary: ClusterNode,
+  replica: ClusterNode,
+): Promise<void> {
+  assert.match(await replica.xenonOk("backup", "drill"), /The drill restored .* in [\d.]+ s/);
+  await untilRepository(replica, ({ overview }) => overview?.lastDrill?.ok);
   const patient = ["--timeout", "30"];
   const [list, status, metrics] = await Promise.all([
-    xenon(lab, replica, "backup", "list", ...patient),
-    xenon(lab, replica, "cluster", "status", ...patient),
+    replica.xenonOk("backup", "list", ...patient),
+    replica.xenonOk("cluster", "status", ...patient),
     fetch(`http://${replica.id}/metrics`).then((response) => response.text()),
   ]);
   assert.match(
@@ -93,7 +92,7 @@ async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promi
   );
   assert.match(status, /Last backup: .* ago; archive lag: [\d.]+ s; last restore drill: passed/);
   assert.match(
-    (await lab.xenon(replica, ["doctor", ...patient])).stdoutTail,
+    (await replica.xenon(["doctor", ...patient])).stdoutTail,
     /Last backup: .* ago/,
   );
   assert.match(metrics, /^xenon_drill_success 1$/m);

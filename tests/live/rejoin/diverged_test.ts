@@ -4,18 +4,18 @@
  * elected: see raft/diverged.ts.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { assertSafe } from "../support/safety.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { assertSafe } from "../../../lab/safety.ts";
 
 const patienceMs = 60_000;
 const patient = { deadlineMs: patienceMs } as const;
 
 Deno.test("a rewound commit does not overwrite a later one", async () => {
-  await using lab = await openAgents(patienceMs, { voters: 5 });
-  const first = await lab.waitForLeader(patienceMs);
-  const [stray, ...others] = lab.nodes.filter((node) => node !== first);
+  await using cluster = await startCluster({ size: 5 });
+  const first = await cluster.waitForPrimary();
+  const [stray, ...others] = cluster.nodes.filter((node) => node !== first);
   assert.ok(first && stray);
   await tell(first, [
     "CREATE DATABASE shop",
@@ -23,19 +23,17 @@ Deno.test("a rewound commit does not overwrite a later one", async () => {
     "INSERT INTO shop.price VALUES (1, 'old')",
   ]);
 
-  assert.ok(await lab.waitApplied(patienceMs));
+  await cluster.waitApplied(patienceMs);
 
   // One acknowledgement is not enough among five.
-  stray.signalAgent("SIGKILL");
-  await stray.agentGone();
+  await stray.stopAgent("SIGKILL");
   await shutOut(first, others);
   const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'rewound'"]));
   await shows(stray, "rewound");
   await first.signalServer("SIGKILL");
   await unanswered;
 
-  const second = await lab.waitForLeader(patienceMs, [first]);
-  assert.ok(second, await statusLines(lab));
+  const second = await cluster.waitForPrimary({ except: first });
   await tell(second, ["UPDATE shop.price SET is_now = 'acknowledged'"]);
   await shows(stray, "acknowledged");
 
@@ -45,33 +43,32 @@ Deno.test("a rewound commit does not overwrite a later one", async () => {
   for (const node of [first, second]) await node.signalServer("SIGKILL");
   await stray.startAgent();
   const sound = others.filter((node) => node !== second);
-  const elected = await poll(patienceMs, async () => {
+  const elected = await waitFor(async () => {
     const leader = (await stray.status())?.leader;
-    return lab.nodes.find(({ id }) => id === leader) ?? null;
+    return cluster.nodes.find(({ id }) => id === leader) ?? null;
   });
-  assert.ok(elected && sound.includes(elected), await statusLines(lab));
+  assert.ok(elected && sound.includes(elected), await cluster.describe());
 
   // Commits need two replicas.
   await second.startAgent();
-  const third = await lab.waitForLeader(patienceMs);
-  assert.ok(third, await statusLines(lab));
+  await cluster.waitForPrimary();
   for (const node of sound) {
     assertSafe(await priceOn(node) === "acknowledged", `${node.id} lost an acknowledged write`);
   }
   assert.equal((await stray.status())?.role, "INVALID");
 });
 
-async function tell(node: LabNode, statements: readonly string[]): Promise<void> {
-  await using root = await node.root(patienceMs);
+async function tell(node: ClusterNode, statements: readonly string[]): Promise<void> {
+  await using root = await node.root();
   for (const sql of statements) await root.query(sql, patient);
 }
 
 /** Locks their accounts on the primary only, and kills their sessions. */
-async function shutOut(leader: LabNode, followers: readonly LabNode[]): Promise<void> {
-  await using root = await leader.root(patienceMs);
+async function shutOut(leader: ClusterNode, followers: readonly ClusterNode[]): Promise<void> {
+  await using root = await leader.root();
   await root.query("SET sql_log_bin = 0", patient);
   for (const follower of followers) {
-    await using there = await follower.root(patienceMs);
+    await using there = await follower.root();
     const [replica] = await there.query("SHOW REPLICA STATUS", patient);
     const user = { ...patient, values: [String(replica?.["Source_User"])] };
     await root.query("ALTER USER ?@'%' ACCOUNT LOCK", user);
@@ -80,13 +77,15 @@ async function shutOut(leader: LabNode, followers: readonly LabNode[]): Promise<
   }
 }
 
-async function priceOn(node: LabNode): Promise<unknown> {
-  await using root = await node.root(patienceMs);
+async function priceOn(node: ClusterNode): Promise<unknown> {
+  await using root = await node.root();
   const [row] = await root.query("SELECT is_now FROM shop.price", patient);
   return row?.["is_now"];
 }
 
-async function shows(node: LabNode, price: string): Promise<void> {
-  const seen = await poll(patienceMs, async () => await priceOn(node) === price ? true : null);
-  assert.ok(seen, `${node.id} never showed ${price}`);
+async function shows(node: ClusterNode, price: string): Promise<void> {
+  await waitFor(
+    async () => await priceOn(node) === price,
+    () => `${node.id} never showed ${price}`,
+  );
 }

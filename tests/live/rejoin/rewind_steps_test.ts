@@ -3,29 +3,29 @@
  * unsynced data. Each time, the node replicates again and the rewound transactions are saved.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { fromSource } from "../../../lab/checkout.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
 import { listRewound, openOfflineBinlog } from "../../../agent/rewind/offline_binlog.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
-import { testWithHosts } from "../support/hosts.ts";
-import { whyNoBreaking } from "../support/hosts_disk.ts";
-import { HostsLab } from "../support/hosts_lab.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
 import { crashWhileCommitting } from "./rewind_waiting.ts";
 import { stepsVariable } from "./stepwise.ts";
 
-const patienceMs = 90_000;
 const statementMs = 10_000;
 const stepsMin = 10;
 
 const ends = {
-  async "its agent is killed"(node: HostNode) {
+  async "its agent is killed"(node: NamespaceNode) {
     node.signalAgent("SIGKILL");
     assert.ok(await node.agentGone());
     await node.startAgent();
   },
-  async "its host loses its power"(node: HostNode) {
+  async "its host loses its power"(node: NamespaceNode) {
     await node.losePower();
     await node.returnPower();
   },
@@ -34,16 +34,16 @@ const ends = {
 await testWithHosts(
   "a former primary rejoins wherever its rewind was interrupted",
   async (test) => {
-    await using lab = await HostsLab.open();
-    for (const node of lab.nodes) await watchSteps(lab, node);
+    await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
+    for (const node of cluster.nodes) await watchSteps(cluster, node);
     let [step, stands] = [1, ""];
     do {
       for (const [end, interrupt] of Object.entries(ends)) {
         await test.step(`${end} before step ${step}`, async () => {
-          const { former, gtid } = await endWhileCommitting(lab, step);
-          stands = await standsAt(lab, former);
+          const { former, gtid } = await endWhileCommitting(cluster, step);
+          stands = await standsAt(cluster, former);
           if (stands !== "") await interrupt(former);
-          await followsWithout(lab, former, gtid);
+          await followsWithout(cluster, former, gtid);
         });
       }
       step++;
@@ -51,19 +51,17 @@ await testWithHosts(
     assert.ok(step > stepsMin, `${step} steps`);
 
     await test.step("its mysqld is killed during the start that rolls back", async () => {
-      const { former, gtid } = await endWhileCommitting(lab, 0);
-      const begun = await poll(patienceMs, async () => {
-        return (await listRewound(former.stateDirectory)).some((one) => holds(one.gtids, gtid)) ||
-          null;
+      const { former, gtid } = await endWhileCommitting(cluster, 0);
+      await cluster.waitFor(async () => {
+        return (await listRewound(former.stateDirectory)).some((one) => holds(one.gtids, gtid));
       });
-      assert.ok(begun, await lab.sentences());
       for (let kills = 0; kills < 2; kills++) {
-        assert.ok(await poll(patienceMs, async () => await former.serverRuns() || null));
+        await waitFor(() => former.serverProcess());
         await former.signalServer("SIGKILL");
         assert.ok(await former.serverGone());
       }
-      await followsWithout(lab, former, gtid);
-      const shown = await former.xenon(["mysql", "takenback"], statementMs);
+      await followsWithout(cluster, former, gtid);
+      const shown = await former.xenon(["mysql", "takenback"], { deadlineMs: statementMs });
       assert.ok(succeeded(shown) && shown.stdoutTail.includes(gtid), describeResult(shown));
     });
   },
@@ -71,18 +69,18 @@ await testWithHosts(
 );
 
 /** Replaces the node's agent with one that can pause between two steps. */
-async function watchSteps(lab: HostsLab, node: HostNode): Promise<void> {
-  Deno.mkdirSync(notesOf(lab, node));
-  node.agentModule = new URL("./stepwise_agent.ts", import.meta.url).pathname;
-  node.environment = { [stepsVariable]: notesOf(lab, node) };
+async function watchSteps(cluster: NamespaceCluster, node: NamespaceNode): Promise<void> {
+  Deno.mkdirSync(notesOf(cluster, node));
+  const module = new URL("./stepwise_agent.ts", import.meta.url).pathname;
+  node.agentProgram = ["env", `${stepsVariable}=${notesOf(cluster, node)}`, ...fromSource(module)];
   node.signalAgent("SIGKILL");
   assert.ok(await node.agentGone());
   await node.startAgent();
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
+  await cluster.waitHealthy();
 }
 
-function notesOf(lab: HostsLab, { host }: HostNode): string {
-  return `${lab.directory}/${host.name}-steps`;
+function notesOf(cluster: NamespaceCluster, { host }: NamespaceNode): string {
+  return `${cluster.directory}/${host.name}-steps`;
 }
 
 /**
@@ -90,31 +88,33 @@ function notesOf(lab: HostsLab, { host }: HostNode): string {
  * `step`.
  */
 async function endWhileCommitting(
-  lab: HostsLab,
+  cluster: NamespaceCluster,
   step: number,
-): Promise<{ readonly former: HostNode; readonly gtid: string }> {
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  const former = await lab.leader(patienceMs);
-  Deno.writeTextFileSync(`${notesOf(lab, former)}/stop`, String(step));
-  return { former, gtid: await crashWhileCommitting(lab, former) };
+): Promise<{ readonly former: NamespaceNode; readonly gtid: string }> {
+  const former = await cluster.waitHealthy();
+  Deno.writeTextFileSync(`${notesOf(cluster, former)}/stop`, String(step));
+  return { former, gtid: await crashWhileCommitting(cluster, former) };
 }
 
 /** The step before which the agent is paused; empty if there is no such step. */
-async function standsAt(lab: HostsLab, former: HostNode): Promise<string> {
-  const path = `${notesOf(lab, former)}/stands`;
-  const stands = await poll(patienceMs, async () => {
+async function standsAt(cluster: NamespaceCluster, former: NamespaceNode): Promise<string> {
+  const path = `${notesOf(cluster, former)}/stands`;
+  const stands = await waitFor(async () => {
     const text = await Deno.readTextFile(path).catch(() => "");
-    return text !== "" ? text : await lab.whole(0) ? "" : null;
+    return text !== "" ? text : await cluster.isHealthy() ? "" : null;
   });
-  assert.notEqual(stands, undefined, await lab.sentences());
+  assert.notEqual(stands, undefined, await cluster.describe());
   if (stands !== "") Deno.removeSync(path);
   return stands ?? "";
 }
 
 /** Asserts that the node is a replica without this transaction, and has saved it. */
-async function followsWithout(lab: HostsLab, former: HostNode, gtid: string): Promise<void> {
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  const leader = await lab.leader(patienceMs);
+async function followsWithout(
+  cluster: NamespaceCluster,
+  former: NamespaceNode,
+  gtid: string,
+): Promise<void> {
+  const leader = await cluster.waitHealthy();
   assert.notEqual(leader, former);
   const held = parse(await former.executed());
   assert.ok(
@@ -125,7 +125,7 @@ async function followsWithout(lab: HostsLab, former: HostNode, gtid: string): Pr
   const kept = (await listRewound(former.stateDirectory)).find((one) => holds(one.gtids, gtid));
   assert.ok(kept, `${gtid} is kept`);
   const directory = kept.file.replace(/\/[^/]*$/, "");
-  const index = `${lab.directory}/kept.index`;
+  const index = `${cluster.directory}/kept.index`;
   Deno.writeTextFileSync(index, `${kept.file}\n`);
   const directories = directoriesOf(
     new Map([["datadir", directory], ["log_bin", "binlog"], ["log_bin_index", index]]),

@@ -3,16 +3,18 @@
  * kinds of statements, a killed server, a fenced server, and changes that cannot be undone.
  */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { openOfflineBinlog } from "../../../agent/rewind/offline_binlog.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { findMysqld, LabServer } from "../support/lab.ts";
+import { LabServer } from "../support/lab.ts";
 import { thoroughStep } from "../support/thorough.ts";
 
 const patienceMs = 60_000;
@@ -42,85 +44,87 @@ const unacknowledged = [
 ];
 
 Deno.test("unacknowledged transactions are rewound, and the former primary rejoins", async (test) => {
-  await using lab = await openAgents(patienceMs, { timing: "patient" });
-  const first = await leaderOf(lab);
+  await using cluster = await startCluster();
+  const first = await cluster.waitHealthy();
   {
-    await using root = await first.root(statementMs);
+    await using root = await first.root();
     for (const sql of tables) await root.query(sql, quick);
   }
 
   await test.step("after kill -9 of its mysqld", async () => {
-    const former = await leaderOf(lab);
+    const former = await cluster.waitHealthy();
     const before = await uuidOf(former);
     await using sessions = await waitingCommits(former, unacknowledged);
     void sessions;
     await former.signalServer("SIGKILL");
-    await followsAgain(lab, former);
+    await followsAgain(cluster, former);
     assert.notEqual(await uuidOf(former), before, "its GTIDs are never reused");
-    const [kept] = keptOf(lab, former);
+    const [kept] = keptOf(cluster, former);
     assert.match(await readBinaryLog(kept ?? ""), /CREATE TABLE shop\.made/);
-    await sameEverywhere(lab);
+    await sameEverywhere(cluster);
   });
 
   await test.step("after a fence while commits were waiting", async () => {
-    const former = await leaderOf(lab);
-    const directories = keptOf(lab, former).length;
+    const former = await cluster.waitHealthy();
+    const directories = keptOf(cluster, former).length;
     await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (2, 'y')"]);
     void sessions;
     {
-      await using root = await former.root(statementMs);
+      await using root = await former.root();
       await root.query("SET GLOBAL offline_mode = ON", quick);
     }
-    await followsAgain(lab, former);
-    assert.equal(keptOf(lab, former).length, directories + 1);
-    await sameEverywhere(lab);
+    await followsAgain(cluster, former);
+    assert.equal(keptOf(cluster, former).length, directories + 1);
+    await sameEverywhere(cluster);
   });
 
-  await test.step("on both nodes, if the next primary dies too", () => twoInARow(lab));
+  await test.step("on both nodes, if the next primary dies too", () => twoInARow(cluster));
 
   await test.step("nothing is changed if an engine cannot undo the transaction", async () => {
-    const former = await leaderOf(lab);
+    const former = await cluster.waitHealthy();
     {
-      await using root = await former.root(statementMs);
+      await using root = await former.root();
       await root.query("CREATE TABLE shop.old (a INT) ENGINE = MyISAM", quick);
     }
-    const directories = keptOf(lab, former).length;
+    const directories = keptOf(cluster, former).length;
     await using sessions = await waitingCommits(former, ["INSERT INTO shop.old VALUES (1)"]);
     void sessions;
     await former.signalServer("SIGKILL");
-    const invalid = await poll(patienceMs, async () => {
+    await cluster.waitFor(async () => {
       const status = await former.status();
       return status?.role === "INVALID" ? status : null;
     });
-    assert.ok(invalid, await statusLines(lab));
     assert.match(Deno.readTextFileSync(former.logPath), /Starting without a rewind.*MyISAM/);
-    assert.equal(keptOf(lab, former).length, directories);
+    assert.equal(keptOf(cluster, former).length, directories);
   });
 });
 
 Deno.test("nothing is rewound once another start may have committed it", async (test) => {
-  await using lab = await openAgents(patienceMs, { timing: "patient" });
+  await using cluster = await startCluster();
   {
-    await using root = await (await leaderOf(lab)).root(statementMs);
+    await using root = await (await cluster.waitHealthy()).root();
     for (const sql of tables) await root.query(sql, quick);
   }
   await test.step("a manual start that aborts on a bad option", () =>
-    staysDiverged(lab, abortedStart));
+    staysDiverged(cluster, abortedStart));
   await thoroughStep(
     test,
     "a manual start that is killed during recovery",
-    () => staysDiverged(lab, killedStart),
+    () => staysDiverged(cluster, killedStart),
   );
   await thoroughStep(
     test,
     "a manual start that has no binary log, and so leaves its in-use flag",
-    () => staysDiverged(lab, startWithoutLog),
+    () => staysDiverged(cluster, startWithoutLog),
   );
 });
 
 /** Kills the primary during a commit, runs `start`, and asserts that the agent rewinds nothing. */
-async function staysDiverged(lab: Lab, start: (sandbox: Sandbox) => Promise<void>): Promise<void> {
-  const former = await leaderOf(lab);
+async function staysDiverged(
+  cluster: Cluster,
+  start: (sandbox: Sandbox) => Promise<void>,
+): Promise<void> {
+  const former = await cluster.waitHealthy();
   await using sessions = await waitingCommits(former, ["UPDATE shop.wide SET b = b + 1"]);
   void sessions;
   former.signalAgent("SIGKILL");
@@ -130,16 +134,16 @@ async function staysDiverged(lab: Lab, start: (sandbox: Sandbox) => Promise<void
   assert.ok(await former.sandbox.server.waitGone(server, patienceMs));
   await former.agentGone();
   await start(former.sandbox);
-  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  await cluster.waitForPrimary({ except: former });
   await former.startAgent();
-  const status = await poll(patienceMs, async () => {
+  const status = await waitFor(async () => {
     const status = await former.status();
-    return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
+    return status?.role === "INVALID" || keptOf(cluster, former).length > 0 ? status : null;
   });
-  assert.deepEqual(keptOf(lab, former), []);
+  assert.deepEqual(keptOf(cluster, former), []);
   assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
   await former.resetDataDirectory();
-  await sameEverywhere(lab);
+  await sameEverywhere(cluster);
 }
 
 /** Its errors go to another file, so the usual error log does not show this start. */
@@ -163,9 +167,9 @@ async function startWithoutLog(sandbox: Sandbox): Promise<void> {
 
 async function killedStart(sandbox: Sandbox): Promise<void> {
   const child = new Deno.Command(sandbox.mysqld, { args: manualStart(sandbox) }).spawn();
-  const recovers = await poll(patienceMs, async () => {
+  const recovers = await waitFor(async () => {
     const text = await Deno.readTextFile(`${sandbox.directory}/manual.log`).catch(() => "");
-    return text.includes("InnoDB initialization has ended") || null;
+    return text.includes("InnoDB initialization has ended");
   });
   child.kill("SIGKILL");
   await child.status;
@@ -173,51 +177,41 @@ async function killedStart(sandbox: Sandbox): Promise<void> {
 }
 
 Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", async () => {
-  await using lab = await openAgents(patienceMs, {
-    timing: "patient",
+  await using cluster = await startCluster({
     serverLines: ["log_error_verbosity = 1"],
   });
-  const former = await leaderOf(lab);
-  const root = await former.root(statementMs);
+  const former = await cluster.waitHealthy();
+  const root = await former.root();
   for (const sql of tables) await root.query(sql, quick);
   const [row] = await root.query("SELECT @@log_error_verbosity AS verbosity", quick);
   assert.equal(Number(row?.["verbosity"]), 2, "the promotion raised the verbosity");
   root.destroy();
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'z')"]);
   await former.signalServer("SIGTERM");
-  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
-  const outcome = await poll(patienceMs, async () => {
+  await cluster.waitForPrimary({ except: former });
+  const outcome = await cluster.waitFor(async () => {
     const status = await former.status();
-    return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
+    return status?.role === "INVALID" || keptOf(cluster, former).length > 0 ? status : null;
   });
-  assert.ok(outcome, await statusLines(lab));
-  assert.equal(keptOf(lab, former).length > 0, sessions.told() === 0, outcome.sentence);
+  assert.equal(keptOf(cluster, former).length > 0, sessions.told() === 0, outcome.sentence);
 });
 
 /** The second primary dies while the first one's server is starting. */
-async function twoInARow(lab: Lab): Promise<void> {
-  const former = await leaderOf(lab);
-  const directories = lab.nodes.map((node) => keptOf(lab, node).length);
+async function twoInARow(cluster: Cluster): Promise<void> {
+  const former = await cluster.waitHealthy();
+  const directories = cluster.nodes.map((node) => keptOf(cluster, node).length);
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
   await former.signalServer("SIGKILL");
-  const next = await lab.waitForLeader(patienceMs, [former]);
-  assert.ok(next, await statusLines(lab));
+  const next = await cluster.waitForPrimary({ except: former });
   await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
   await next.signalServer("SIGKILL");
-  await followsAgain(lab, next);
+  await followsAgain(cluster, next);
   assert.equal(sessions.told() + more.told(), 0);
   assert.deepEqual(
-    lab.nodes.map((node, index) => keptOf(lab, node).length - (directories[index] ?? 0)),
-    lab.nodes.map((node) => node === former || node === next ? 1 : 0),
+    cluster.nodes.map((node, index) => keptOf(cluster, node).length - (directories[index] ?? 0)),
+    cluster.nodes.map((node) => node === former || node === next ? 1 : 0),
   );
-  await sameEverywhere(lab);
-}
-
-async function leaderOf(lab: Lab): Promise<LabNode> {
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-  const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null);
-  return leader;
+  await sameEverywhere(cluster);
 }
 
 /**
@@ -225,12 +219,12 @@ async function leaderOf(lab: Lab): Promise<LabNode> {
  * their sessions are killed.
  */
 async function waitingCommits(
-  node: LabNode,
+  node: ClusterNode,
   statements: readonly string[],
 ): Promise<AsyncDisposable & { readonly told: () => number }> {
-  await using root = await node.root(statementMs);
+  await using root = await node.root();
   let told = 0;
-  const sessions = await Promise.all(statements.map(() => node.root(statementMs)));
+  const sessions = await Promise.all(statements.map(() => node.root()));
   const accounts = await root.query(
     "SELECT DISTINCT user AS user FROM mysql.user WHERE user LIKE 'repl%'",
     quick,
@@ -248,12 +242,11 @@ async function waitingCommits(
     // Usually the server exits before it responds.
     sessions[index]?.query(sql, { deadlineMs: patienceMs }).then(() => told++, () => {});
   }
-  const wait = await poll(statementMs, async () => {
+  await waitFor(async () => {
     const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", quick);
     const owned = String(row?.["owned"] ?? "").match(/#/g) ?? [];
-    return owned.length >= statements.length ? true : null;
-  });
-  assert.ok(wait, "all commits are waiting");
+    return owned.length >= statements.length;
+  }, "all commits are waiting");
   return {
     told: () => told,
     async [Symbol.asyncDispose]() {
@@ -263,21 +256,21 @@ async function waitingCommits(
   };
 }
 
-async function followsAgain(lab: Lab, former: LabNode): Promise<void> {
-  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+async function followsAgain(cluster: Cluster, former: ClusterNode): Promise<void> {
+  await cluster.waitForPrimary({ except: former });
+  await cluster.waitHealthy();
   assert.equal((await former.status())?.role, "FOLLOWER");
 }
 
-async function uuidOf(node: LabNode): Promise<string> {
-  await using root = await node.root(statementMs);
+async function uuidOf(node: ClusterNode): Promise<string> {
+  await using root = await node.root();
   const [row] = await root.query("SELECT @@server_uuid AS uuid", quick);
   return String(row?.["uuid"]);
 }
 
 /** The binary logs with this node's rewound transactions. */
-function keptOf(lab: Lab, node: LabNode): readonly string[] {
-  const meta = `${lab.directory}/meta${lab.nodes.indexOf(node) + 1}`;
+function keptOf(cluster: Cluster, node: ClusterNode): readonly string[] {
+  const meta = `${cluster.directory}/meta${cluster.nodes.indexOf(node) + 1}`;
   const directories = [...Deno.readDirSync(meta)].filter(({ name }) =>
     name.startsWith("taken-back")
   );
@@ -297,12 +290,12 @@ async function readBinaryLog(path: string): Promise<string> {
 }
 
 /** Every server holds the same transactions and the same rows. */
-async function sameEverywhere(lab: Lab): Promise<void> {
-  const leader = await leaderOf(lab);
-  await using root = await leader.root(statementMs);
+async function sameEverywhere(cluster: Cluster): Promise<void> {
+  const leader = await cluster.waitHealthy();
+  await using root = await leader.root();
   const [row] = await root.query("SELECT @@GLOBAL.gtid_executed AS executed", quick);
-  const seen = await Promise.all(lab.nodes.map(async (node) => {
-    await using there = await node.root(statementMs);
+  const seen = await Promise.all(cluster.nodes.map(async (node) => {
+    await using there = await node.root();
     await there.query("SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 30)", {
       deadlineMs: patienceMs,
       values: [String(row?.["executed"])],

@@ -1,29 +1,29 @@
 /** Leaves a former primary with a commit that no replica has received. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import { mysqlPort, type NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
-import type { Cluster } from "../support/hosts_cluster.ts";
-import { type Member, mysqlPort } from "../support/hosts_member.ts";
 
 const patienceMs = 90_000;
 const statementMs = 10_000;
 
 /** Kills the primary's mysqld while the commit waits. Returns its GTID once another member is the primary. */
-export async function crashWhileCommitting<Node extends Member>(
-  lab: Cluster<Node>,
+export async function crashWhileCommitting<Node extends NamespaceNode>(
+  cluster: NamespaceCluster<Node>,
   former: Node,
 ): Promise<string> {
   // Drops all packets from its server, too briefly for the agents to notice.
-  await lab.network.fault([{ from: former.host.name, fromTcpPort: mysqlPort }]);
-  await using root = await former.root(statementMs);
-  const client = await former.root(statementMs);
+  await cluster.network.fault([{ from: former.host.name, fromTcpPort: mysqlPort }]);
+  await using root = await former.root();
+  const client = await former.root();
   const waiting = client.query(
     `INSERT INTO ${tableName} (number) SELECT COALESCE(MAX(number), 0) + 1 FROM ${tableName}`,
     { deadlineMs: patienceMs },
   ).catch(() => {
     // The server exits before it responds.
   });
-  const gtid = await poll(statementMs, async () => {
+  const gtid = await waitFor(async () => {
     const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", {
       deadlineMs: statementMs,
     });
@@ -33,7 +33,7 @@ export async function crashWhileCommitting<Node extends Member>(
   await waiting;
   client.destroy();
   assert.ok(gtid, "a commit waits");
-  await lab.leader(patienceMs, former);
-  await lab.network.heal();
+  await cluster.waitForPrimary({ except: former });
+  await cluster.network.heal();
   return gtid;
 }

@@ -1,25 +1,24 @@
 /** Replicas and readers outside the cluster: their binary logs stay, they are listed, and a rewind names them. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { findMysqld, LabServer } from "../support/lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { LabServer } from "../support/lab.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
-const patienceMs = 90_000;
 const quick = { deadlineMs: 30_000 } as const;
 
 Deno.test("readers outside the cluster are served and shown", async (test) => {
-  await using lab = await openAgents(patienceMs, {
+  await using cluster = await startCluster({
     edit: (config) =>
       config.replace("purge-binlog-disabled = true", "purge-binlog-interval = 1000"),
   });
-  const primary = await lab.waitForLeader(patienceMs);
-  assert.ok(primary);
-  await execute(
-    primary,
+  const primary = await cluster.waitForPrimary();
+  await primary.sql(
     "CREATE USER outside IDENTIFIED BY 'outside'",
     "GRANT REPLICATION SLAVE ON *.* TO outside",
   );
@@ -34,26 +33,24 @@ Deno.test("readers outside the cluster are served and shown", async (test) => {
   await using _reader = await startReader(primary);
 
   await test.step("status lists them, and no member", async () => {
-    const listed = await poll(
-      patienceMs,
-      async () => (await primary.status())?.readers?.length === 2 || null,
+    await waitFor(
+      async () => (await primary.status())?.readers?.length === 2,
+      async () => JSON.stringify((await primary.status())?.readers),
     );
-    assert.ok(listed, JSON.stringify((await primary.status())?.readers));
-    const { stdoutTail } = await lab.xenon(primary, ["cluster", "status"]);
+    const { stdoutTail } = await primary.xenon(["cluster", "status"]);
     assert.match(stdoutTail, /^Unmanaged replica of \S+ outside@\S+ \([0-9a-f-]{36}\)$/m);
     assert.match(stdoutTail, /^Binary log reader of \S+ outside@\S+$/m);
   });
 
   await test.step("a dry run refuses a prepared XA transaction, as a switchover does", async () => {
-    await execute(
-      primary,
+    await primary.sql(
       "XA START 'x'",
       `INSERT INTO ${tableName} VALUES (-1)`,
       "XA END 'x'",
       "XA PREPARE 'x'",
     );
-    const { stderrTail } = await lab.xenon(primary, ["cluster", "switchover", "--dry-run"]);
-    await execute(primary, "XA ROLLBACK 'x'");
+    const { stderrTail } = await primary.xenon(["cluster", "switchover", "--dry-run"]);
+    await primary.sql("XA ROLLBACK 'x'");
     assert.match(stderrTail, /1 prepared XA transaction is pending/);
   });
 
@@ -62,39 +59,34 @@ Deno.test("readers outside the cluster are served and shown", async (test) => {
   await test.step("a rewind names them, also after the agent has restarted", async () => {
     const received = async () =>
       (await replica.query("SHOW DATABASES LIKE 'rewound'", quick)).length > 0 || null;
-    await crashWithReadersAhead(lab, primary, received);
+    await crashWithReadersAhead(cluster, primary, received);
     const named = /may hold the rewound transactions: outside@.*, outside@/;
     assert.match((await primary.status())?.sentence ?? "", named);
-    assert.match((await lab.xenon(primary, ["mysql", "takenback"])).stdoutTail, named);
-    await assertSameData(lab.nodes);
+    assert.match((await primary.xenon(["mysql", "takenback"])).stdoutTail, named);
+    await assertSameData(cluster.nodes);
   });
 });
 
-async function purges(primary: LabNode): Promise<void> {
-  await execute(primary, ...Array(4).fill("FLUSH BINARY LOGS"));
+async function purges(primary: ClusterNode): Promise<void> {
+  await primary.sql(...Array(4).fill("FLUSH BINARY LOGS"));
   const names = async () =>
-    (await execute(primary, "SHOW BINARY LOGS")).map((row) => String(row["Log_name"]));
+    (await primary.sql("SHOW BINARY LOGS")).map((row) => String(row["Log_name"]));
   const before = await names();
   for (const [index, days] of [3.1, 2.9].entries()) {
     const time = new Date(Date.now() - days * 86_400_000);
     Deno.utimeSync(`${primary.sandbox.dataDirectory}/${before[index]}`, time, time);
   }
-  assert.ok(
-    await poll(
-      patienceMs,
-      async () => /Removed \d+ binary/.test(await Deno.readTextFile(primary.logPath)) || null,
-    ),
-  );
+  await waitFor(async () => /Removed \d+ binary/.test(await Deno.readTextFile(primary.logPath)));
   assert.deepEqual(await names(), before.slice(1));
 }
 
 /** The primary's server and agent die with a commit that only the readers have received. */
 async function crashWithReadersAhead(
-  lab: Lab,
-  primary: LabNode,
+  cluster: Cluster,
+  primary: ClusterNode,
   received: () => Promise<true | null>,
 ): Promise<void> {
-  await using root = await primary.root(quick.deadlineMs);
+  await using root = await primary.root();
   await root.query("SET sql_log_bin = 0", quick);
   for (
     const { user } of await root.query(
@@ -111,16 +103,16 @@ async function crashWithReadersAhead(
       // Its replica has already left for the election.
     });
   }
-  const waiting = assert.rejects(execute(primary, "CREATE DATABASE rewound"));
-  assert.ok(await poll(quick.deadlineMs, received));
-  await primary.end();
+  const waiting = assert.rejects(primary.sql("CREATE DATABASE rewound"));
+  await waitFor(received);
+  await primary.kill();
   await waiting;
-  assert.ok(await lab.waitForLeader(patienceMs, [primary]), await statusLines(lab));
+  await cluster.waitForPrimary({ except: primary });
   await primary.startAgent();
-  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  await cluster.waitHealthy();
 }
 
-async function startReader({ sandbox }: LabNode): Promise<Deno.ChildProcess> {
+async function startReader({ sandbox }: ClusterNode): Promise<Deno.ChildProcess> {
   return new Deno.Command((await findMysqld()).replace(/mysqld$/, "mysqlbinlog"), {
     args: [
       ...[
@@ -135,10 +127,4 @@ async function startReader({ sandbox }: LabNode): Promise<Deno.ChildProcess> {
     stdout: "null",
     stderr: "null",
   }).spawn();
-}
-
-async function execute(node: LabNode, ...statements: readonly string[]) {
-  await using root = await node.root(quick.deadlineMs);
-  for (const sql of statements.slice(0, -1)) await root.query(sql, quick);
-  return await root.query(statements.at(-1) ?? "", quick);
 }

@@ -1,27 +1,24 @@
 /** Replication threads that an operator stopped, an UNTIL, and "xenon mysql hold". */
 import assert from "node:assert/strict";
-import type { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { describeResult } from "../../../lib/process.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
 import {
   acknowledges,
   countRows,
   patienceMs,
-  primaryOf,
   replica,
   rolesOf,
   sql,
-  until,
   untilStatus,
   write,
-  xenon,
-} from "./holds_lab.ts";
-import { assertSafe, assertSameData } from "../support/safety.ts";
+} from "./replica_steps.ts";
+import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
 Deno.test("the agent leaves replication threads as an operator set them", async (test) => {
-  await using lab = await openAgents(patienceMs);
+  await using cluster = await startCluster();
   const steps = [
     ["a backup script stops the applier, and starts it again", stoppedApplier],
     ["a receiver that was stopped while the agent was down stays stopped", stoppedReceiver],
@@ -33,77 +30,76 @@ Deno.test("the agent leaves replication threads as an operator set them", async 
   ] as const;
   for (const [name, step] of steps) {
     const passed = await test.step(name, async () => {
-      await step(lab);
-      assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-      await assertSameData(await rolesOf(lab));
+      await step(cluster);
+      await cluster.waitHealthy();
+      await assertSameData(await rolesOf(cluster));
     });
     if (!passed) return;
   }
 });
 
-async function stoppedApplier(lab: Lab): Promise<void> {
-  const [a, , c] = await rolesOf(lab);
+async function stoppedApplier(cluster: Cluster): Promise<void> {
+  const [a, , c] = await rolesOf(cluster);
   await sql(c, "STOP REPLICA SQL_THREAD");
   const rows = await countRows(c);
-  await untilStatus(lab, c, /an operator stopped the applier.*xenon mysql release/);
-  await until(lab, "it stops acknowledging", async () => !await acknowledges(c));
+  await untilStatus(cluster, c, /an operator stopped the applier.*xenon mysql release/);
+  await cluster.waitFor(async () => !await acknowledges(c), "it stops acknowledging");
   await write(a, 5);
-  const refused = await lab.xenon(c, ["raft", "trytoleader"]);
+  const refused = await c.xenon(["raft", "trytoleader"]);
   assert.match(describeResult(refused), /an operator stopped the applier/);
   assertSafe(await countRows(c) === rows, "the applier was started during the backup");
   await sql(c, "START REPLICA SQL_THREAD");
-  await until(lab, "it acknowledges again", () => acknowledges(c));
+  await cluster.waitFor(() => acknowledges(c), "it acknowledges again");
   assert.match(
     await Deno.readTextFile(c.logPath),
     /Started the replication receiver.*had stopped it/,
   );
 }
 
-async function stoppedReceiver(lab: Lab): Promise<void> {
-  const [a, , c] = await rolesOf(lab);
-  c.signalAgent("SIGKILL");
-  await c.agentGone();
+async function stoppedReceiver(cluster: Cluster): Promise<void> {
+  const [a, , c] = await rolesOf(cluster);
+  await c.stopAgent("SIGKILL");
   await sql(c, "STOP REPLICA IO_THREAD");
   await c.startAgent();
-  await untilStatus(lab, c, /Following.*an operator stopped the receiver/);
+  await untilStatus(cluster, c, /Following.*an operator stopped the receiver/);
   await write(a, 5);
-  await until(lab, "the leader knows", async () => (await a.status())?.margin.losses === 0);
+  await cluster.waitFor(async () => (await a.status())?.margin.losses === 0, "the leader knows");
   assert.equal((await replica(c)).receiver, "No");
-  await xenon(lab, c, "mysql", "release");
+  await c.xenonOk("mysql", "release");
 }
 
-async function timedHold(lab: Lab): Promise<void> {
-  const [a, , c] = await rolesOf(lab);
-  const onPrimary = await lab.xenon(a, ["mysql", "hold", "--for", "1h"]);
+async function timedHold(cluster: Cluster): Promise<void> {
+  const [a, , c] = await rolesOf(cluster);
+  const onPrimary = await a.xenon(["mysql", "hold", "--for", "1h"]);
   assert.match(describeResult(onPrimary), /only a replica can be held/);
-  await xenon(lab, c, "mysql", "hold", "--for", "1h", "--reason", "nightly dump");
+  await c.xenonOk("mysql", "hold", "--for", "1h", "--reason", "nightly dump");
   assert.equal((await replica(c)).applier, "No");
-  await untilStatus(lab, c, /on hold until .*nightly dump/);
+  await untilStatus(cluster, c, /on hold until .*nightly dump/);
   await write(a, 5);
-  await xenon(lab, c, "mysql", "hold", "--for", "2s");
+  await c.xenonOk("mysql", "hold", "--for", "2s");
 }
 
-async function cleanRestart(lab: Lab): Promise<void> {
-  const [, , c] = await rolesOf(lab);
+async function cleanRestart(cluster: Cluster): Promise<void> {
+  const [, , c] = await rolesOf(cluster);
   const known = (await Deno.readTextFile(c.logPath)).length;
   const logged = async () => (await Deno.readTextFile(c.logPath)).slice(known);
   await c.signalServer("SIGTERM");
   const restarted = /Started the replication applier \(SQL thread\): the server was restarted/;
-  await until(lab, "the start is logged", async () => restarted.test(await logged()));
+  await cluster.waitFor(async () => restarted.test(await logged()), "the start is logged");
   assert.doesNotMatch(await logged(), /An operator stopped/);
 }
 
-async function bothStopped(lab: Lab): Promise<void> {
-  const [a, b, c] = await rolesOf(lab);
+async function bothStopped(cluster: Cluster): Promise<void> {
+  const [a, b, c] = await rolesOf(cluster);
   const old = (await c.status())?.mysql.version.startsWith("5.");
-  await using backup = await c.root(patienceMs);
+  await using backup = await c.root();
   await sql(c, "STOP REPLICA SQL_THREAD");
   const lock = old ? "FLUSH TABLES WITH READ LOCK" : "LOCK INSTANCE FOR BACKUP";
   await backup.query(lock, { deadlineMs: patienceMs });
-  await untilStatus(lab, c, /an operator stopped the applier/);
+  await untilStatus(cluster, c, /an operator stopped the applier/);
   await write(a, 5);
   await sql(b, "STOP REPLICA SQL_THREAD");
-  await untilStatus(lab, b, /an operator stopped the applier/);
+  await untilStatus(cluster, b, /an operator stopped the applier/);
   await write(a, 5);
   await backup.query(old ? "UNLOCK TABLES" : "UNLOCK INSTANCE", { deadlineMs: patienceMs });
   for (const node of [b, c]) {
@@ -112,8 +108,8 @@ async function bothStopped(lab: Lab): Promise<void> {
   }
 }
 
-async function rescue(lab: Lab): Promise<void> {
-  const [a, b, c] = await rolesOf(lab);
+async function rescue(cluster: Cluster): Promise<void> {
+  const [a, b, c] = await rolesOf(cluster);
   await sql(c, "STOP REPLICA SQL_THREAD");
   await sql(a, "CREATE TABLE xenon_demo.orders (id INT PRIMARY KEY)");
   await sql(a, "INSERT INTO xenon_demo.orders VALUES (1), (2), (3)");
@@ -126,55 +122,61 @@ async function rescue(lab: Lab): Promise<void> {
   const drop = String(dropped?.["gtid"]);
   await write(a, 5);
   await sql(c, `START REPLICA SQL_THREAD UNTIL SQL_BEFORE_GTIDS = '${drop}'`);
-  await untilStatus(lab, c, /stopped at an operator's UNTIL SQL_BEFORE_GTIDS/);
-  const stillRescued = async (source: LabNode) => {
-    await until(lab, `the relay log has the DROP, from ${source.id}`, async () => {
+  await untilStatus(cluster, c, /stopped at an operator's UNTIL SQL_BEFORE_GTIDS/);
+  const stillRescued = async (source: ClusterNode) => {
+    await cluster.waitFor(async () => {
       const now = await replica(c);
       return now.source === source.mysql && contains(parse(now.received), parse(drop));
-    });
+    }, `the relay log has the DROP, from ${source.id}`);
     assertSafe((await replica(c)).applier === "No", "the applier was started");
     assertSafe(await countRows(c, "xenon_demo.orders") === 3, "the rescued rows are gone");
   };
 
-  await c.end();
+  await c.kill();
   await c.startAgent();
-  await untilStatus(lab, c, /Following.*an operator stopped the applier/);
-  await until(lab, "it receives", async () => (await replica(c)).receiver === "Yes");
+  await untilStatus(cluster, c, /Following.*an operator stopped the applier/);
+  await cluster.waitFor(async () => (await replica(c)).receiver === "Yes", "it receives");
   await stillRescued(a);
 
-  await xenon(lab, b, "raft", "trytoleader");
+  await b.xenonOk("raft", "trytoleader");
   await write(b, 5);
-  await untilStatus(lab, c, new RegExp(`Following ${b.id}.*it keeps its relay log`));
+  await untilStatus(cluster, c, new RegExp(`Following ${b.id}.*it keeps its relay log`));
   await stillRescued(a);
 
   // Writes need its acknowledgement now, so it fetches its relay log again from the new primary.
-  await b.end();
-  assert.equal(await primaryOf(lab), a);
+  await b.kill();
+  assert.equal(await cluster.waitForPrimary(), a);
   await write(a, 5);
   await b.startAgent();
-  await until(lab, "b follows", async () => (await b.status())?.mysql.receiverRunning === true);
-  await until(lab, "b is enough", async () => !await acknowledges(c));
-  await a.end();
-  assert.equal(await primaryOf(lab), b);
+  await cluster.waitFor(
+    async () => (await b.status())?.mysql.receiverRunning === true,
+    "b follows",
+  );
+  await cluster.waitFor(async () => !await acknowledges(c), "b is enough");
+  await a.kill();
+  assert.equal(await cluster.waitForPrimary(), b);
   await write(b, 5);
   await stillRescued(b);
   await a.startAgent();
-  await xenon(lab, c, "mysql", "release");
+  await c.xenonOk("mysql", "release");
 }
 
-async function onlyHolder(lab: Lab): Promise<void> {
-  const [a, b, c] = await rolesOf(lab);
+async function onlyHolder(cluster: Cluster): Promise<void> {
+  const [a, b, c] = await rolesOf(cluster);
   await sql(c, "STOP REPLICA SQL_THREAD");
-  await until(lab, "it stops acknowledging", async () => !await acknowledges(c));
-  await b.end();
+  await cluster.waitFor(async () => !await acknowledges(c), "it stops acknowledging");
+  await b.kill();
   await write(a, 20);
   const rows = await countRows(a);
-  await a.end();
+  await a.kill();
   await b.startAgent();
-  await untilStatus(lab, b, /not elected: .*the voter may have acknowledged/);
-  await untilStatus(lab, c, /no member is promoted until .*"xenon mysql release"/);
+  await untilStatus(cluster, b, /not elected: .*the voter may have acknowledged/);
+  await untilStatus(cluster, c, /no member is promoted until .*"xenon mysql release"/);
   assertSafe((await replica(c)).applier === "No", "the applier was started");
-  await xenon(lab, c, "mysql", "release");
-  assertSafe(await countRows(await primaryOf(lab)) === rows, "acknowledged rows were lost");
+  await c.xenonOk("mysql", "release");
+  assertSafe(
+    await countRows(await cluster.waitForPrimary()) === rows,
+    "acknowledged rows were lost",
+  );
   await a.startAgent();
 }

@@ -3,7 +3,7 @@
  * repair of primary settings that were changed by hand.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { count, ofSource, parse } from "../../../mysql/gtid.ts";
 import { replicationAccount } from "../../../mysql/accounts/replication_account.ts";
@@ -11,8 +11,6 @@ import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 
-/** A busy machine is slow. */
-const patienceMs = 60_000;
 const quick = { deadlineMs: 30_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
@@ -114,7 +112,7 @@ async function endReaders(node: DatabaseNode): Promise<void> {
   // By ID: the command of a killed session reads "Killed" while it still counts as a replica.
   const left = `SELECT ID FROM information_schema.PROCESSLIST WHERE ID IN (${ended})`;
   const gone = async () => (await root.query(left, quick)).length === 0 || null;
-  assert.ok(await poll(patienceMs, gone), `sessions ${ended} do not end`);
+  await waitFor(gone, () => `sessions ${ended} do not end`);
 }
 
 async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {

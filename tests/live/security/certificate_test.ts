@@ -1,9 +1,9 @@
 /** A cluster that verifies certificates: the warning before an expiry, the cause after it, and a new CA. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import { openAgents } from "../support/agents_lab.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 
 const patienceMs = 120_000;
@@ -29,7 +29,7 @@ Deno.test("certificates are watched, and renewed without a restart", async (test
     assert.ok(succeeded(result), describeResult(result));
   };
   await issue("20 days");
-  await using lab = await openAgents(patienceMs, {
+  await using cluster = await startCluster({
     serverLines: [
       `ssl_ca=${directory.path}/ca.pem`,
       `ssl_cert=${directory.path}/server.pem`,
@@ -41,11 +41,11 @@ Deno.test("certificates are watched, and renewed without a restart", async (test
         `[mysql]\nssl-mode = "VERIFY_CA"\nssl-ca = "${directory.path}/ca.pem"`,
       ),
   });
-  const [node] = lab.nodes as [LabNode];
+  const [node] = cluster.nodes as [ClusterNode];
   const renew = async (validFor: string) => {
     await issue(validFor);
-    await Promise.all(lab.nodes.map(async (one) => {
-      await using root = await one.root(patienceMs);
+    await Promise.all(cluster.nodes.map(async (one) => {
+      await using root = await one.root();
       await root.query("ALTER INSTANCE RELOAD TLS", { deadlineMs: patienceMs });
     }));
   };
@@ -76,12 +76,11 @@ Deno.test("certificates are watched, and renewed without a restart", async (test
   });
 });
 
-async function untilTroubles(node: LabNode, wanted: RegExp): Promise<string> {
+async function untilTroubles(node: ClusterNode, wanted: RegExp): Promise<string> {
   let said = "no answer";
-  const found = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     said = (await node.status())?.troubles.map(({ sentence }) => sentence).join("\n") ?? said;
-    return wanted.test(said) || null;
-  });
-  assert.ok(found, said);
+    return wanted.test(said);
+  }, () => said);
   return said;
 }

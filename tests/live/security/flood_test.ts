@@ -3,17 +3,17 @@
  * same address as the peers, the health checks and the commands.
  */
 import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { readSecretFile } from "../../../agent/credentials/secrets.ts";
 import { createHttpTransport } from "../../../agent/http/transport.ts";
 import { createPeers } from "../../../agent/rpc/peers.ts";
 import { readStamp, signRequest } from "../../../agent/rpc/signing.ts";
 import { getPage } from "../../../lab/get_page.ts";
-import type { Lab } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Random } from "../../sim/random.ts";
-import { openAgents } from "../support/agents_lab.ts";
 import {
   connectTo,
   generatedRequest,
@@ -28,14 +28,13 @@ const requestsMin = 100_000;
 const checkMs = 2_000;
 
 Deno.test("a flood of unauthenticated requests does not disturb the leader", async (test) => {
-  await using lab = await openAgents(60_000);
-  const leader = await lab.waitForLeader(60_000);
-  assert.ok(leader !== null);
+  await using cluster = await startCluster();
+  const leader = await cluster.waitForPrimary();
   const identity = async () => [(await leader.status())?.term, (await leader.serverProcess())?.pid];
   const before = await identity();
   const step = (name: string, flood: () => Promise<void>) =>
     test.step(name, async () => {
-      await whileServing(lab, leader, flood());
+      await whileServing(leader, flood());
       // The rate limit for /status counts whole seconds.
       await pause(1_000);
       assert.deepEqual(await identity(), before, "the term and the mysqld process are unchanged");
@@ -67,14 +66,14 @@ Deno.test("a flood of unauthenticated requests does not disturb the leader", asy
   });
 
   await step("a signed call of 4 MB, nested 2,000,000 deep", async () => {
-    assert.match(await sendNestedCall(lab, leader), /nested more than 64 levels deep/);
+    assert.match(await sendNestedCall(cluster, leader), /nested more than 64 levels deep/);
     assert.equal(logLines(leader, "nested more than"), 1);
   });
 
   await step(`${requestsMin} generated requests (seed ${seed})`, () => generatedFlood(leader));
 });
 
-async function generatedFlood(leader: LabNode): Promise<void> {
+async function generatedFlood(leader: ClusterNode): Promise<void> {
   const memory: number[] = [];
   let replies = 0;
   await inParallel(16, async (client) => {
@@ -94,7 +93,10 @@ async function generatedFlood(leader: LabNode): Promise<void> {
 }
 
 /** Asserts that health checks on new connections and a command succeed while the flood lasts. */
-async function whileServing(lab: Lab, leader: LabNode, flood: Promise<void>): Promise<void> {
+async function whileServing(
+  leader: ClusterNode,
+  flood: Promise<void>,
+): Promise<void> {
   let flooding = true;
   async function checkHealth(): Promise<void> {
     do {
@@ -106,7 +108,7 @@ async function whileServing(lab: Lab, leader: LabNode, flood: Promise<void>): Pr
   const results = await Promise.allSettled([
     flood.finally(() => flooding = false),
     checkHealth(),
-    lab.xenon(leader, ["cluster", "status"]).then((result) =>
+    leader.xenon(["cluster", "status"]).then((result) =>
       assert.ok(succeeded(result), describeResult(result))
     ),
   ]);
@@ -114,8 +116,8 @@ async function whileServing(lab: Lab, leader: LabNode, flood: Promise<void>): Pr
 }
 
 /** Replaces the body of a real call, because JSON.stringify cannot produce such nesting. */
-async function sendNestedCall(lab: Lab, leader: LabNode): Promise<string> {
-  const secret = await readSecretFile(`${lab.directory}/secret`, "rpc.secret-file");
+async function sendNestedCall(cluster: Cluster, leader: ClusterNode): Promise<string> {
+  const secret = await readSecretFile(`${cluster.directory}/secret`, "rpc.secret-file");
   const body = new TextEncoder().encode("[".repeat(2_000_000) + "]".repeat(2_000_000));
   const http = createHttpTransport();
   const peers = createPeers({
@@ -139,6 +141,6 @@ async function inParallel(count: number, work: (index: number) => Promise<void>)
   await Promise.all(Array.from({ length: count }, (_, index) => work(index)));
 }
 
-function logLines({ logPath }: LabNode, text: string): number {
+function logLines({ logPath }: ClusterNode, text: string): number {
   return Deno.readTextFileSync(logPath).split("\n").filter((line) => line.includes(text)).length;
 }

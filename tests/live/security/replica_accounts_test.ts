@@ -3,14 +3,12 @@
  * member.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { replicationAccount } from "../../../mysql/accounts/replication_account.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
-/** A busy machine is slow. */
-const patienceMs = 60_000;
 const quick = { deadlineMs: 20_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
@@ -96,7 +94,7 @@ async function usableOn(node: DatabaseNode, user: string): Promise<void> {
   await using root = await node.client();
   const sql = `SELECT COUNT(*) AS n FROM mysql.user WHERE User = '${user}'`;
   const came = async () => Number((await root.query(sql, quick))[0]?.["n"]) > 0 || null;
-  assert.ok(await poll(patienceMs, came), `${user} never connected`);
+  await waitFor(came, () => `${user} never connected`);
 }
 
 Deno.test("a new member gets its account from a leader that never takes writes", async () => {

@@ -3,71 +3,70 @@
  * reconnect at that moment deadlock with it, and only a fence of the primary resolves that.
  */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { openAgents, statusLines } from "../support/agents_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 const patienceMs = 60_000;
 const limits = { deadlineMs: patienceMs } as const;
 const count = "SELECT COUNT(*) AS n FROM mysql.user WHERE User = 'late'";
 
 Deno.test("replicas that disconnect during a CREATE USER cause a failover", async () => {
-  await using lab = await openAgents(patienceMs);
-  const former = await lab.leader();
+  await using cluster = await startCluster();
+  const former = await cluster.primary();
   assert.ok(former !== null);
-  const acknowledged = await createUserWithoutReplicas(lab, former);
-  const leader = acknowledged ? await lab.leader() : await lab.waitForLeader(patienceMs, [former]);
-  assert.ok(leader !== null, await statusLines(lab));
-  await using open = await leader.root(patienceMs);
+  const acknowledged = await createUserWithoutReplicas(cluster, former);
+  const leader = acknowledged
+    ? await cluster.primary()
+    : await cluster.waitForPrimary({ except: former });
+  assert.ok(leader !== null, await cluster.describe());
+  await using open = await leader.root();
   const [row] = await open.query(count, limits);
   assert.equal(Number(row?.["n"]), acknowledged ? 1 : 0);
   await open.query("CREATE USER late_again IDENTIFIED BY 'Wait for 2'", limits);
 });
 
 Deno.test("the deadlock also ends if no replica can become the primary", async () => {
-  await using lab = await openAgents(patienceMs, { timing: "patient" });
-  const primary = await lab.leader();
+  await using cluster = await startCluster();
+  const primary = await cluster.primary();
   assert.ok(primary !== null);
-  for (const node of lab.nodes.filter((node) => node !== primary)) {
+  for (const node of cluster.nodes.filter((node) => node !== primary)) {
     const config = Deno.readTextFileSync(node.configPath);
     Deno.writeTextFileSync(node.configPath, config.replace("[raft]", "[raft]\npriority = 0"));
-    node.signalAgent("SIGTERM");
-    await node.agentGone();
+    await node.stopAgent("SIGTERM");
     await node.startAgent();
-    const follows = await poll(patienceMs, async () => {
+    await cluster.waitFor(async () => {
       const status = await node.status();
-      return status?.leader === primary.id && status.mysql.receiverRunning || null;
+      return status?.leader === primary.id && status.mysql.receiverRunning;
     });
-    assert.ok(follows, await statusLines(lab));
   }
   const term = (await primary.status())?.term ?? Infinity;
-  await createUserWithoutReplicas(lab, primary);
-  const elected = await poll(patienceMs, async () => {
-    return ((await primary.status())?.term ?? 0) > term && await primary.open() || null;
+  await createUserWithoutReplicas(cluster, primary);
+  await cluster.waitFor(async () => {
+    return ((await primary.status())?.term ?? 0) > term && await primary.isWritable();
   });
-  assert.ok(elected, await statusLines(lab));
-  await using open = await primary.root(patienceMs);
+  await using open = await primary.root();
   await open.query("CREATE USER late_again IDENTIFIED BY 'Wait for 2'", limits);
-  await assertSameData(lab.nodes);
+  await assertSameData(cluster.nodes);
 });
 
 /** The replicas reconnect while the statement waits. True if it is acknowledged. */
-async function createUserWithoutReplicas(lab: Lab, primary: LabNode): Promise<boolean> {
-  await using root = await primary.root(patienceMs);
-  const replicas = lab.nodes.filter((node) => node !== primary);
+async function createUserWithoutReplicas(cluster: Cluster, primary: ClusterNode): Promise<boolean> {
+  await using root = await primary.root();
+  const replicas = cluster.nodes.filter((node) => node !== primary);
   for (const node of replicas) {
-    await using replica = await node.root(patienceMs);
+    await using replica = await node.root();
     await replica.query("STOP REPLICA IO_THREAD", limits);
   }
-  await using watcher = await primary.root(patienceMs);
+  await using watcher = await primary.root();
   const created = root.query("CREATE USER late IDENTIFIED BY 'Wait for 1'", limits)
     .then(() => true, () => false);
-  const waits = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     const [row] = await watcher.query("SELECT @@GLOBAL.gtid_owned AS owned", limits);
-    return row?.["owned"] ? true : null;
+    return Boolean(row?.["owned"]);
   });
-  assert.ok(waits);
-  await Promise.all(replicas.map((node) => lab.xenon(node, ["mysql", "release"])));
+  await Promise.all(replicas.map((node) => node.xenon(["mysql", "release"])));
   return await created;
 }

@@ -3,45 +3,46 @@
  * a failover. After a failover, a rebuild and a backup, no secret is where it does not belong.
  */
 import assert from "node:assert/strict";
+import { program } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { Secret } from "../../../agent/config/secret.ts";
 import { readBody } from "../../../agent/http/body.ts";
 import { createHttpTransport } from "../../../agent/http/transport.ts";
 import { cloneAccount } from "../../../agent/jobs/copy_calls.ts";
 import { createClient } from "../../../agent/rpc/client.ts";
 import { getPage } from "../../../lab/get_page.ts";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
 import { configureTls, tlsDirectory } from "../../../lab/tls.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import { openAgents } from "../support/agents_lab.ts";
-import { jobLimit, withoutSsh } from "../backup/copy_data_lab.ts";
-import { assertSameData } from "../support/safety.ts";
+import { withoutSsh } from "../backup/copy_steps.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 import { SecretSearch } from "../support/secret_search.ts";
-import { program } from "../support/lab.ts";
 
 const timeoutMs = 60_000;
 
 interface Fixture {
-  readonly lab: Lab;
-  readonly leader: LabNode;
-  readonly replica: LabNode;
+  readonly cluster: Cluster;
+  readonly leader: ClusterNode;
+  readonly replica: ClusterNode;
   readonly search: SecretSearch;
 }
 
 Deno.test("TLS and the secret change online, and secrets stay secret", async (test) => {
-  await using lab = await openAgents(timeoutMs, { timing: "patient", edit: withOwnSecretFile });
-  using search = new SecretSearch(lab);
-  const leader = await lab.waitForLeader(timeoutMs);
-  const replica = lab.nodes.find((node) => node !== leader);
+  await using cluster = await startCluster({ edit: withOwnSecretFile });
+  using search = new SecretSearch(cluster);
+  const leader = await cluster.waitForPrimary();
+  const replica = cluster.nodes.find((node) => node !== leader);
   assert.ok(leader !== null && replica !== undefined);
-  const fixture = { lab, leader, replica, search };
+  const fixture = { cluster, leader, replica, search };
   const identity = async () => [(await leader.status())?.term, (await leader.serverProcess())?.pid];
   const before = await identity();
   const online = (name: string, work: (fixture: Fixture) => Promise<void>) =>
     test.step(name, async () => {
       await work(fixture);
-      assert.ok(await lab.waitHealthy(timeoutMs));
+      await cluster.waitHealthy();
       assert.deepEqual(await identity(), before, "the term and the mysqld process are unchanged");
     });
   await online("the cluster moves to TLS", enableTls);
@@ -51,19 +52,19 @@ Deno.test("TLS and the secret change online, and secrets stay secret", async (te
   await test.step("a failover and a rebuild", () => failOverAndRebuild(fixture));
   await test.step("no secret has leaked", () => searchForSecrets(fixture));
   await test.step("the cluster moves back to plain HTTP", async () => {
-    const primary = await lab.leader();
+    const primary = await cluster.primary();
     await xenon(fixture, replica, "tls disable");
     using client = createClient({ secret: secretOf(replica) });
-    for (const { id } of lab.nodes) assert.equal((await client.status(id)).leader, primary?.id);
+    for (const { id } of cluster.nodes) assert.equal((await client.status(id)).leader, primary?.id);
   });
 });
 
 async function enableTls(fixture: Fixture): Promise<void> {
-  const { lab, leader, replica } = fixture;
-  await xenon(fixture, leader, `tls init --dir ${lab.directory}/ca`);
-  for (const node of lab.nodes) configureTls(node, "off");
+  const { cluster, leader, replica } = fixture;
+  await xenon(fixture, leader, `tls init --dir ${cluster.directory}/ca`);
+  for (const node of cluster.nodes) configureTls(node, "off");
   assert.match(await xenon(fixture, replica, "! tls enable"), /ca\.pem": it does not exist/);
-  for (const node of lab.nodes) await issue(fixture, node, "ca");
+  for (const node of cluster.nodes) await issue(fixture, node, "ca");
   const config = Deno.readTextFileSync(leader.configPath);
   Deno.writeTextFileSync(leader.configPath, config.replace('mode = "off"', 'mode = "require"'));
   leader.signalAgent("SIGHUP");
@@ -73,11 +74,11 @@ async function enableTls(fixture: Fixture): Promise<void> {
   assert.equal((await xenon(fixture, leader, "tls status")).match(/require/g)?.length, 3);
   using plain = createClient({ secret: secretOf(leader) });
   await assert.rejects(plain.status(leader.id), /requires TLS/);
-  assert.ok(await leader.open(), "health checks need no certificate");
+  assert.ok(await leader.isWritable(), "health checks need no certificate");
 }
 
-async function useToken({ lab, replica }: Fixture): Promise<void> {
-  const token = (await lab.xenon(replica, ["token", "create", "laptop"])).stdoutTail;
+async function useToken({ replica }: Fixture): Promise<void> {
+  const token = (await replica.xenon(["token", "create", "laptop"])).stdoutTail;
   const status = (agent: string) =>
     run([...program, "cluster", "status"], {
       deadlineMs: timeoutMs,
@@ -93,9 +94,9 @@ async function useToken({ lab, replica }: Fixture): Promise<void> {
 }
 
 async function renewCertificate(fixture: Fixture): Promise<void> {
-  const { lab, leader, replica } = fixture;
+  const { cluster, leader, replica } = fixture;
   const ca = Deno.readTextFileSync(`${tlsDirectory(leader)}/ca.pem`);
-  await xenon(fixture, leader, `tls init --dir ${lab.directory}/other`);
+  await xenon(fixture, leader, `tls init --dir ${cluster.directory}/other`);
   await issue(fixture, leader, "other");
   await logged(leader, /requires a valid client certificate.*previous certificate stays/);
   Deno.writeTextFileSync(`${tlsDirectory(leader)}/ca.pem`, ca);
@@ -107,45 +108,49 @@ async function renewCertificate(fixture: Fixture): Promise<void> {
 }
 
 async function rotateSecret(fixture: Fixture): Promise<void> {
-  const { lab, leader, replica } = fixture;
+  const { cluster, leader, replica } = fixture;
   const old = secretOf(leader);
-  await xenon(fixture, replica, `mysql backup --to ${lab.directory}/backups`);
+  await xenon(fixture, replica, `mysql backup --to ${cluster.directory}/backups`);
   await xenon(fixture, replica, "secret rotate");
-  const [current = "", ...others] = new Set(lab.nodes.map(secretOf));
+  const [current = "", ...others] = new Set(cluster.nodes.map(secretOf));
   assert.ok(current !== old && others.length === 0);
   const read = (name: string) => Deno.readTextFileSync(`${tlsDirectory(replica)}/${name}`);
   const tls = { ca: read("ca.pem"), cert: read("node.pem"), key: read("node.key") };
   using stale = createClient({ secret: old, tls });
-  for (const { id } of lab.nodes) await assert.rejects(stale.status(id), /secret-file differs/);
+  for (const { id } of cluster.nodes) await assert.rejects(stale.status(id), /secret-file differs/);
   const [host = "", port] = leader.mysql.split(":");
   const login = { ...cloneAccount(new Secret(old)), host, port: Number(port), connectMs: 10_000 };
   await assert.rejects(Connection.connect(login), /Access denied/);
-  await xenon(fixture, replica, `mysql backup --to ${lab.directory}/backups`);
+  await xenon(fixture, replica, `mysql backup --to ${cluster.directory}/backups`);
 }
 
 async function failOverAndRebuild(fixture: Fixture): Promise<void> {
-  const { lab, leader } = fixture;
-  await leader.end();
-  assert.ok(await lab.waitForLeader(timeoutMs, [leader]));
+  const { cluster, leader } = fixture;
+  await leader.kill();
+  await cluster.waitForPrimary({ except: leader });
   await leader.startAgent();
-  assert.ok(await lab.waitHealthy(timeoutMs));
+  await cluster.waitHealthy();
   await xenon(fixture, leader, "mysql rebuildme --force");
-  assert.ok(await lab.waitHealthy(timeoutMs));
-  await assertSameData(lab.nodes);
+  await cluster.waitHealthy();
+  await assertSameData(cluster.nodes);
 }
 
 async function searchForSecrets(fixture: Fixture): Promise<void> {
-  const { lab, leader, search } = fixture;
+  const { cluster, leader, search } = fixture;
   const commands = ["cluster log", "cluster status -o json", "config show", "history", "jobs list"];
   for (const command of commands) await xenon(fixture, leader, command);
-  for (const { id } of lab.nodes) {
+  for (const { id } of cluster.nodes) {
     const status = await getPage(`http://${id}/status`, AbortSignal.timeout(timeoutMs));
     search.texts.add(JSON.stringify(status));
   }
-  for (const { name } of Deno.readDirSync(`${lab.directory}/backups`)) {
-    assert.equal((Deno.statSync(`${lab.directory}/backups/${name}`).mode ?? 0) & 0o007, 0, name);
+  for (const { name } of Deno.readDirSync(`${cluster.directory}/backups`)) {
+    assert.equal(
+      (Deno.statSync(`${cluster.directory}/backups/${name}`).mode ?? 0) & 0o007,
+      0,
+      name,
+    );
   }
-  const created = await lab.xenon(leader, ["token", "create", "alice"]);
+  const created = await leader.xenon(["token", "create", "alice"]);
   const token = created.stdoutTail.trim();
   const ca = Deno.readTextFileSync(`${tlsDirectory(leader)}/ca.pem`);
   const transport = createHttpTransport({ tls: () => ({ ca, required: true }) });
@@ -161,10 +166,10 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
   transport.close();
   await xenon(fixture, leader, "audit");
   const line = (path: string, at = 0) => Deno.readTextFileSync(path).split("\n")[at] ?? "";
-  const [old, current] = [line(`${lab.directory}/secret`), secretOf(leader)];
+  const [old, current] = [line(`${cluster.directory}/secret`), secretOf(leader)];
   const keys = [
-    `${lab.directory}/ca/ca.key`,
-    ...lab.nodes.map((n) => `${tlsDirectory(n)}/node.key`),
+    `${cluster.directory}/ca/ca.key`,
+    ...cluster.nodes.map((n) => `${tlsDirectory(n)}/node.key`),
   ];
   search.assertAbsent({
     "the token": token,
@@ -172,8 +177,8 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
     "the new secret": current,
     "the old clone password": cloneAccount(new Secret(old)).password,
     "the new clone password": cloneAccount(new Secret(current)).password,
-    "the root password": line(`${lab.directory}/root.password`),
-    "the replication password": line(`${lab.directory}/replication.password`),
+    "the root password": line(`${cluster.directory}/root.password`),
+    "the replication password": line(`${cluster.directory}/replication.password`),
     ...Object.fromEntries(keys.map((path) => [path, line(path, 2)])),
   }, /secret$|\.password$|(ca|node)\.key$/);
 }
@@ -186,26 +191,32 @@ function withOwnSecretFile(config: string): string {
   return withoutSsh(config.replace(`"${shared}"`, `"${own}"`));
 }
 
-function secretOf({ configPath }: LabNode): string {
+function secretOf({ configPath }: ClusterNode): string {
   const path = /^secret-file = "(.*)"$/m.exec(Deno.readTextFileSync(configPath))?.[1] ?? "";
   return Deno.readTextFileSync(path).trim();
 }
 
-function issue(fixture: Fixture, node: LabNode, authority: string): Promise<string> {
-  const options = `--force --out ${tlsDirectory(node)} --dir ${fixture.lab.directory}/${authority}`;
+function issue(fixture: Fixture, node: ClusterNode, authority: string): Promise<string> {
+  const options = `--force --out ${
+    tlsDirectory(node)
+  } --dir ${fixture.cluster.directory}/${authority}`;
   return xenon(fixture, node, `tls issue 127.0.0.1 ${options}`);
 }
 
-async function logged({ logPath }: LabNode, pattern: RegExp): Promise<void> {
+async function logged({ logPath }: ClusterNode, pattern: RegExp): Promise<void> {
   const matches = async () => pattern.test(await Deno.readTextFile(logPath)) || null;
-  assert.ok(await poll(timeoutMs, matches), `${pattern} is logged`);
+  await waitFor(matches, `${pattern} is logged`);
 }
 
 /** As in a shell, "! " before the command means that it must fail. */
-async function xenon({ lab, search }: Fixture, node: LabNode, line: string): Promise<string> {
+async function xenon(
+  { search }: Fixture,
+  node: ClusterNode,
+  line: string,
+): Promise<string> {
   const fails = line.startsWith("! ");
   const words = [...line.replace(/^! /, "").split(" "), "--timeout", "120"];
-  const result = await lab.xenon(node, words, jobLimit);
+  const result = await node.xenon(words);
   const output = result.stdoutTail + result.stderrTail;
   search.texts.add(output);
   assert.equal(succeeded(result), !fails, `${line}: ${describeResult(result)}\n${output}`);

@@ -1,5 +1,5 @@
 /** A real Knot DNS server on loopback, with one zone that accepts updates signed by one key. */
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { findFreePorts } from "../../../lab/sandbox.ts";
 import { run } from "../../../lib/process.ts";
 import { whyMissing } from "../../programs.ts";
@@ -43,8 +43,7 @@ export class DnsServer implements AsyncDisposable {
   async start(): Promise<void> {
     const args = ["--config", `${this.directory}/knot.conf`];
     this.#process = new Deno.Command("knotd", { args, stdout: "null", stderr: "null" }).spawn();
-    const up = await poll(deadlineMs, async () => await this.lookup("ns") === "127.0.0.1" || null);
-    if (!up) throw new Error("Knot DNS did not start");
+    await waitFor(async () => await this.lookup("ns") === "127.0.0.1", "Knot DNS did not start");
   }
 
   async stop(): Promise<void> {

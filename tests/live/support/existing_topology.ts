@@ -4,17 +4,19 @@
  * replication account is `repl`, with another password than the one in the agents' configuration.
  */
 import assert from "node:assert/strict";
-import { Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { Connection, type Row } from "../../../mysql/client/client.ts";
+import { isDeepStrictEqual } from "node:util";
+import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import { type Workload, workloadSchema } from "../../../lab/workload.ts";
+import { cacheDirectory, findMysqld, program } from "../../../lab/checkout.ts";
+import { type Cluster, loopbackCluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
+import { Connection } from "../../../mysql/client/client.ts";
 import { changeSource, dialectOf } from "../../../mysql/sql/dialect.ts";
-import { messageOf } from "../../../lib/message_of.ts";
-import { type ProcessResult, startDetached } from "../../../lib/process.ts";
+import { startDetached } from "../../../lib/process.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
 import { startSandbox } from "../../../lab/sandbox.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import { pause } from "../../../lib/real_clock.ts";
-import { cacheDirectory, findMysqld, program } from "./lab.ts";
 
 export interface TopologyOptions {
   /** The server of `findMysqld` unless given. */
@@ -44,32 +46,30 @@ const waitMs = 90_000;
 
 /** The lines of a sandbox's option file that only say where the server is, and keep it small. */
 const keptLines =
-  /^(\[|user|server_id|port|bind_address|socket|datadir|pid_file|log_error|secure_file_priv|loose_mysqlx|innodb_buffer_pool_size|innodb_redo_log_capacity|innodb_log_file_size)/;
+  /^(\[|user|server_id|port|bind_address|socket|datadir|pid_file|log_error|secure_file_priv|loose_|innodb_buffer_pool_size|innodb_redo_log_capacity|innodb_log_file_size)/;
 
-/** Runs statements as root on one connection, and returns the rows of the last one. */
-export async function sql(
-  node: Pick<LabNode, "root">,
-  ...statements: readonly string[]
-): Promise<readonly Row[]> {
-  await using connection = await node.root(statementMs);
-  let rows: readonly Row[] = [];
-  for (const one of statements) rows = await connection.query(one, { deadlineMs: statementMs });
-  return rows;
-}
-
-export async function replicationOf(node: LabNode): Promise<ReplicationState> {
-  await using connection = await node.root(statementMs);
+export async function replicationOf(node: ClusterNode): Promise<ReplicationState> {
+  await using connection = await node.root();
   return await readReplicationState((one) => connection.query(one, { deadlineMs: statementMs }));
 }
 
-/** The tables and the account of `Writer`. */
-export async function createShop(primary: Pick<LabNode, "root">): Promise<void> {
+/** One client with one session and a long timeout. Returns after its first commit. */
+export async function startApplication(cluster: Cluster, endpoint: string): Promise<Workload> {
+  const workload = cluster.startWorkload({
+    endpoint,
+    writers: 1,
+    everyMs: 20,
+    timeoutMs: statementMs,
+  });
+  await workload.waitForWrites();
+  return workload;
+}
+
+async function createShop(primary: ClusterNode): Promise<void> {
   const rows = Array.from({ length: 1_000 }, (_, index) => `(${index + 1}, 'item')`);
-  await sql(
-    primary,
+  await primary.sql(
     "CREATE DATABASE shop",
     "CREATE TABLE shop.items (id INT PRIMARY KEY, name VARCHAR(40) NOT NULL)",
-    "CREATE TABLE shop.writes (id BIGINT AUTO_INCREMENT PRIMARY KEY)",
     `CREATE USER ${application.user} IDENTIFIED BY '${application.password}'`,
     `GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO ${application.user}`,
     `INSERT INTO shop.items VALUES ${rows.join(", ")}`,
@@ -77,71 +77,64 @@ export async function createShop(primary: Pick<LabNode, "root">): Promise<void> 
 }
 
 /** Starts mysqld without the agent's options, which the sandbox would add. Returns its pid. */
-async function launch({ sandbox }: LabNode): Promise<number> {
+async function launch({ sandbox }: ClusterNode): Promise<number> {
   const { mysqld, myCnfPath, errorLog, server } = sandbox;
   const pid = await startDetached([mysqld, `--defaults-file=${myCnfPath}`], {
     outputFile: errorLog,
   });
-  assert.ok(await poll(waitMs, () => server.identify()), server.whyItDied());
+  await waitFor(() => server.identify(), () => server.whyItDied());
   return pid;
 }
 
 /** The servers run and replicate when `open` returns; no agent does. `shop.items` has 1,000 rows. */
 export class ExistingTopology implements AsyncDisposable {
-  readonly lab: Lab;
+  readonly cluster: Cluster;
   readonly #options: TopologyOptions;
 
-  private constructor(lab: Lab, options: TopologyOptions) {
-    this.lab = lab;
+  private constructor(cluster: Cluster, options: TopologyOptions) {
+    this.cluster = cluster;
     this.#options = options;
   }
 
   static async open(options: TopologyOptions = {}): Promise<ExistingTopology> {
-    const lab = new Lab({
+    const cluster = loopbackCluster({
       mysqld: options.mysqld ?? await findMysqld(),
       cacheDirectory,
       program,
-      timing: "patient",
-      voters: options.servers ?? 3,
+      size: options.servers ?? 3,
       ...options.edit === undefined ? {} : { edit: options.edit },
-      report: () => {},
     });
-    const topology = new ExistingTopology(lab, options);
+    const topology = new ExistingTopology(cluster, options);
     try {
       await topology.#build();
       return topology;
     } catch (error) {
-      await lab.close();
+      await cluster.close();
       throw error;
     }
   }
 
-  get nodes(): readonly LabNode[] {
-    return this.lab.nodes;
+  get nodes(): readonly ClusterNode[] {
+    return this.cluster.nodes;
   }
 
   /** The server that was set up as the primary. */
-  get primary(): LabNode {
+  get primary(): ClusterNode {
     return this.db(2);
   }
 
-  get replicas(): readonly LabNode[] {
+  get replicas(): readonly ClusterNode[] {
     const { empty = [] } = this.#options;
     return this.nodes.filter((node, index) => node !== this.primary && !empty.includes(index + 1));
   }
 
   /** Counted from 1. */
-  db(number: number): LabNode {
+  db(number: number): ClusterNode {
     return this.nodes[number - 1] ?? assert.fail(`There is no db${number}`);
   }
 
-  /** Returns when each agent answers and has read its server. */
-  async startAgents(nodes = this.nodes): Promise<void> {
-    await Promise.all(nodes.map(async (node) => {
-      await node.startAgent();
-      const seen = async () => ((await node.status())?.mysql.option ?? "") !== "";
-      assert.ok(await poll(waitMs, async () => await seen() || null), `${node.id} did not start`);
-    }));
+  startAgents(nodes = this.nodes): Promise<void> {
+    return this.cluster.startAgents(nodes);
   }
 
   async stopAgents(nodes = this.nodes, signal: Deno.Signal = "SIGTERM"): Promise<void> {
@@ -150,20 +143,15 @@ export class ExistingTopology implements AsyncDisposable {
   }
 
   /** A clean shutdown and a start, as a service manager does them. */
-  async restartServer(node: LabNode): Promise<void> {
+  async restartServer(node: ClusterNode): Promise<void> {
     await node.sandbox.server.shutdown({ termMs: waitMs });
     const launched = await launch(node);
     const { pid } = await startSandbox(node.sandbox, { deadlineMs: waitMs });
     assert.equal(pid, launched, `Another mysqld uses the data directory of ${node.name}`);
   }
 
-  /** Runs a command of xenon on a node. */
-  xenon(node: LabNode, ...words: readonly string[]): Promise<ProcessResult> {
-    return this.lab.xenon(node, words, { deadlineMs: 2 * waitMs });
-  }
-
   /** Points a replica at a source with the account `repl`. Without GTIDs it starts at the source's end. */
-  async replicate(replica: LabNode, source: LabNode): Promise<void> {
+  async replicate(replica: ClusterNode, source: ClusterNode): Promise<void> {
     const dialect = dialectOf(replica.sandbox.version);
     const { gtidMode, binlogEnd } = await replicationOf(source);
     const autoPosition = gtidMode === "ON";
@@ -178,8 +166,7 @@ export class ExistingTopology implements AsyncDisposable {
       ? ""
       : `, ${word}_LOG_FILE = '${binlogEnd?.file}', ${word}_LOG_POS = ${binlogEnd?.position}`;
     const change = changeSource(dialect, to).replace(" FOR CHANNEL", `${position}$&`);
-    await sql(
-      replica,
+    await replica.sql(
       dialect.stopReplica.replace(/ FOR CHANNEL.*/, ""),
       change,
       dialect.startReplica,
@@ -187,34 +174,32 @@ export class ExistingTopology implements AsyncDisposable {
   }
 
   /** A session of the application's account. */
-  connect(node: LabNode): Promise<Connection> {
-    const address = { host: "127.0.0.1", port: node.sandbox.port };
-    return Connection.connect({ ...address, ...application, connectMs: statementMs });
+  connect(node: ClusterNode): Promise<Connection> {
+    return node.connect(application);
   }
 
-  /** Starts a client that inserts into `shop.writes` on the server's own address. */
-  startWriter(node = this.primary): Promise<Writer> {
-    return Writer.start({ host: "127.0.0.1", port: node.sandbox.port });
+  startWriter(): Promise<Workload> {
+    return startApplication(this.cluster, this.primary.mysql);
   }
 
-  /** Waits until the tables of `shop` have the primary's checksums on all these servers. Stop writers first. */
+  /** Compares these servers with the primary. Without GTIDs, equal checksums show that they caught up. */
   async assertSameData(nodes = this.nodes): Promise<void> {
-    const checksums = (node: LabNode) => sql(node, "CHECKSUM TABLE shop.items, shop.writes");
-    const expected = await checksums(this.primary);
+    const expected = await tableChecksums(this.primary);
     for (const node of nodes) {
-      const same = async () => JSON.stringify(await checksums(node)) === JSON.stringify(expected);
-      await poll(waitMs, async () => await same() || null);
-      assert.deepEqual(await checksums(node), expected, `The data of ${node.name} differs`);
+      await nullOnTimeout(
+        waitFor(async () => isDeepStrictEqual(await tableChecksums(node), expected)),
+      );
+      await assertSameData([this.primary, node], { catchUpSeconds: 0 });
     }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.lab.close();
+    return this.cluster.close();
   }
 
   async #build(): Promise<void> {
     for (const [index, node] of this.nodes.entries()) {
-      await node.createServer();
+      await node.install();
       const { myCnfPath } = node.sandbox;
       const kept = Deno.readTextFileSync(myCnfPath).split("\n").filter((one) =>
         keptLines.test(one)
@@ -224,11 +209,12 @@ export class ExistingTopology implements AsyncDisposable {
     const started = await Promise.allSettled(this.nodes.map((node) => this.#start(node)));
     for (const one of started) if (one.status === "rejected") throw one.reason;
     await Promise.all(this.replicas.map((node) => this.replicate(node, this.primary)));
+    await this.primary.sql(...workloadSchema(this.cluster.account));
     await createShop(this.primary);
     await this.assertSameData(this.replicas);
   }
 
-  async #start(node: LabNode): Promise<void> {
+  async #start(node: ClusterNode): Promise<void> {
     await launch(node);
     await node.startServer();
     const isReplica = this.replicas.includes(node);
@@ -239,8 +225,7 @@ export class ExistingTopology implements AsyncDisposable {
         `GRANT REPLICATION SLAVE ON *.* TO ${user}`,
       ]
       : [];
-    await sql(
-      node,
+    await node.sql(
       "SET GLOBAL super_read_only = OFF",
       `SET GLOBAL read_only = ${isReplica ? "ON" : "OFF"}`,
       "SET sql_log_bin = 0",
@@ -248,7 +233,7 @@ export class ExistingTopology implements AsyncDisposable {
     );
   }
 
-  #lines(node: LabNode, number: number): readonly string[] {
+  #lines(node: ClusterNode, number: number): readonly string[] {
     const { gtid = true, semiSync, lines } = this.#options;
     const { version } = node.sandbox;
     const { semiSyncSource: source, semiSyncReplica: replica, variables } = dialectOf(
@@ -271,75 +256,5 @@ export class ExistingTopology implements AsyncDisposable {
       ],
       ...lines?.(number) ?? [],
     ];
-  }
-}
-
-export interface WriterReport {
-  readonly commits: number;
-  /** The message of every failed statement or login. */
-  readonly errors: readonly string[];
-  /** The longest time that one commit took. */
-  readonly longestStallMs: number;
-}
-
-/** An application with an ordinary account and one session, which it opens again after an error. */
-export class Writer implements AsyncDisposable {
-  readonly #address: { readonly host: string; readonly port: number };
-  readonly #report = { commits: 0, errors: [] as string[], longestStallMs: 0 };
-  #connection: Connection | null = null;
-  #running: Promise<void> = Promise.resolve();
-  #stopped = false;
-
-  private constructor(address: { readonly host: string; readonly port: number }) {
-    this.#address = address;
-  }
-
-  /** Returns after the first attempt to commit. */
-  static async start(address: { readonly host: string; readonly port: number }): Promise<Writer> {
-    const writer = new Writer(address);
-    await writer.#write();
-    writer.#running = writer.#run();
-    return writer;
-  }
-
-  get report(): WriterReport {
-    return { ...this.#report, errors: [...this.#report.errors] };
-  }
-
-  async stop(): Promise<WriterReport> {
-    this.#stopped = true;
-    await this.#running;
-    await this.#connection?.close();
-    return this.report;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop();
-  }
-
-  async #run(): Promise<void> {
-    const pauseMs = 20;
-    while (!this.#stopped) {
-      await pause(pauseMs);
-      await this.#write();
-    }
-  }
-
-  async #write(): Promise<void> {
-    const report = this.#report;
-    try {
-      if (!this.#connection?.usable) {
-        const login = { ...this.#address, ...application, connectMs: statementMs };
-        this.#connection = await Connection.connect(login);
-      }
-      const begunAt = performance.now();
-      await this.#connection.query("INSERT INTO shop.writes VALUES ()", {
-        deadlineMs: statementMs,
-      });
-      report.longestStallMs = Math.max(report.longestStallMs, performance.now() - begunAt);
-      report.commits++;
-    } catch (error) {
-      report.errors.push(messageOf(error));
-    }
   }
 }

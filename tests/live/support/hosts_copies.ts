@@ -2,11 +2,12 @@
  * A cluster on namespace hosts that can copy over ssh: each has an sshd, keys and the xtrabackup
  * stand-in.
  */
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import type { NamespaceCluster, NetworkOptions } from "../../../lab/hosts/namespace_cluster.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { installStandin, whyNoStandin } from "../../fixtures/xtrabackup/install.ts";
-import type { Host } from "./hosts.ts";
-import { HostsLab } from "./hosts_lab.ts";
 import { Sshd, SshKeys, whyNoSshd } from "./hosts_sshd.ts";
-import { findMysqld } from "./lab.ts";
 
 /** Why such a cluster cannot run here, or null. */
 export async function whyNoCopies(): Promise<string | null> {
@@ -14,46 +15,46 @@ export async function whyNoCopies(): Promise<string | null> {
 }
 
 export class CopyLab implements AsyncDisposable {
-  readonly lab: HostsLab;
+  readonly cluster: NamespaceCluster;
   readonly keys: SshKeys;
   readonly sshds: readonly Sshd[];
   readonly #started: Sshd[] = [];
 
-  private constructor(lab: HostsLab, keys: SshKeys) {
-    this.lab = lab;
+  private constructor(cluster: NamespaceCluster, keys: SshKeys) {
+    this.cluster = cluster;
     this.keys = keys;
-    this.sshds = lab.network.hosts.map((host) =>
-      new Sshd(host, `${lab.directory}/sshd-${host.name}`)
+    this.sshds = cluster.network.hosts.map((host) =>
+      new Sshd(host, `${cluster.directory}/sshd-${host.name}`)
     );
   }
 
-  static async open(): Promise<CopyLab> {
-    const lab = await HostsLab.open(3, {
-      moreConfig: backupSection,
-      ownDisks: false,
-      timing: "patient",
+  static async open(options: NetworkOptions = {}): Promise<CopyLab> {
+    const cluster = await startCluster({
+      hosts: "namespace",
+      ...options,
+      edit: (config, node) => config + backupSection(node),
       // The stand-in for xtrabackup copies with that plugin.
       serverLines: ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"],
     });
     try {
-      installStandin(toolDirectoryOf(lab.directory), await findMysqld());
-      const copies = new CopyLab(lab, await SshKeys.make(`${lab.directory}/keys`));
+      installStandin(toolDirectoryOf(cluster.directory), await findMysqld());
+      const copies = new CopyLab(cluster, await SshKeys.make(`${cluster.directory}/keys`));
       await copies.#start();
       return copies;
     } catch (error) {
-      await lab[Symbol.asyncDispose]();
+      await cluster[Symbol.asyncDispose]();
       throw error;
     }
   }
 
   /** Where xtrabackup and xbstream are, on all hosts. */
   get toolFolder(): string {
-    return toolDirectoryOf(this.lab.directory);
+    return toolDirectoryOf(this.cluster.directory);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const sshd of this.#started) await sshd.stop();
-    await this.lab[Symbol.asyncDispose]();
+    await this.cluster[Symbol.asyncDispose]();
   }
 
   async #start(): Promise<void> {
@@ -70,10 +71,10 @@ function toolDirectoryOf(directory: string): string {
 }
 
 /** Everything that an agent needs for copies over ssh. */
-export function backupSection({ address }: Host, directory: string): string {
+function backupSection({ address, setup: { directory } }: ClusterNode): string {
   return [
     "[backup]",
-    `ssh-host = "${address}"`,
+    `ssh-host = "${address.host}"`,
     'ssh-user = "root"',
     `ssh-key = "${directory}/keys/id"`,
     `ssh-known-hosts = "${directory}/keys/known_hosts"`,

@@ -1,14 +1,13 @@
 /** A real sshd on a namespace host, with its own keys, configuration and known_hosts. */
+import { waitFor } from "../../../lab/wait.ts";
 import type { SshIdentity, SshTarget } from "../../../backup/xtrabackup/ssh.ts";
 import { startDetached } from "../../../lib/process.ts";
-import { poll } from "../../../lab/lab.ts";
-import type { Host } from "./hosts.ts";
-import { must, signalOne } from "./hosts_sweep.ts";
+import type { Host } from "../../../lab/hosts/network.ts";
+import { must, signalOne } from "../../../lab/hosts/cleanup.ts";
 
 const program = "/usr/sbin/sshd";
 const port = 22;
 const upMs = 10_000;
-const goneMs = 60_000;
 /**
  * sshd's privilege separation directory, which the package creates only when the service starts.
  */
@@ -90,11 +89,14 @@ export class Sshd {
     const outputFile = `${this.#directory}/sshd.log`;
     const command = this.#host.command([program, "-D", "-e", "-f", config]);
     this.#pid = await startDetached(command, { outputFile });
-    const up = await poll(upMs, () => {
-      const said = Deno.readTextFileSync(outputFile);
-      return Promise.resolve(said.includes("Server listening") ? true : null);
-    });
-    if (up === undefined) throw new Error(Deno.readTextFileSync(outputFile));
+    await waitFor(
+      () => {
+        const said = Deno.readTextFileSync(outputFile);
+        return said.includes("Server listening");
+      },
+      () => Deno.readTextFileSync(outputFile),
+      upMs,
+    );
   }
 
   /** Generates a new host key. Call it before the start. */
@@ -106,8 +108,7 @@ export class Sshd {
   /** Stops the listener; existing sessions continue. */
   async stop(): Promise<void> {
     signalOne(this.#pid, "SIGKILL");
-    const gone = await poll(goneMs, () => Promise.resolve(!exists(`/proc/${this.#pid}`) || null));
-    if (gone === undefined) throw new Error(`sshd ${this.#pid} does not end`);
+    await waitFor(() => !exists(`/proc/${this.#pid}`), () => `sshd ${this.#pid} does not end`);
     Deno.removeSync(`${this.#directory}/sshd.log`);
   }
 

@@ -1,14 +1,15 @@
 /** Tests the host network itself: connectivity, faults and cleanup. */
 import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { testWithHosts } from "./hosts.ts";
 import { connectAsRoot, createSandbox, startSandbox } from "../../../lab/sandbox.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
 import { succeeded } from "../../../lib/process.ts";
-import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
-import { isolated, lossy, oneWay, parted, portCut } from "./hosts_faults.ts";
-import { listDisks, listNamespaces, must, sweepDeadRuns } from "./hosts_sweep.ts";
-import { cacheDirectory, findMysqld, TemporaryDirectory } from "./lab.ts";
-import { pause } from "../../../lib/real_clock.ts";
+import { type Host, hostInterface, HostNetwork } from "../../../lab/hosts/network.ts";
+import { isolated, lossy, oneWay, parted, portCut } from "../../../lab/hosts/network_faults.ts";
+import { listDisks, listNamespaces, must, sweepDeadRuns } from "../../../lab/hosts/cleanup.ts";
+import { TemporaryDirectory } from "./lab.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;
@@ -19,7 +20,7 @@ const startMs = 60_000;
 async function reaches(from: Host, to: string): Promise<boolean> {
   const ping = ["ping", "-n", "-q", "-c", "1", "-W", "1", to];
   const answered = () => from.run(ping, { deadlineMs: reachMs }).then(succeeded);
-  return await poll(reachMs, async () => await answered() || null) ?? false;
+  return await waitFor(answered, `${from.name} does not reach ${to}`);
 }
 
 /** None of three packets is answered within a second. */
@@ -56,7 +57,7 @@ class Guest implements AsyncDisposable {
     const [program = "", ...args] = host.command(command);
     this.#child = new Deno.Command(program, { args, stdout: "null", stderr: "null" }).spawn();
     const { pid } = this.#child;
-    await until("it is in the host", async () => (await host.pids()).includes(pid));
+    await waitFor(async () => (await host.pids()).includes(pid), "it is in the host");
     return pid;
   }
 
@@ -67,14 +68,6 @@ class Guest implements AsyncDisposable {
 
 function stateOf(pid: number): string {
   return /\) (\S)/.exec(Deno.readTextFileSync(`/proc/${pid}/stat`))?.[1] ?? "";
-}
-
-async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
-  const endsAt = performance.now() + patienceMs;
-  while (!await holds()) {
-    assert.ok(performance.now() < endsAt, `Timed out: ${what}`);
-    await pause(20);
-  }
 }
 
 await testWithHosts("hosts reach each other unless the switch drops packets", async (test) => {
@@ -136,12 +129,12 @@ await testWithHosts("hosts reach each other unless the switch drops packets", as
 
   await test.step("a pulled cable is seen by its host", async () => {
     await one.unplug();
-    await until("no carrier", async () => {
+    await waitFor(async () => {
       return (await must(["ip", "-n", one.namespace, "link"])).includes("NO-CARRIER");
-    });
+    }, "no carrier");
     assert.ok(await isCutOff(two, one.address));
     await one.plug();
-    await until("the link is back", () => reaches(two, one.address));
+    await waitFor(() => reaches(two, one.address), "the link is back");
   });
 });
 
@@ -162,7 +155,7 @@ await testWithHosts(
         "Deno.exit(await answer.text() === 'here' ? 0 : 1)";
       return one.run([Deno.execPath(), "eval", text], { deadlineMs: reachMs }).then(succeeded);
     };
-    await until("it listens", async () => await ask(8801) && await ask(3306));
+    await waitFor(async () => await ask(8801) && await ask(3306), "it listens");
     await network.fault(portCut(["h1", "h2"], 8801));
     assert.deepEqual([await ask(8801, 2_000), await ask(3306)], [false, true]);
     const answer = await fetch(`http://${two.address}:8801/`, {
@@ -179,16 +172,16 @@ await testWithHosts("a host freezes, thaws, and loses its power", async () => {
   const pid = await guest.start(one, ["sleep", "600"]);
   assert.deepEqual(await one.pids(), [pid]);
   await one.signalAll("SIGSTOP");
-  await until("it is frozen", () => stateOf(pid) === "T");
+  await waitFor(() => stateOf(pid) === "T", "it is frozen");
   await one.signalAll("SIGCONT");
-  await until("it runs again", () => stateOf(pid) === "S");
+  await waitFor(() => stateOf(pid) === "S", "it runs again");
   const { four } = network.virtual;
   await must(["ip", "-n", one.namespace, "addr", "add", `${four}/24`, "dev", hostInterface]);
   await one.powerOff();
   assert.deepEqual([await one.pids(), await one.has(four)], [[], false]);
   assert.ok(await isCutOff(two, one.address));
   await one.powerOn();
-  await until("it is reached again", () => reaches(two, one.address));
+  await waitFor(() => reaches(two, one.address), "it is reached again");
 });
 
 await testWithHosts("a small disk fills up", async () => {
@@ -246,7 +239,8 @@ await testWithHosts("neither a finished run nor a killed one leaves anything beh
   assert.deepEqual(await leftBy(Deno.pid), []);
   assert.ok(!(await must(["ip", "-o", "link"])).includes(`xt${Deno.pid}`));
 
-  const made = `import { HostNetwork } from "${import.meta.resolve("./hosts.ts")}";` +
+  const made =
+    `import { HostNetwork } from "${import.meta.resolve("../../../lab/hosts/network.ts")}";` +
     "const network = await HostNetwork.open(1); await network.smallDisk('data', 1);" +
     "Deno.kill(Deno.pid, 'SIGKILL');";
   const child = new Deno.Command(Deno.execPath(), { args: ["eval", made] }).spawn();

@@ -1,37 +1,11 @@
-/** Shared by the tests with real servers: the path of mysqld, and temporary directories. */
+/** Shared by the tests with real servers: a single server, and temporary directories. */
 
+import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../../lab/sandbox.ts";
 import { removeSandbox } from "../../../lab/sandbox.ts";
-import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import { setupError } from "./setup_timeout.ts";
+import { setupError } from "../../../lab/setup_timeout.ts";
 
-const root = new URL("../../../", import.meta.url).pathname;
-const fetchMs = 900_000;
 const startMs = 60_000;
-
-/** Initialised data directories are cached here between runs. */
-export const cacheDirectory = `${root}.cache/templates`;
-
-const built = Deno.env.get("XENON_PROGRAM") ?? "";
-export const isBuilt = built !== "";
-
-/**
- * The command that runs xenon, without arguments: the executable in XENON_PROGRAM, or else the
- * sources.
- */
-export const program: readonly string[] = isBuilt
-  ? ["env", `XENON_HOME=${root}.cache/unpacked-${userKey()}`, built]
-  : [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`];
-
-/** The path of mysqld: XENON_MYSQLD, or the result of packaging/fetch_mysql.sh. */
-export async function findMysqld(): Promise<string> {
-  const given = Deno.env.get("XENON_MYSQLD");
-  if (given !== undefined && given !== "") return given;
-  const result = await run([`${root}packaging/fetch_mysql.sh`], { deadlineMs: fetchMs });
-  const path = result.stdoutTail.trimEnd().split("\n").at(-1) ?? "";
-  if (succeeded(result) && path !== "") return path;
-  throw new Error(`Cannot find a MySQL server: ${describeResult(result)}\n${result.stderrTail}`);
-}
 
 /** A directory that is removed when disposed of. */
 export class TemporaryDirectory implements Disposable {
@@ -74,9 +48,4 @@ export class LabServer implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await removeSandbox(this.sandbox);
   }
-}
-
-/** In a user namespace the same files have another owner, so the executable would keep replacing them. */
-function userKey(): string {
-  return `${Deno.uid()}-${Deno.statSync("/").uid}`;
 }

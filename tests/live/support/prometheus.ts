@@ -1,12 +1,10 @@
 /** A local Prometheus that scrapes a lab cluster, with xenon's alert rules. */
-import assert from "node:assert/strict";
-import { poll } from "../../../lab/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { findFreePorts } from "../../../lab/sandbox.ts";
 import { isThere } from "../../programs.ts";
 import { TemporaryDirectory } from "./lab.ts";
 
 const rules = new URL("../../../packaging/prometheus/xenon.rules.yml", import.meta.url).pathname;
-const seenMs = 30_000;
 const answerMs = 5_000;
 
 export const prometheusIsThere = isThere("prometheus");
@@ -59,11 +57,10 @@ export class Prometheus implements AsyncDisposable {
 
   /** Queries until the expression returns a result. */
   async waitFor(expression: string): Promise<readonly Found[]> {
-    const found = await poll(seenMs, async () => {
+    const found = await waitFor(async () => {
       const series = await this.#query(expression).catch(() => []);
       return series.length > 0 ? series : null;
-    });
-    assert.ok(found, `Prometheus never saw: ${expression}`);
+    }, () => `Prometheus never saw: ${expression}`);
     return found;
   }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
 import { LabServer } from "./lab.ts";
-import { assertSameData, SafetyError } from "./safety.ts";
+import { assertSameData, SafetyError } from "../../../lab/safety.ts";
 
 const schema = [
   "CREATE DATABASE `a``b`",

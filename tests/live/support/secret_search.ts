@@ -1,7 +1,7 @@
 /** Searches for secrets in the command lines, files and output of a lab cluster. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import type { Lab } from "../../../lab/lab.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
 
 /** MySQL itself keeps the replication password in mysql.slave_master_info, and so in every backup. */
 const mysqlStorage = /\/data\/(mysql\.ibd|undo_\d+|#ib_.*\.dblwr|#innodb_redo\/.*)$/;
@@ -9,12 +9,12 @@ const mysqlStorage = /\/data\/(mysql\.ibd|undo_\d+|#ib_.*\.dblwr|#innodb_redo\/.
 export class SecretSearch implements Disposable {
   /** Command output and HTTP replies. */
   readonly texts = new Set<string>();
-  readonly #lab: Lab;
+  readonly #cluster: Cluster;
   readonly #commandLines = new Set<string>();
   readonly #sampler = setInterval(() => this.#sample(), 100);
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
   }
 
   /** `homes` matches the paths of the files that are meant to contain secrets. */
@@ -31,7 +31,7 @@ export class SecretSearch implements Disposable {
     };
     search("a command line or an environment", lines.join("\n"));
     search("an answer", [...this.texts].join("\n"));
-    for (const path of filesBelow(this.#lab.directory)) {
+    for (const path of filesBelow(this.#cluster.directory)) {
       if (homes.test(path)) assert.equal((Deno.statSync(path).mode ?? 0) & 0o077, 0, path);
       else search(path, readOrEmpty(path));
     }

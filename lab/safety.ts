@@ -1,6 +1,6 @@
 /** Checks whose failure no machine load can excuse. The test runner never retries them. */
-import type { Connection } from "../../../mysql/client/client.ts";
-import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
+import type { Connection } from "../mysql/client/client.ts";
+import { connectAsRoot, type Sandbox } from "./sandbox.ts";
 
 /** A lost or duplicated write, differing data, two writable servers, or another broken invariant. */
 export class SafetyError extends Error {

@@ -3,18 +3,10 @@
  * affecting the machine. It is ext4 on a loop device, backed by memory if there is plenty. Without
  * loop devices it is a tmpfs, which can only fill up.
  */
-import { freeBytes } from "../../../mysql/server/data_directory.ts";
-import { run, succeeded } from "../../../lib/process.ts";
-import { pause } from "../../../lib/real_clock.ts";
-import {
-  disksDirectory,
-  imagesOf,
-  memoryDirectory,
-  must,
-  removeDisk,
-  unmount,
-} from "./hosts_sweep.ts";
-import { whyNotRealRoot } from "../../programs.ts";
+import { freeBytes } from "../../mysql/server/data_directory.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/real_clock.ts";
+import { disksDirectory, imagesOf, memoryDirectory, must, removeDisk, unmount } from "./cleanup.ts";
 
 const megabytes = 2_048;
 /** Enough memory for five full disks, their servers and the page cache. */
@@ -143,18 +135,4 @@ async function imageFor(directory: string): Promise<string> {
   // Not every machine has this directory.
   const free = await freeBytes(memoryDirectory).catch(() => 0);
   return Math.min(free, Deno.systemMemoryInfo().available) >= plentyBytes ? inMemory : beside;
-}
-
-/** Why disk faults cannot be simulated on this machine; null if they can. */
-export async function whyNoBreaking(): Promise<string | null> {
-  const refusal = whyNotRealRoot();
-  if (refusal !== null) return refusal;
-  for (const program of ["mkfs.ext4", "e2fsck", "perl", "findmnt"]) {
-    const { ended } = await run([program, "-V"], { deadlineMs: commandMs });
-    if (ended.how === "notStarted") {
-      return `${program} is not installed; run: apt-get install e2fsprogs perl-base util-linux`;
-    }
-  }
-  const free = await run(["losetup", "-f"], { deadlineMs: commandMs });
-  return succeeded(free) ? null : "there are no loop devices; run: modprobe loop";
 }

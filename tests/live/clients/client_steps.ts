@@ -1,15 +1,15 @@
 /** What the tests and the benchmark of client connections share: HAProxy, switchovers and verdicts. */
 import assert from "node:assert/strict";
+import { outputOf } from "../../../lab/cluster_node.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { type Load, mysql2Load, type Results, type Target } from "../../../bench/clients/loads.ts";
-import { poll } from "../../../lab/lab.ts";
 import { tableName } from "../../../lab/workload.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import type { Host } from "../support/hosts.ts";
-import type { HostsLab } from "../support/hosts_lab.ts";
-import type { HostNode } from "../support/hosts_lab_node.ts";
+import type { Host } from "../../../lab/hosts/network.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { assertSafe, assertSameData } from "../support/safety.ts";
+import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
 export const patienceMs = 60_000;
 export const limit = { deadlineMs: 20_000 } as const;
@@ -40,39 +40,28 @@ function startHaproxy(config: string, host: Host): AsyncDisposable {
   };
 }
 
-export function outputOf(result: ProcessResult): string {
-  assert.ok(succeeded(result), `${describeResult(result)}\n${result.stderrTail}`);
-  return result.stdoutTail;
-}
-
 /** Runs HAProxy on the client host, by default with the output of `xenon config haproxy`. */
 export async function haproxyOnClient(
-  lab: HostsLab,
+  cluster: NamespaceCluster,
   config?: string,
 ): Promise<AsyncDisposable & { readonly target: Target }> {
-  const { client } = lab.network;
-  const leader = await lab.leader(patienceMs);
+  const { client } = cluster.network;
+  const leader = await cluster.waitForPrimary();
   const words = ["config", "haproxy", ...haproxyUserFlags()];
-  const text = config ?? outputOf(await leader.xenon(words, patienceMs));
+  const text = config ?? outputOf(await leader.xenon(words));
   const proxy = startHaproxy(text, client);
-  const target = { ...lab.account, host: client.address, port: 3306 };
+  const target = { ...cluster.account, host: client.address, port: 3306 };
   await reaches(target, [await serverIdOf(leader)]);
   return { ...proxy, target };
 }
 
-/** Waits until all replicas follow the primary, and returns it. */
-export async function primaryOf(lab: HostsLab): Promise<HostNode> {
-  assert.ok(await lab.whole(patienceMs), await lab.sentences());
-  return await lab.leader(patienceMs);
-}
-
-export async function switchOver(primary: HostNode): Promise<void> {
-  outputOf(await primary.xenon(["cluster", "switchover", "--yes"], patienceMs));
+export async function switchOver(primary: NamespaceNode): Promise<void> {
+  await primary.xenonOk("cluster", "switchover", "--yes");
 }
 
 /** Switches over under four times the benchmark's load, so that commits are in progress. */
 export async function switchesUnderLoad(
-  lab: HostsLab,
+  cluster: NamespaceCluster,
   target: Target,
   count: number,
 ): Promise<void> {
@@ -80,24 +69,24 @@ export async function switchesUnderLoad(
   try {
     for (let done = 0; done < count; done++) {
       await written(load);
-      await switchOver(await primaryOf(lab));
+      await switchOver(await cluster.waitHealthy());
     }
     await written(load);
   } finally {
     await load[Symbol.asyncDispose]();
   }
-  const primary = await primaryOf(lab);
+  const primary = await cluster.waitHealthy();
   const ambiguous = await ambiguousCommits(primary, load.results);
   assertSafe(ambiguous.length === 0, `Committed writes got errors: ${JSON.stringify(ambiguous)}`);
-  await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
+  await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
 }
 
 export function connect(target: Target): Promise<Connection> {
   return Connection.connect({ ...target, connectMs: limit.deadlineMs });
 }
 
-export async function serverIdOf(node: Pick<HostNode, "root">): Promise<number> {
-  await using connection = await node.root(limit.deadlineMs);
+export async function serverIdOf(node: Pick<NamespaceNode, "root">): Promise<number> {
+  await using connection = await node.root();
   return await serverBehind(connection);
 }
 
@@ -110,7 +99,7 @@ export async function serverBehind(connection: Connection): Promise<number> {
 export async function reaches(target: Target, serverIds: readonly number[]): Promise<void> {
   let streak = 0;
   let last: unknown;
-  const reached = await poll(patienceMs, async () => {
+  await waitFor(async () => {
     try {
       await using connection = await connect(target);
       last = await serverBehind(connection);
@@ -118,26 +107,25 @@ export async function reaches(target: Target, serverIds: readonly number[]): Pro
       last = error;
     }
     streak = serverIds.includes(last as number) ? streak + 1 : 0;
-    return streak >= 6 || null;
-  });
-  assert.ok(reached, `port ${target.port} leads to ${last}, not to server ${serverIds}`);
+    return streak >= 6;
+  }, () => `port ${target.port} leads to ${last}, not to server ${serverIds}`);
 }
 
 /** Waits until the load has written `count` more rows. */
 export async function written({ results }: Load, count = 25): Promise<void> {
   const wanted = results.succeeded.length + count;
-  const done = await poll(patienceMs, () => {
-    return Promise.resolve(results.succeeded.length >= wanted || null);
-  });
-  assert.ok(done, `the application does not write: ${results.failed.at(-1)?.error}`);
+  await waitFor(
+    () => results.succeeded.length >= wanted,
+    () => `the application does not write: ${results.failed.at(-1)?.error}`,
+  );
 }
 
 /** The failed requests whose row exists. Throws a SafetyError if the row of a success is missing. */
 export async function ambiguousCommits(
-  primary: Pick<HostNode, "root">,
+  primary: Pick<NamespaceNode, "root">,
   results: Results,
 ): Promise<Results["failed"]> {
-  await using connection = await primary.root(limit.deadlineMs);
+  await using connection = await primary.root();
   const rows = await connection.query(`SELECT number FROM ${tableName}`, limit);
   const present = new Set(rows.map((row) => Number(row["number"])));
   const lost = results.succeeded.filter(({ number }) => !present.has(number));

@@ -3,20 +3,20 @@
  * heartbeat round. They run from source, so only CPU time and wake-ups are comparable with
  * `bench/idle.ts`.
  *
- *     deno run -A tests/live/support/idle_bench.ts
+ *     deno run -A bench/idle_vip.ts
  */
-import { readMeter, useOf } from "../../../bench/process_use.ts";
-import { print } from "../../../cmd/real/print.ts";
-import { pause } from "../../../lib/real_clock.ts";
-import { HostsLab } from "./hosts_lab.ts";
+import { startCluster } from "../lab/start_cluster.ts";
+import { readMeter, useOf } from "./process_use.ts";
+import { print } from "../cmd/real/print.ts";
+import { pause } from "../lib/real_clock.ts";
 
 const settledMs = 45_000;
 const measuredMs = 30_000;
 
-await using lab = await HostsLab.open();
-const leader = await lab.leader(settledMs);
+await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
+const leader = await cluster.waitForPrimary();
 await pause(settledMs);
-const lines = await Promise.all(lab.nodes.map(async (node) => {
+const lines = await Promise.all(cluster.nodes.map(async (node) => {
   const pid = node.agentPid;
   if (pid === null) throw new Error("An agent has ended");
   const first = readMeter(pid);
@@ -27,7 +27,7 @@ const lines = await Promise.all(lab.nodes.map(async (node) => {
   } % of a core, ` +
     `${wakeUpsPerSecond.toFixed(0)} wake-ups a second\n`;
 }));
-if (await lab.leader(settledMs) !== leader) {
+if (await cluster.waitForPrimary() !== leader) {
   throw new Error("The leader changed, so the cluster was not idle");
 }
 print({ stdout: lines.join(""), stderr: "" });

@@ -1,23 +1,13 @@
 /** Shared by the tests of point-in-time recovery that run a cluster with agents. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { backupStatusSchema, type RepositoryStatus } from "../../../agent/backup/wire_backup.ts";
-import { type Lab, poll } from "../../../lab/lab.ts";
-import type { LabNode } from "../../../lab/lab_node.ts";
-import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import { callAgent } from "../support/agent_call.ts";
+import { run, succeeded } from "../../../lib/process.ts";
 
 export const patienceMs = 120_000;
-
-/** The standard output of a command that must succeed. */
-export async function xenon(lab: Lab, node: LabNode, ...words: readonly string[]): Promise<string> {
-  const result = await lab.xenon(node, words, { deadlineMs: 2 * patienceMs });
-  assert.ok(
-    succeeded(result),
-    `${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`,
-  );
-  return result.stdoutTail;
-}
 
 /** Runs a script with the MySQL client programs on the PATH. */
 export async function shell(
@@ -36,32 +26,35 @@ export async function shell(
 
 /** Waits until the repository status of the node meets a condition. */
 export async function untilRepository(
-  lab: Lab,
-  node: LabNode,
+  node: ClusterNode,
   isMet: (status: RepositoryStatus) => unknown,
 ): Promise<RepositoryStatus> {
   let last: unknown;
-  const status = await poll(patienceMs, async () => {
-    last = await callAgent(lab, node, { method: "backup.status", params: {} }).catch(String);
-    const { repository = null } = v.safeParse(backupStatusSchema, last).output as {
-      repository?: RepositoryStatus;
-    };
-    return repository !== null && isMet(repository) ? repository : null;
-  });
-  assert.ok(
-    status,
-    `${isMet} is not met by ${JSON.stringify(last)}\n${
-      Deno.readTextFileSync(node.logPath).slice(-2_000)
-    }`,
+  const status = await waitFor(
+    async () => {
+      last = await node.call("backup.status").catch(String);
+      const { repository = null } = v.safeParse(backupStatusSchema, last).output as {
+        repository?: RepositoryStatus;
+      };
+      return repository !== null && isMet(repository) ? repository : null;
+    },
+    () =>
+      `${isMet} is not met by ${JSON.stringify(last)}\n${
+        Deno.readTextFileSync(node.logPath).slice(-2_000)
+      }`,
   );
   return status;
 }
 
 /** Runs the command that `xenon restore` printed for copying a table back. */
-export async function copyBack(lab: Lab, primary: LabNode, printed: string): Promise<void> {
+export async function copyBack(
+  cluster: Cluster,
+  primary: ClusterNode,
+  printed: string,
+): Promise<void> {
   const command = /^Copy a table: +(.*)$/m.exec(printed)?.[1] ?? "";
   const { socket, rootPassword, mysqld } = primary.sandbox;
-  const login = `${lab.directory}/primary.cnf`;
+  const login = `${cluster.directory}/primary.cnf`;
   await Deno.writeTextFile(
     login,
     `[client]\nuser=root\npassword=${rootPassword}\nsocket=${socket}\n`,

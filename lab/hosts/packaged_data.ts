@@ -3,10 +3,10 @@
  * socket authentication, and the server has run once with the package's settings. It is created
  * once and then copied.
  */
-import { run, succeeded } from "../../../lib/process.ts";
-import { must } from "./hosts_sweep.ts";
-import { cacheDirectory } from "./lab.ts";
-import type { OrdinaryHost } from "./ordinary_host.ts";
+import { cacheDirectory } from "../checkout.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { must } from "./cleanup.ts";
+import type { PackagedHost } from "./packaged_host.ts";
 
 const makeMs = 120_000;
 const copyMs = 60_000;
@@ -31,7 +31,7 @@ systemctl stop mysql
 rm /var/lib/mysql/auto.cnf /var/lib/mysql/*.pem`;
 
 /** Installs the data directory on a host whose server is stopped. */
-export async function prepareData(host: OrdinaryHost): Promise<void> {
+export async function prepareData(host: PackagedHost): Promise<void> {
   await copyData(host);
   await host.must(["sh", "-c", spread]);
   host.write("/etc/mysql/mysql.conf.d/z-disks.cnf", layout);
@@ -59,7 +59,7 @@ innodb_undo_directory = /var/db/undo
 innodb_data_home_dir = /var/db/system
 `;
 
-async function copyData(host: OrdinaryHost): Promise<void> {
+async function copyData(host: PackagedHost): Promise<void> {
   const version = (await host.must(["mysqld", "--version"])).replace(/^.*Ver (\S+).*$/s, "$1");
   const template = `${cacheDirectory}/ordinary-${version}`;
   Deno.mkdirSync(cacheDirectory, { recursive: true });
@@ -79,7 +79,7 @@ async function copyData(host: OrdinaryHost): Promise<void> {
   await host.must(["chown", "-R", "mysql:mysql", "/var/lib/mysql"]);
 }
 
-async function make(host: OrdinaryHost): Promise<void> {
+async function make(host: PackagedHost): Promise<void> {
   host.write("/var/lib/mysql-files/accounts.sql", accounts);
   await host.must(["chown", "mysql:mysql", "/var/lib/mysql-files/accounts.sql"]);
   const result = await host.run(["sh", "-c", initialise], { deadlineMs: makeMs });

@@ -3,22 +3,20 @@
  * /var on its own disk, and MySQL at the paths of Debian's package. It can boot and lose power. Its
  * processes see no other host.
  */
-import { AgentProcess } from "../../../lab/agent_process.ts";
-import { poll } from "../../../lab/lab.ts";
-import { type ProcessResult, run } from "../../../lib/process.ts";
-import type { Host } from "./hosts.ts";
-import type { HostDisk } from "./hosts_disk.ts";
-import { must, signalOne } from "./hosts_sweep.ts";
+import { program } from "../checkout.ts";
+import { waitFor } from "../wait.ts";
+import { AgentProcess } from "../agent_process.ts";
+import { type ProcessResult, run } from "../../lib/process.ts";
+import type { Host } from "./network.ts";
+import type { HostDisk } from "./disk.ts";
+import { must } from "./cleanup.ts";
 import {
   hostsFile,
   type NamedHost,
   packagedFiles,
   systemctlScript,
   unitScript,
-} from "./ordinary_files.ts";
-import { program } from "./lab.ts";
-
-const bootMs = 30_000;
+} from "./packaged_files.ts";
 
 /** The host's first process: $1 is its disk, $2 its name, $3 the directories that form its /usr. */
 const bootScript = `set -e
@@ -33,7 +31,7 @@ cd /
 touch /run/booted
 sleep infinity & while :; do wait; done`;
 
-export interface OrdinaryHostOptions {
+export interface PackagedHostOptions {
   readonly host: Host;
   readonly disk: HostDisk;
   readonly name: string;
@@ -42,15 +40,15 @@ export interface OrdinaryHostOptions {
   readonly others: readonly NamedHost[];
 }
 
-export class OrdinaryHost {
+export class PackagedHost {
   readonly host: Host;
   readonly name: string;
   readonly disk: HostDisk;
-  readonly #options: OrdinaryHostOptions;
+  readonly #options: PackagedHostOptions;
   /** The process that owns the host's namespaces; its child is the host's first process. */
   #boot: AgentProcess | null = null;
 
-  constructor(options: OrdinaryHostOptions) {
+  constructor(options: PackagedHostOptions) {
     this.#options = options;
     this.host = options.host;
     this.name = options.name;
@@ -112,13 +110,10 @@ export class OrdinaryHost {
     });
     // Checked from outside: a command that entered the namespaces too early would become the first
     // process, and its exit would end the host.
-    const booted = await poll(
-      bootMs,
+    await waitFor(
       () => Deno.stat(this.inside("/run/booted")).catch(() => null),
+      () => `${name} does not boot: ${Deno.readTextFileSync(outputFile)}`,
     );
-    if (booted === undefined) {
-      throw new Error(`${name} does not boot: ${Deno.readTextFileSync(outputFile)}`);
-    }
   }
 
   /** Wraps a command to run as root in this host. */
@@ -148,28 +143,9 @@ export class OrdinaryHost {
     });
   }
 
-  async signal(words: RegExp, signal: Deno.Signal): Promise<void> {
-    for (const pid of await this.processes(words)) signalOne(pid, signal);
-  }
-
   /** The path of a socket or other file under /run, as seen from outside the host. */
   inside(path: string): string {
     return `/proc/${this.#boot?.pid}/root${path}`;
-  }
-
-  /** Kills all processes without sending a packet, and discards unsynced data. */
-  async losePower(): Promise<void> {
-    await this.host.unplug();
-    await this.disk.losePower();
-    await this.host.powerOff();
-    this.#boot = null;
-  }
-
-  /** Boots the host again without starting any service. */
-  async returnPower(): Promise<void> {
-    await this.disk.mountAgain();
-    await this.host.powerOn();
-    await this.boot();
   }
 }
 
@@ -193,4 +169,21 @@ function wordsOf(pid: number): string {
     // The process has exited meanwhile.
     return "";
   }
+}
+
+/** Where packaging/fetch_mysql.sh unpacked a server; null for one that is installed. */
+export function unpackedBeside(mysqld: string): string | null {
+  if (mysqld === "/usr/sbin/mysqld") return null;
+  const directory = mysqld.replace(/\/bin\/mysqld$/, "/prefix");
+  if (Deno.statSync(`${directory}/usr/sbin/mysqld`).isFile) return directory;
+  throw new Error(`Cannot install "${mysqld}" on a host`);
+}
+
+/** Why this machine cannot run such hosts; null if it can. */
+export async function whyNoPackagedHosts(): Promise<string | null> {
+  if (/^\/(etc|run|usr|var)\//.test(import.meta.dirname ?? "")) {
+    return "the checkout is below /etc, /run, /usr or /var, which the hosts replace";
+  }
+  const systems = await Deno.readTextFile("/proc/filesystems").catch(() => "");
+  return /\boverlay$/m.test(systems) ? null : "this kernel has no overlay file systems";
 }

@@ -1,0 +1,100 @@
+/** Shared by the live rebuild tests: a cluster under write load, and helpers for its jobs. */
+import assert from "node:assert/strict";
+import * as v from "valibot";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { jobListSchema, type JobPage, jobPageSchema } from "../../../agent/rpc/wire_jobs.ts";
+import { type StepName, stepNames } from "../../../backup/rebuild/plan.ts";
+import { holdCopy } from "./held_copy.ts";
+import { copyWriteEveryMs } from "../support/thorough.ts";
+
+export const patienceMs = 90_000;
+export const onlyTls = ["require_secure_transport=ON"];
+
+/** A healthy cluster with two writers, each of which writes once in `everyMs`. */
+export async function startUnderLoad(
+  { everyMs = copyWriteEveryMs, ...options }: StartOptions & { readonly everyMs?: number } = {
+    serverLines: onlyTls,
+  },
+): Promise<Cluster> {
+  const cluster = await startCluster(options);
+  cluster.startWorkload({ everyMs });
+  return cluster;
+}
+
+export async function assertRecovered(cluster: Cluster): Promise<void> {
+  await cluster.stopWorkloads();
+  await cluster.waitHealthy();
+  await cluster.assertNothingLost();
+}
+
+/** Starts a rebuild without waiting for it, and returns the job number. */
+export async function submitRebuild(
+  node: ClusterNode,
+  wish: Readonly<Record<string, unknown>> = {},
+): Promise<number> {
+  const answer = await node.call("jobs.submit", {
+    kind: "rebuild",
+    wish: { from: null, ...wish },
+  });
+  return (answer as { number: number }).number;
+}
+
+/** Waits until the job (by default the newest) has ended, across agent restarts. */
+export async function waitForJob(node: ClusterNode, number: number | null): Promise<JobPage> {
+  const page = await waitFor(async () => {
+    const answer = await node.call("jobs.read", { number, from: 0 }).catch(() => null);
+    if (answer === null) return null;
+    const read = v.parse(jobPageSchema, answer);
+    return read.job.state === "running" ? null : read;
+  }, () => `job ${number} of ${node.id} does not end`);
+  return page;
+}
+
+/**
+ * Waits until the running job reaches this step ID or a later one; see backup/rebuild/plan.ts.
+ */
+export async function waitForStep(node: ClusterNode, step: StepName): Promise<void> {
+  const awaited = stepNames.slice(stepNames.indexOf(step)) as readonly string[];
+  const found = await waitFor(async () => {
+    const answer = await node.call("jobs.list", {}).catch(() => null);
+    const [newest] = answer === null ? [] : v.parse(jobListSchema, answer).jobs;
+    assert.ok(newest?.state !== "failed", newest?.sentence);
+    return newest !== undefined && awaited.includes(newest.step) ? newest : null;
+  });
+  assert.equal(found.state, "running", `${step}: ${found.sentence}`);
+}
+
+/** See `held_copy.ts`. */
+export async function pauseCopy(node: ClusterNode, number: number): Promise<() => void> {
+  const { dataDirectory } = node.sandbox;
+  return await holdCopy({ dataDirectory, job: number, patienceMs });
+}
+
+/** Waits until the job has printed a matching line. */
+export async function waitForOutput(
+  node: ClusterNode,
+  number: number,
+  line: RegExp,
+): Promise<void> {
+  await waitFor(async () => {
+    const answer = await node.call("jobs.read", { number, from: 0 }).catch(() => null);
+    if (answer === null) return null;
+    const { job, lines } = v.parse(jobPageSchema, answer);
+    assert.equal(job.state, "running", job.sentence);
+    return lines.some((one) => line.test(one));
+  }, () => `job ${number} never said ${line}`);
+}
+
+/** Job directories left in a node's data directory. */
+export function leftovers(node: ClusterNode): readonly string[] {
+  return [...Deno.readDirSync(node.sandbox.dataDirectory)].map(({ name }) => name)
+    .filter((name) => name.startsWith(".xenon-"));
+}
+
+/** The server_uuid, which a rebuild changes. */
+export async function uuidOf(node: ClusterNode): Promise<string> {
+  return (await node.status())?.mysql.serverUuid ?? "";
+}
