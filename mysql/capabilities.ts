@@ -45,6 +45,7 @@ const spans = {
   "RETAIN CURRENT PASSWORD": { from: "8.0.14", source: notes("8.0.14") },
   "account attributes": { from: "8.0.21", source: notes("8.0.21") },
   "host names of 255 bytes": { from: "8.0.17", source: `${notes("8.0.17")}, HOSTNAME_LENGTH` },
+  "FOR SHARE NOWAIT": { from: "8.0.1", source: "manual, Locking Reads" },
   "tags in GTIDs": { from: "8.3.0", source: notes("8.3.0") },
 
   // Variables and options.

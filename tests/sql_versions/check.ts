@@ -67,7 +67,7 @@ function wordOf(key: string): Capability | undefined {
 
 /** Removes values, and versioned comments for later releases. */
 function withoutValues(sql: string): string {
-  return sql.replace(/'(?:[^'\\]|\\.|'')*'/g, "''").replace(/\/\*!50720([^*]*)\*\//g, " ");
+  return sql.replace(/'(?:[^'\\]|\\.|'')*'/g, "''").replace(/\/\*!\d{5}([^*]*)\*\//g, " ");
 }
 
 /** The statement's own column and table aliases, and parts of account names. */

@@ -57,6 +57,10 @@ export const everywhere: ReadonlySet<string> = new Set([
     relay_log_basename relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects
     sql_log_bin sql_mode sql_select_limit super_read_only sync_binlog sync_relay_log version_comment
     binlog_group_commit_sync_delay wait_timeout`),
+  ...list(`
+    columns consistent crc32 data_length force ifnull index innodb_lock_wait_timeout isolation level
+    mode only repeatable share snapshot sql_quote_show_create table_rows true
+    slave_exec_mode slave_skip_errors slave_type_conversions`),
 ]);
 
 /** mysqld options that are not variables. */
@@ -117,6 +121,9 @@ export const limited: Readonly<Record<string, Capability>> = {
   skip_slave_start: "the variable skip_slave_start",
   slave_parallel_type: "the variable slave_parallel_type",
   log_replica_updates: "variables with replica and source",
+  replica_exec_mode: "variables with replica and source",
+  replica_skip_errors: "variables with replica and source",
+  replica_type_conversions: "variables with replica and source",
   replica_net_timeout: "variables with replica and source",
   replica_parallel_workers: "variables with replica and source",
   replica_preserve_commit_order: "variables with replica and source",

@@ -27,6 +27,8 @@ import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { originsQuery } from "../../mysql/facts/survey.ts";
 import type { Version } from "../../mysql/version.ts";
 import { saidInRelease } from "./release_statements.ts";
+import { skipSettingColumns } from "../../mysql/replication/skip_settings.ts";
+import { sharedLockClause } from "../../mysql/verify/checksum_sql.ts";
 
 export async function saidTo(
   version: Version,
@@ -82,6 +84,8 @@ export async function saidTo(
     "mysql/accounts/replication_account.ts": givePassword(account, "p", version).map(({ sql }) =>
       sql
     ),
+    "mysql/verify/checksum_sql.ts": [sharedLockClause(version, false)],
+    "mysql/replication/skip_settings.ts": skipSettingColumns(version),
     "mysql/replication/state.ts": replicationQueries(version),
     "mysql/facts/survey.ts": [originsQuery(version)].filter((sql) => sql !== null),
   };

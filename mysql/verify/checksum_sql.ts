@@ -1,0 +1,111 @@
+/** The queries that divide a table into key ranges and compute their checksums. Pure. */
+import { Buffer } from "node:buffer";
+import { has } from "../capabilities.ts";
+import type { Version } from "../version.ts";
+import { quoteIdentifier, quoteString } from "../sql/quote.ts";
+import { type Column, quoteTable, type Table } from "./table.ts";
+
+/** The values of the key columns. Strings are in hexadecimal, which preserves any character set. */
+export type Key = readonly string[];
+
+/** The rows with `after` < key <= `through`. Null is unbounded. */
+export interface KeyRange {
+  readonly after: Key | null;
+  readonly through: Key | null;
+}
+
+export const wholeTable: KeyRange = { after: null, through: null };
+
+const exactNumber = /^((tiny|small|medium|big)?int|decimal)\b/;
+const stringType = /^(var)?(char|binary)\b/;
+
+/**
+ * Selects the row count and the sum of the rows' checksums. Unlike CHECKSUM TABLE, the result does
+ * not depend on the row format or the MySQL version, and the results of ranges add up.
+ *
+ * Duplicate rows would cancel each other in an XOR. CRC32 is linear, so values that are swapped
+ * between rows could cancel too; the second CRC32, of the first one's digits, prevents that.
+ */
+export function checksumQuery(table: Table, range: KeyRange): string {
+  const row = `CONCAT_WS(',', ${table.columns.map(columnValue).join(", ") || "''"})`;
+  return `SELECT COUNT(*) AS count, IFNULL(SUM(CRC32(CRC32(${row}))), 0) AS sum ` +
+    fromRange(table, range);
+}
+
+/** Selects the key of the range's row number `rows`, if it has that many. */
+export function boundaryQuery(table: Table, range: KeyRange, rows: number): string {
+  const names = table.key.map(({ name }) => quoteIdentifier(name)).join(", ");
+  const values = table.key.map(({ name, type }, at) =>
+    `${stringType.test(type) ? "HEX" : "CONCAT"}(${quoteIdentifier(name)}) AS k${at}`
+  );
+  return `SELECT ${values.join(", ")} FROM (SELECT ${names} ${fromRange(table, range)} ` +
+    `ORDER BY ${names} LIMIT ${rows - 1}, 1) AS boundary`;
+}
+
+/** Makes a query lock the rows that it reads. */
+export function sharedLockClause(version: Version, waits: boolean): string {
+  return !waits && has(version, "FOR SHARE NOWAIT") ? "FOR SHARE NOWAIT" : "LOCK IN SHARE MODE";
+}
+
+/** The rows per query that would take `targetMs`, growing at most eightfold. */
+export function nextRowCount(rows: number, tookMs: number, targetMs: number): number {
+  return Math.min(1_000_000, Math.ceil(rows * Math.min(8, targetMs / Math.max(1, tookMs))));
+}
+
+/** The range as a condition that an operator can use in a query. TIMESTAMP values are in UTC. */
+export function describeRange(key: readonly Column[], range: KeyRange): string {
+  return condition(key, range, readableLiteral).replace(/\p{Cc}/gu, "?") || "all rows";
+}
+
+/** Always a number, or empty for NULL, so no value can contain the separator or be too long. */
+function columnValue({ name, type, nullable }: Column): string {
+  const column = quoteIdentifier(name);
+  // A FLOAT is printed with only six digits unless it is converted to DOUBLE.
+  const value = /^(float|double)/.test(type)
+    ? `CRC32(${column} + 0e0)`
+    : type.startsWith("vector")
+    ? `CRC32(HEX(${column}))`
+    : exactNumber.test(type)
+    ? column
+    : `CRC32(${column})`;
+  return nullable ? `IFNULL(${value}, '')` : value;
+}
+
+function fromRange(table: Table, range: KeyRange): string {
+  const index = table.index === "" ? "" : ` FORCE INDEX (${quoteIdentifier(table.index)})`;
+  return `FROM ${quoteTable(table)}${index} WHERE ${
+    condition(table.key, range, literal) || "TRUE"
+  }`;
+}
+
+/** MySQL uses no index for `(a, b) > (1, 2)`, so the comparison is written out. */
+function condition(key: readonly Column[], range: KeyRange, format: typeof literal): string {
+  const bound = (values: Key, leading: string, last: string) =>
+    key.reduceRight((rest, column, at) => {
+      const [name, value] = [quoteIdentifier(column.name), format(column, values[at] ?? "")];
+      return rest === ""
+        ? `${name} ${last} ${value}`
+        : `(${name} ${leading} ${value} OR ${name} = ${value} AND ${rest})`;
+    }, "");
+  const { after, through } = range;
+  return [after && bound(after, ">", ">"), through && bound(through, "<", "<=")]
+    .filter(Boolean).join(" AND ");
+}
+
+/** Numbers are not quoted, because MySQL would compare them as DOUBLE. */
+function literal({ name, type, collation }: Column, value: string): string {
+  const isString = stringType.test(type);
+  if (!isString && !exactNumber.test(type)) return quoteString(value);
+  if (!(isString ? /^[0-9A-F]*$/ : /^-?\d+(\.\d+)?$/).test(value)) {
+    throw new RangeError(`The key range has an invalid value for ${quoteIdentifier(name)}`);
+  }
+  if (!isString) return value;
+  return collation === "" ? `X'${value}'` : `_${collation.split("_")[0]} X'${value}'`;
+}
+
+function readableLiteral(column: Column, value: string): string {
+  if (!/^(utf8|latin1|ascii)/.test(column.collation)) return literal(column, value);
+  const decoded = Buffer.from(value, "hex").toString();
+  const printable = column.collation.startsWith("utf8") ? /^\P{C}*$/u : /^[ -~]*$/;
+  return printable.test(decoded) ? quoteString(decoded) : literal(column, value);
+}

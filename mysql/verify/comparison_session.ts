@@ -1,0 +1,152 @@
+/** One comparison's connections to a server: one reads, and another holds a lock when needed. */
+import { after as afterDelay } from "../../lib/real_clock.ts";
+import { type Connection, killAndVerify } from "../client/client.ts";
+import { DatabaseError } from "../client/client_error.ts";
+import { checksumQuery, type KeyRange, sharedLockClause } from "./checksum_sql.ts";
+import {
+  type Checksum,
+  type ComparedServer,
+  type ListedTable,
+  rangesMax,
+  type RequestOf,
+  type TableVersion,
+} from "./compared_server.ts";
+import { compareNames, quoteTable, type Table } from "./table.ts";
+import { isTableChanged, TableReader } from "./table_reader.ts";
+
+/** The longest that a granted lock is held. */
+const lockMs = 1_000;
+/** wait_timeout releases the lock even if this process hangs. */
+const lockSettings = "SET SESSION autocommit = 0, lock_wait_timeout = 1, " +
+  "innodb_lock_wait_timeout = 1, max_execution_time = 500, wait_timeout = 2";
+/** ER_LOCK_WAIT_TIMEOUT, ER_LOCK_DEADLOCK, ER_QUERY_INTERRUPTED, ER_QUERY_TIMEOUT, ER_LOCK_NOWAIT. */
+const notGrantedErrors = [1205, 1213, 1317, 3024, 3572];
+const tablesPerPage = 1_000;
+const killMs = 2_000;
+
+export class ComparisonSession implements ComparedServer, AsyncDisposable {
+  readonly #connect: () => Promise<Connection>;
+  readonly #reader: TableReader;
+  #tables: readonly ListedTable[] | null = null;
+  #inSnapshot = false;
+  #scanning = false;
+  #lock: { readonly holder: TableReader; readonly cancelTimer: () => void } | null = null;
+
+  private constructor(connect: () => Promise<Connection>, reader: TableReader) {
+    this.#connect = connect;
+    this.#reader = reader;
+  }
+
+  static async open(connect: () => Promise<Connection>): Promise<ComparisonSession> {
+    return new ComparisonSession(connect, await TableReader.open(await connect()));
+  }
+
+  async tables({ after }: RequestOf<"tables">) {
+    this.#tables ??= await this.#reader.tables();
+    return this.#tables.filter((table) => after === null || compareNames(table, after) > 0)
+      .slice(0, tablesPerPage);
+  }
+
+  async describe({ table }: RequestOf<"describe">) {
+    await this.#endSnapshot();
+    const found = await this.#reader.describe(table);
+    return found && { engine: found.engine, key: found.key, definition: found.definition };
+  }
+
+  position() {
+    return this.#reader.position();
+  }
+
+  split({ table: version, range, rows }: RequestOf<"split">) {
+    return this.#withTable(version, async (table) => {
+      const ranges: KeyRange[] = [];
+      for (let rest = range; ranges.length < rangesMax;) {
+        const first = await this.#reader.firstRows(table, rest, rows);
+        ranges.push(first);
+        if (first === rest) break;
+        rest = { after: first.through, through: range.through };
+      }
+      return ranges;
+    });
+  }
+
+  async snapshot({ after, waitMs }: RequestOf<"snapshot">) {
+    await this.#endSnapshot();
+    if (!await this.#reader.hasExecuted(after, waitMs)) return null;
+    const position = await this.#reader.position();
+    await this.#reader.startSnapshot();
+    this.#inSnapshot = true;
+    return position;
+  }
+
+  async checksums({ table: version, ranges }: RequestOf<"checksums">) {
+    if (!this.#inSnapshot) throw new Error("The comparison's snapshot has ended");
+    return await this.#withTable(version, async (table) => {
+      const checksums: Checksum[] = [];
+      for (const range of ranges) checksums.push(await this.#reader.checksum(table, range));
+      return checksums;
+    });
+  }
+
+  async lock({ table: version, range, kind }: RequestOf<"lock">) {
+    await this.unlock();
+    return await this.#withTable(version, async (table) => {
+      const holder = await TableReader.open(await this.#connect());
+      const sql = kind === "table"
+        ? `LOCK TABLES ${quoteTable(table)} READ`
+        // Reading every column locks the rows themselves, and not only a secondary index.
+        : `${checksumQuery(table, range)} ${sharedLockClause(holder.version, kind === "rows")}`;
+      try {
+        await holder.query(lockSettings);
+        await holder.scan(table, sql);
+      } catch (error) {
+        await holder.connection.close();
+        if (error instanceof DatabaseError && notGrantedErrors.includes(error.errno)) return false;
+        throw error;
+      }
+      this.#lock = { holder, cancelTimer: afterDelay(lockMs, () => void this.unlock()) };
+      return true;
+    });
+  }
+
+  async unlock() {
+    if (this.#lock === null) return false;
+    const { holder, cancelTimer } = this.#lock;
+    this.#lock = null;
+    cancelTimer();
+    const held = await holder.query("ROLLBACK", lockMs).then(() => true, () => false);
+    await holder.connection.close();
+    return held;
+  }
+
+  /** Also kills a running query, which MySQL would otherwise finish. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.unlock();
+    const { connection } = this.#reader;
+    const running = this.#scanning && connection.usable;
+    await connection.close();
+    if (!running) return;
+    await using other = await this.#connect();
+    await killAndVerify(other, { id: connection.id, what: "connection", deadlineMs: killMs });
+  }
+
+  /** Ends the snapshot afterwards, so that no metadata lock is held between calls. */
+  async #withTable<T>(version: TableVersion, work: (table: Table) => Promise<T>) {
+    this.#scanning = true;
+    try {
+      const table = await this.#reader.describe(version);
+      return table?.definition.layout === version.layout ? await work(table) : null;
+    } catch (error) {
+      if (isTableChanged(error)) return null;
+      throw error;
+    } finally {
+      this.#scanning = false;
+      await this.#endSnapshot();
+    }
+  }
+
+  async #endSnapshot(): Promise<void> {
+    if (this.#inSnapshot && this.#reader.connection.usable) await this.#reader.query("ROLLBACK");
+    this.#inSnapshot = false;
+  }
+}

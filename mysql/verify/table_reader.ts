@@ -1,0 +1,148 @@
+/** Reads definitions and checksums on one connection. It writes nothing. */
+import type { Connection } from "../client/client.ts";
+import { DatabaseError } from "../client/client_error.ts";
+import { plainMode } from "../client/sessions.ts";
+import { ownedOf } from "../facts/decode.ts";
+import { quoteString } from "../sql/quote.ts";
+import { integer, type Row, text } from "../sql/rows.ts";
+import { boundaryQuery, checksumQuery, type KeyRange } from "./checksum_sql.ts";
+import { compareNames, decodeTable, quoteTable, type Table, type TableName } from "./table.ts";
+import type { Checksum, GtidPosition, ListedTable } from "./compared_server.ts";
+import { parseVersion, type Version } from "../version.ts";
+
+export const systemSchemas = ["mysql", "sys", "information_schema", "performance_schema"];
+
+const readSettings =
+  "SET SESSION time_zone = '+00:00', lock_wait_timeout = 10, sql_quote_show_create = ON " +
+  "/*!80030 , show_gipk_in_create_table_and_information_schema = ON */";
+const queryMs = 60_000;
+/** A table without a usable index is read by one query. */
+const scanMs = 24 * 3_600_000;
+/** ER_BAD_DB_ERROR and ER_NO_SUCH_TABLE. */
+const missingErrors = [1049, 1146];
+/** Also ER_BAD_FIELD_ERROR, ER_KEY_DOES_NOT_EXITS and ER_TABLE_DEF_CHANGED. */
+const changedErrors = [...missingErrors, 1054, 1176, 1412];
+
+/** Whether a query failed because DDL changed its table. */
+export function isTableChanged(error: unknown): boolean {
+  return error instanceof DatabaseError && changedErrors.includes(error.errno);
+}
+
+export class TableReader {
+  #described: { readonly signature: string; readonly table: Table } | null = null;
+
+  private constructor(readonly connection: Connection, readonly version: Version) {}
+
+  /** Changes the session's settings. The caller closes the connection. */
+  static async open(connection: Connection): Promise<TableReader> {
+    const limit = { deadlineMs: queryMs };
+    await plainMode(connection, queryMs);
+    await connection.query("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", limit);
+    await connection.query(readSettings, limit);
+    const [row = {}] = await connection.query("SELECT @@version AS version", limit);
+    const parsed = parseVersion(text(row, "version"));
+    if (!parsed.ok) throw new Error(parsed.because);
+    return new TableReader(connection, parsed.version);
+  }
+
+  query(sql: string, deadlineMs = queryMs): Promise<readonly Row[]> {
+    return this.connection.query(sql, { deadlineMs });
+  }
+
+  /** All tables outside MySQL's own schemas, ordered by `compareNames`. */
+  async tables(): Promise<readonly ListedTable[]> {
+    // MySQL silently omits the tables and columns that an account may not read.
+    const grants = (await this.query("SHOW GRANTS")).flatMap(Object.values).join("\n");
+    if (
+      !/^GRANT (ALL|SELECT).* ON \*\.\* TO/m.test(grants) || /^REVOKE (ALL|SELECT)/m.test(grants)
+    ) {
+      throw new Error(
+        "The agent's account cannot read all tables: grant it SELECT, LOCK TABLES ON *.*",
+      );
+    }
+    const rows = await this.query(
+      "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, IFNULL(DATA_LENGTH, 0) AS bytes, " +
+        "IFNULL(TABLE_ROWS, 0) AS count FROM information_schema.TABLES " +
+        `WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN (${
+          systemSchemas.map(quoteString)
+        })`,
+      scanMs,
+    );
+    return rows.map((row) => ({
+      schema: text(row, "db"),
+      name: text(row, "name"),
+      bytes: Number(row.bytes),
+      rows: Number(row.count),
+    })).sort(compareNames);
+  }
+
+  /** Null if there is no such table. */
+  async describe(name: TableName): Promise<Table | null> {
+    const quoted = quoteTable(name);
+    try {
+      const [row = {}] = await this.query(`SHOW CREATE TABLE ${quoted}`);
+      const created = text(row, "Create Table", "");
+      // A view has this name.
+      if (created === "") return null;
+      const signature = quoted + created.replace(/ AUTO_INCREMENT=\d+/, "");
+      if (this.#described?.signature !== signature) {
+        const columns = await this.query(`SHOW FULL COLUMNS FROM ${quoted}`);
+        const indexes = await this.query(`SHOW INDEX FROM ${quoted}`);
+        const series = `${this.version.major}.${this.version.minor}`;
+        const table = decodeTable(name, { created, columns, indexes, series });
+        this.#described = { signature, table };
+      }
+      return this.#described.table;
+    } catch (error) {
+      if (error instanceof DatabaseError && missingErrors.includes(error.errno)) return null;
+      throw error;
+    }
+  }
+
+  /** The start of `range` with about this many rows; `range` itself if it has no more. */
+  async firstRows(table: Table, range: KeyRange, rows: number): Promise<KeyRange> {
+    if (table.key.length === 0) return range;
+    const [row] = await this.scan(table, boundaryQuery(table, range, rows));
+    if (row === undefined) return range;
+    const through = table.key.map((_, at) => text(row, `k${at}`));
+    return through.join() === range.through?.join() ? range : { after: range.after, through };
+  }
+
+  async checksum(table: Table, range: KeyRange): Promise<Checksum> {
+    const [row = {}] = await this.scan(table, checksumQuery(table, range));
+    return { rows: integer(row, "count"), sum: text(row, "sum") };
+  }
+
+  /** Runs a query with key values. Those are user data, so its error quotes neither it nor MySQL. */
+  async scan(table: TableName, sql: string): Promise<readonly Row[]> {
+    try {
+      return await this.query(sql, scanMs);
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      const { kind, code, errno } = error;
+      const cause = kind === "sql" ? `MySQL error ${errno} (${code})` : "the connection was lost";
+      throw new DatabaseError(`Cannot read ${quoteTable(table)}: ${cause}`, { kind, code, errno });
+    }
+  }
+
+  /** `owned` is read first, so a commit that ends in between is in one of the two. */
+  async position(): Promise<GtidPosition> {
+    const [row = {}] = await this.query(
+      "SELECT @@GLOBAL.gtid_owned AS owned, @@GLOBAL.gtid_executed AS executed",
+    );
+    return { executed: text(row, "executed"), owned: ownedOf(text(row, "owned", "")) };
+  }
+
+  /** Whether the server has executed `gtids` within `waitMs`. */
+  async hasExecuted(gtids: string, waitMs: number): Promise<boolean> {
+    if (gtids === "") return true;
+    const wait = `WAIT_FOR_EXECUTED_GTID_SET(${quoteString(gtids)}, ${waitMs / 1_000})`;
+    const [row = {}] = await this.query(`SELECT ${wait} AS late`, waitMs + queryMs);
+    return text(row, "late") === "0";
+  }
+
+  /** Replaces the previous snapshot. */
+  async startSnapshot(): Promise<void> {
+    await this.query("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+  }
+}
