@@ -51,7 +51,7 @@ export async function act(
   const { missing, lost, ghosts } = await verifyAllNodes(cluster, first);
   const after = await cluster.waitForPrimary();
   // Lost writes are reported in the outcome, with their numbers.
-  if (lost === 0) await assertSameData([after, ...cluster.nodes.filter((node) => node !== after)]);
+  if (lost === 0) await assertSameData(cluster.nodes);
   return {
     ...seen,
     lost,

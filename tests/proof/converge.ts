@@ -46,7 +46,7 @@ export async function converge(cluster: NamespaceCluster): Promise<Convergence> 
       }
       return performance.now() > endsAt && "late";
     },
-    undefined,
+    "the cluster is not healthy",
     wholeMs + rebuildMs,
   );
   if (whole === true) return { invalid: said, wholeAt: wholeSince };

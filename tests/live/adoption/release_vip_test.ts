@@ -40,6 +40,6 @@ await testWithHosts(
     assert.deepEqual(writer.errors, []);
     const accounts = await primary.sql("SELECT User FROM mysql.user WHERE User LIKE 'repl%'");
     assert.deepEqual(accounts, [{ User: "repl" }]);
-    await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+    await assertSameData(cluster.nodes);
   },
 );

@@ -15,7 +15,7 @@ import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { commandLineOf, sampleCommandLines } from "../support/command_lines.ts";
 import { cancelHeld, holds } from "./copy_cancels.ts";
 import { fillNewHost, fillUnderData } from "./copy_disks.ts";
-import { CopyLab, whyNoCopies } from "../support/hosts_copies.ts";
+import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
 import { parted } from "../../../lab/hosts/network_faults.ts";
 import { assertSafe } from "../../../lab/safety.ts";
 import { copyWriteEveryMs, thoroughStep } from "../support/thorough.ts";
@@ -24,7 +24,7 @@ import { assertNothingTold } from "../support/secret_scan.ts";
 const jobMs = 180_000;
 
 await testWithHosts("copies of a running cluster", async (test) => {
-  await using copies = await CopyLab.open();
+  await using copies = await SshSetup.open();
   const { cluster } = copies;
   const stop = new AbortController();
   const commandLines = sampleCommandLines(stop.signal);
@@ -42,11 +42,10 @@ await testWithHosts("copies of a running cluster", async (test) => {
   });
 }, await whyNoCopies());
 
-const steps: Readonly<Record<string, (copies: CopyLab) => Promise<void>>> = {
+const steps: Readonly<Record<string, (copies: SshSetup) => Promise<void>>> = {
   "a replica is rebuilt by xtrabackup over ssh": async ({ cluster }) => {
     const joiner = await follower(cluster);
-    const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"]);
-    assert.ok(succeeded(result), describeResult(result));
+    await joiner.xenonOk("mysql", "rebuildme", "--method=xtrabackup");
     await cluster.waitHealthy();
   },
   "a missing host key is reported before anything is changed": async ({ cluster, keys, sshds }) => {
@@ -102,8 +101,7 @@ const steps: Readonly<Record<string, (copies: CopyLab) => Promise<void>>> = {
     async ({ cluster }) => {
       const leader = await cluster.waitForPrimary();
       const node = await follower(cluster);
-      const removed = await leader.xenon(["cluster", "remove", "--wait", node.id]);
-      assert.ok(succeeded(removed), describeResult(removed));
+      await leader.xenonOk("cluster", "remove", "--wait", node.id);
       const refused = await node.xenon(["mysql", "restore", "--from", backupsOf(cluster)]);
       assert.match(refused.stderrTail, /nothing was changed/);
       await fillNewHost(node, { donor: leader.id, sending: (joiner) => sending(cluster, joiner) });
@@ -117,10 +115,8 @@ const steps: Readonly<Record<string, (copies: CopyLab) => Promise<void>>> = {
       Deno.writeTextFileSync(`${damaged}/data/ibdata1`, "x", { append: true });
       const found = await node.xenon(["mysql", "restore", "--from", damaged]);
       assert.match(found.stderrTail, /is damaged, 1 file differs: ibdata1/);
-      const result = await node.xenon(["mysql", "restore", "--from", backupsOf(cluster)]);
-      assert.ok(succeeded(result), describeResult(result));
-      const added = await leader.xenon(["cluster", "add", node.id]);
-      assert.ok(succeeded(added), describeResult(added));
+      await node.xenonOk("mysql", "restore", "--from", backupsOf(cluster));
+      await leader.xenonOk("cluster", "add", node.id);
       await cluster.waitHealthy();
     },
 };
@@ -130,7 +126,7 @@ const rarer: typeof steps = {
   ...Object.fromEntries(
     Object.entries(holds).map(([where, hold]) => [
       `a rebuild that is canceled ${where} is rolled back`,
-      async ({ cluster }: CopyLab) => {
+      async ({ cluster }: SshSetup) => {
         await cancelHeld(await follower(cluster), hold);
         await quiet(cluster);
         await cluster.waitHealthy();
@@ -176,14 +172,13 @@ const rarer: typeof steps = {
 
 /** Waits until another node is sending a copy to this one, and returns that node. */
 async function sending(cluster: NamespaceCluster, joiner: NamespaceNode): Promise<NamespaceNode> {
-  const donor = await waitFor(async () => {
+  return await waitFor(async () => {
     for (const node of cluster.nodes) {
       if (node === joiner) continue;
       if ((await node.status())?.backup.state === "BACKUPING") return node;
     }
     return null;
   }, "no donor is sending");
-  return donor;
 }
 
 /** Asserts that no copy process is left on any host. */
@@ -213,8 +208,7 @@ function backupsOf(cluster: NamespaceCluster): string {
 async function backup(cluster: NamespaceCluster, words: readonly string[]): Promise<Manifest> {
   const to = backupsOf(cluster);
   const node = await cluster.waitForPrimary();
-  const result = await node.xenon(["mysql", "backup", "--to", to, ...words]);
-  assert.ok(succeeded(result), describeResult(result));
+  await node.xenonOk("mysql", "backup", "--to", to, ...words);
   return decodeManifest(Deno.readTextFileSync(`${newestOf(cluster)}/manifest.json`));
 }
 
@@ -226,7 +220,7 @@ async function follower(cluster: NamespaceCluster): Promise<NamespaceNode> {
 }
 
 /** Asserts that writes continue during a copy and that none is lost. */
-async function whileWriting({ cluster }: CopyLab, work: () => Promise<void>): Promise<void> {
+async function whileWriting({ cluster }: SshSetup, work: () => Promise<void>): Promise<void> {
   const workload = cluster.startWorkload({
     endpoint: cluster.vipEndpoint,
     writers: 1,

@@ -6,7 +6,6 @@
 import assert from "node:assert/strict";
 import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { describeResult, succeeded } from "../../../lib/process.ts";
 import { commandLineOf } from "../support/command_lines.ts";
 
 const statementMs = 5_000;
@@ -55,8 +54,7 @@ export async function cancelHeld(joiner: NamespaceNode, hold: Hold): Promise<voi
   {
     await using held = await hold(joiner);
     void held;
-    const canceled = await joiner.xenon(["jobs", "cancel"]);
-    assert.ok(succeeded(canceled), describeResult(canceled));
+    await joiner.xenonOk("jobs", "cancel");
   }
   assert.match((await rebuild).stderrTail, /rolled back to the old data, nothing was lost/);
   await waitFor(async () => {
@@ -66,10 +64,9 @@ export async function cancelHeld(joiner: NamespaceNode, hold: Hold): Promise<voi
 
 /** Waits until a program with such a command line runs on the host. */
 async function pidOf(node: NamespaceNode, line: RegExp): Promise<number> {
-  const found = await waitFor(async () => {
+  return await waitFor(async () => {
     return (await node.host.pids()).find((pid) => line.test(commandLineOf(pid))) ?? null;
   }, `no ${line} on ${node.id}`);
-  return found;
 }
 
 /** How many log messages so far begin with `start`. */

@@ -52,7 +52,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       ),
       "CREATE TABLE g (n INT NOT NULL) ENGINE=MERGE UNION=(`m 1`)",
     );
-    await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+    await assertSameData(cluster.nodes);
     const { stdoutTail: findings } = await replica.xenon(["doctor"]);
     assert.match(findings.replaceAll(/\s+/g, " "), /tables outside InnoDB .*shop\.h \(MEMORY\)/);
     await using fresh = await emptyHost(cluster);

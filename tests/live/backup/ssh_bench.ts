@@ -9,6 +9,7 @@
  * primary had at that moment.
  */
 import { parseArgs } from "node:util";
+import { SshSetup } from "../support/ssh_setup.ts";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { mysqlPort, type NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import {
@@ -30,7 +31,6 @@ import {
 import { replicateManually } from "../../../bench/manual_replica.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import { createSandbox, removeSandbox, startSandbox } from "../../../lab/sandbox.ts";
-import { CopyLab } from "../support/hosts_copies.ts";
 
 const patienceMs = 300_000;
 const copyMs = 1_800_000;
@@ -47,7 +47,7 @@ const { values } = parseArgs({
   },
 });
 
-await using copies = await CopyLab.open();
+await using copies = await SshSetup.open();
 const { cluster } = copies;
 const { ledger } = cluster;
 await measureAll(Number(values.gigabytes), Number(values.runs));

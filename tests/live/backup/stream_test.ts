@@ -58,7 +58,7 @@ const preparations = [
 ];
 
 /** Two hosts, a server on the first one, and an sshd on the second. */
-class Lab implements AsyncDisposable {
+class Fixture implements AsyncDisposable {
   readonly network: HostNetwork;
   readonly directory = new TemporaryDirectory();
   readonly donor: Host;
@@ -75,13 +75,13 @@ class Lab implements AsyncDisposable {
     this.sshd = new Sshd(this.joiner, `${this.directory.path}/sshd`);
   }
 
-  static async open(): Promise<Lab> {
-    const lab = new Lab(await HostNetwork.open(2));
+  static async open(): Promise<Fixture> {
+    const fixture = new Fixture(await HostNetwork.open(2));
     try {
-      await lab.#start();
-      return lab;
+      await fixture.#start();
+      return fixture;
     } catch (error) {
-      await lab[Symbol.asyncDispose]();
+      await fixture[Symbol.asyncDispose]();
       throw error;
     }
   }
@@ -182,49 +182,51 @@ class Lab implements AsyncDisposable {
 const hindrance = whyNoSshd() ?? await whyNoStandin();
 
 await testWithHosts("a copy over ssh succeeds or reports why not", async (test) => {
-  await using lab = await Lab.open();
-  await test.step("a copy under load matches its recorded GTID set", () => good(lab));
+  await using fixture = await Fixture.open();
+  await test.step("a copy under load matches its recorded GTID set", () => good(fixture));
   await test.step("a missing tool, missing grants and a missing sshd are reported together", () =>
-    checkedTogether(lab));
+    checkedTogether(fixture));
   for (const [name, step] of Object.entries({ ...refusals, ...faults })) {
-    await test.step(name, () => step(lab));
-    await nothingLeft(lab);
+    await test.step(name, () => step(fixture));
+    await nothingLeft(fixture);
   }
 }, hindrance);
 
 /** Faults before the first byte. Each message includes the remedy. */
-const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
-  "an unknown host key is refused": async (lab) => {
-    lab.keys.forget();
-    const { because } = await lab.send(lab.target("unknown-key"));
+const refusals: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
+  "an unknown host key is refused": async (fixture) => {
+    fixture.keys.forget();
+    const { because } = await fixture.send(fixture.target("unknown-key"));
     assert.match(because ?? "", /host key of .* is not known here: run "ssh-keyscan /);
   },
-  "a changed host key is refused as such": async (lab) => {
-    const other = new Sshd(lab.joiner, `${lab.directory.path}/other`);
+  "a changed host key is refused as such": async (fixture) => {
+    const other = new Sshd(fixture.joiner, `${fixture.directory.path}/other`);
     await other.makeHostKey();
-    lab.keys.know(other);
-    const { because } = await lab.send(lab.target("changed-key"));
+    fixture.keys.know(other);
+    const { because } = await fixture.send(fixture.target("changed-key"));
     assert.match(because ?? "", /has changed, .* "ssh-keygen -f .* -R /);
-    lab.keys.forget();
-    lab.keys.know(lab.sshd);
+    fixture.keys.forget();
+    fixture.keys.know(fixture.sshd);
   },
-  "a login with a wrong key is refused": async (lab) => {
-    const keys = await SshKeys.make(`${lab.directory.path}/stranger`);
-    keys.know(lab.sshd);
-    const { because } = await lab.send(lab.target("wrong-login"), { identity: keys.identity });
+  "a login with a wrong key is refused": async (fixture) => {
+    const keys = await SshKeys.make(`${fixture.directory.path}/stranger`);
+    keys.know(fixture.sshd);
+    const { because } = await fixture.send(fixture.target("wrong-login"), {
+      identity: keys.identity,
+    });
     assert.match(because ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
   },
-  "a missing sshd is reported": async (lab) => {
-    await lab.sshd.stop();
-    const { because } = await lab.send(lab.target("no-sshd"));
-    await lab.sshd.start(lab.keys);
+  "a missing sshd is reported": async (fixture) => {
+    await fixture.sshd.stop();
+    const { because } = await fixture.send(fixture.target("no-sshd"));
+    await fixture.sshd.start(fixture.keys);
     assert.match(because ?? "", /no sshd listens at /);
   },
 };
 
 /** The donor's preflight checks. */
-async function checkedTogether(lab: Lab): Promise<void> {
-  await using root = await connectAsRoot(lab.server, statementMs);
+async function checkedTogether(fixture: Fixture): Promise<void> {
+  await using root = await connectAsRoot(fixture.server, statementMs);
   const poor = [
     "SET sql_log_bin = 0",
     `CREATE USER poor@localhost IDENTIFIED BY '${secretPart}'`,
@@ -232,15 +234,15 @@ async function checkedTogether(lab: Lab): Promise<void> {
   ];
   for (const sql of poor) await root.query(sql, { deadlineMs: statementMs });
   const sending = new Sending({
-    toolFolder: `${lab.directory.path}/nothing`,
-    identity: lab.keys.identity,
-    server: { user: "poor", host: "", port: 0, socket: lab.server.socket },
+    toolFolder: `${fixture.directory.path}/nothing`,
+    identity: fixture.keys.identity,
+    server: { user: "poor", host: "", port: 0, socket: fixture.server.socket },
     password: () => secretPart,
-    defaultsFile: lab.server.myCnfPath,
-    parentDirectory: lab.directory.path,
+    defaultsFile: fixture.server.myCnfPath,
+    parentDirectory: fixture.directory.path,
   });
   // Nothing listens on this port.
-  const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: lab.toolFolder };
+  const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: fixture.toolFolder };
   const { problems } = await sending.check(destination);
   await root.query("DROP USER poor@localhost", { deadlineMs: statementMs });
   const [tool = "", privileges = "", table = "", component = "", members = "", login = ""] =
@@ -254,24 +256,24 @@ async function checkedTogether(lab: Lab): Promise<void> {
 }
 
 /** Faults during the transfer. */
-const faults: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
-  "a full disk on the recipient fails it": async (lab) => {
-    const disk = await lab.network.smallDisk("joiner", 20);
-    const { because } = await lab.send(disk);
+const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
+  "a full disk on the recipient fails it": async (fixture) => {
+    const disk = await fixture.network.smallDisk("joiner", 20);
+    const { because } = await fixture.send(disk);
     assert.match(because ?? "", /the disk of .* is full/);
   },
-  "a network failure fails it": async (lab) => {
-    const { because } = await lab.send(lab.target("cut"), {
+  "a network failure fails it": async (fixture) => {
+    const { because } = await fixture.send(fixture.target("cut"), {
       throttle: slow,
-      limits: { onBytes: once(() => lab.network.fault(isolated(lab.joiner.name))) },
+      limits: { onBytes: once(() => fixture.network.fault(isolated(fixture.joiner.name))) },
     });
-    await lab.network.heal();
+    await fixture.network.heal();
     assert.match(because ?? "", /the connection to .* broke/);
   },
-  "a cancel ends both sides at once": async (lab) => {
+  "a cancel ends both sides at once": async (fixture) => {
     const cancel = new AbortController();
     let cancelledAt = Infinity;
-    const result = await lab.send(lab.target("cancel"), {
+    const result = await fixture.send(fixture.target("cancel"), {
       throttle: slow,
       limits: {
         signal: cancel.signal,
@@ -284,31 +286,31 @@ const faults: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     assert.equal(result.because, "it was canceled");
     assert.ok(performance.now() - cancelledAt < 10_000);
   },
-  "a killed xtrabackup is reported as the cause": async (lab) => {
-    const { because } = await lab.send(lab.target("killed"), {
+  "a killed xtrabackup is reported as the cause": async (fixture) => {
+    const { because } = await fixture.send(fixture.target("killed"), {
       throttle: slow,
-      limits: { onBytes: once(() => killTool(lab)) },
+      limits: { onBytes: once(() => killTool(fixture)) },
     });
     assert.match(because ?? "", /xtrabackup was terminated by SIGKILL/);
   },
-  "output without the final line is a failure, regardless of the exit code": async (lab) => {
-    const tool = `${lab.toolFolder}/xtrabackup`;
+  "output without the final line is a failure, regardless of the exit code": async (fixture) => {
+    const tool = `${fixture.toolFolder}/xtrabackup`;
     Deno.renameSync(tool, `${tool}.real`);
     const filter = `"$0.real" "$@" 2>"$0.log"; code=$?; grep -v 'completed OK' "$0.log" >&2`;
     Deno.writeTextFileSync(tool, `#!/bin/sh\n${filter}; exit $code\n`, { mode: 0o755 });
-    const { because } = await lab.send(lab.target("no-marker"));
+    const { because } = await fixture.send(fixture.target("no-marker"));
     Deno.renameSync(`${tool}.real`, tool);
     assert.match(because ?? "", /xtrabackup did not finish: its last line is not "completed OK!"/);
   },
 };
 
-async function good(lab: Lab): Promise<void> {
+async function good(fixture: Fixture): Promise<void> {
   const stop = new AbortController();
-  const writing = write(lab.server, stop.signal);
+  const writing = write(fixture.server, stop.signal);
   const sampled = sampleCommandLines(stop.signal);
-  const target = lab.target("good");
+  const target = fixture.target("good");
   let told = 0;
-  const result = await lab.send(target, { limits: { onBytes: () => told++ } });
+  const result = await fixture.send(target, { limits: { onBytes: () => told++ } });
   stop.abort();
   await writing;
   assert.equal(result.because, null);
@@ -316,21 +318,21 @@ async function good(lab: Lab): Promise<void> {
   const read = (name: string) => Deno.readTextFileSync(`${target}/${name}`);
   const position = readPosition(read("xtrabackup_binlog_info"));
   assert.equal(readInfo(read("xtrabackup_info")).gtidSet, position);
-  const wish = { toolFolder: lab.toolFolder, directory: target, useMemory: "64MB" };
+  const wish = { toolFolder: fixture.toolFolder, directory: target, useMemory: "64MB" };
   const prepared = await run(prepareCommand(wish), { deadlineMs: patienceMs });
   assert.equal(whyUnfinished(prepared.stderrTail), null);
-  await holds(lab, target, position);
+  await holds(fixture, target, position);
   for (const line of await sampled) assert.ok(!line.includes(secretPart), line);
-  await nothingLeft(lab);
+  await nothingLeft(fixture);
 }
 
 /** Asserts that the copy starts and has exactly the rows of its GTID set. */
-async function holds(lab: Lab, copy: string, position: string): Promise<void> {
-  const [directory, bin] = [`${lab.directory.path}/copy`, `${lab.directory.path}/copy-bin`];
-  const made = await lab.empty(directory);
+async function holds(fixture: Fixture, copy: string, position: string): Promise<void> {
+  const [directory, bin] = [`${fixture.directory.path}/copy`, `${fixture.directory.path}/copy-bin`];
+  const made = await fixture.empty(directory);
   Deno.removeSync(made.dataDirectory, { recursive: true });
   Deno.renameSync(copy, made.dataDirectory);
-  const server = { ...lab.joiner.server(made, bin), rootPassword: password };
+  const server = { ...fixture.joiner.server(made, bin), rootPassword: password };
   await startSandbox(server, { deadlineMs: startMs });
   await using root = await connectAsRoot(server, statementMs);
   const sql =
@@ -343,17 +345,17 @@ async function holds(lab: Lab, copy: string, position: string): Promise<void> {
 }
 
 /** Asserts that only mysqld and sshd are left running. */
-async function nothingLeft(lab: Lab): Promise<void> {
+async function nothingLeft(fixture: Fixture): Promise<void> {
   let left: readonly string[] = [];
   await waitFor(async () => {
-    const pids = [...await lab.donor.pids(), ...await lab.joiner.pids()];
+    const pids = [...await fixture.donor.pids(), ...await fixture.joiner.pids()];
     left = pids.map(commandLineOf).filter((line) => /xtrabackup|xbstream|mbstream|ssh /.test(line));
     return left.length === 0;
   }, () => left.join("\n"));
 }
 
-async function killTool(lab: Lab): Promise<void> {
-  for (const pid of await lab.donor.pids()) {
+async function killTool(fixture: Fixture): Promise<void> {
+  for (const pid of await fixture.donor.pids()) {
     if (/xtrabackup\/main\.ts/.test(commandLineOf(pid))) signalOne(pid, "SIGKILL");
   }
 }

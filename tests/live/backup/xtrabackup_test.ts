@@ -15,7 +15,7 @@ import {
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { installStandin } from "../../fixtures/xtrabackup/install.ts";
 import { namesIn, refusal } from "./copy_steps.ts";
-import { CopyLab, whyNoCopies } from "../support/hosts_copies.ts";
+import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { patienceMs } from "../rebuild/rebuild_jobs.ts";
 import { assertSameData } from "../../../lab/safety.ts";
@@ -24,7 +24,7 @@ import { testWithSeries } from "../support/series.ts";
 await testWithHosts(
   "xtrabackup with a lagging position, other engines and other log names",
   async (test) => {
-    await using copies = await CopyLab.open();
+    await using copies = await SshSetup.open();
     const { cluster } = copies;
     installStandin(copies.toolFolder, await findMysqld(), 3);
     const primary = await cluster.waitHealthy();

@@ -5,12 +5,11 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 
 const patienceMs = 60_000;
 /** Longer than the address's lease without a pause, and longer than an election. */
-const withoutAgentMs = 2_500;
+const withoutAgentMs = 6_500;
 
 await testWithHosts(
   "during a pause, the virtual IP and its connections outlive the agent",
@@ -26,8 +25,7 @@ await testWithHosts(
         values: [next++],
       });
     await write();
-    const paused = await leader.xenon(["cluster", "pause", "--for", "10m"]);
-    assert.ok(succeeded(paused), describeResult(paused));
+    await leader.xenonOk("cluster", "pause", "--for", "10m");
     // The first signal follows the command immediately, as in a script.
     for (const signal of ["SIGTERM", "SIGKILL"] as const) {
       leader.signalAgent(signal);

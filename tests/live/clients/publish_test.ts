@@ -9,7 +9,7 @@ import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { findFreePorts } from "../../../lab/sandbox.ts";
 import { tableName } from "../../../lab/workload.ts";
-import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { run } from "../../../lib/process.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { DnsServer, whyNoDns } from "../support/dns_server.ts";
@@ -28,7 +28,7 @@ Deno.test({
   async fn(test) {
     await using dns = new DnsServer();
     await dns.start();
-    await using cluster = await createLab(dns);
+    await using cluster = await createCluster(dns);
     await using forwards = new AsyncDisposableStack();
     const agentForwards = cluster.nodes.map((node, index) => {
       forwards.use(forward(`${publicHost(index)}:${publicPort}`, node.mysql));
@@ -53,7 +53,7 @@ Deno.test({
     });
 
     await test.step("the name follows a failover", async () => {
-      const former = await cluster.primary() as ClusterNode;
+      const former = await cluster.waitForPrimary();
       await former.signalServer("SIGKILL");
       await cluster.waitForPrimary({ except: former });
       await writeThroughDns(cluster, dns, 2);
@@ -65,19 +65,18 @@ Deno.test({
       switchOverWithoutDns(cluster, dns));
 
     await test.step("local commands do not need the forward", async () => {
-      const leader = await cluster.primary() as ClusterNode;
+      const leader = await cluster.waitForPrimary();
       await assertSameData([leader, ...cluster.nodes].map(({ sandbox }) => sandbox));
       const index = cluster.nodes.findIndex((node) => node !== leader);
       await agentForwards[index]?.[Symbol.asyncDispose]();
       const node = cluster.nodes[index] as ClusterNode;
       assert.equal(await node.status(), null);
-      const result = await node.xenon(["raft", "status"]);
-      assert.ok(succeeded(result), describeResult(result));
+      await node.xenonOk("raft", "status");
     });
   },
 });
 
-async function createLab(dns: DnsServer): Promise<Cluster> {
+async function createCluster(dns: DnsServer): Promise<Cluster> {
   const edit = (config: string) => {
     const index = Number(/\/meta(\d)"/.exec(config)?.[1]) - 1;
     return config.replace("[rpc]", `$&\nbind = "127.0.0.1"\nbind-port = ${bindPorts[index]}`)
@@ -85,14 +84,13 @@ async function createLab(dns: DnsServer): Promise<Cluster> {
       `[publish]\ncommand = "${dns.recipe("db").join(" ")}"\n`;
   };
   const mysqld = await findMysqld();
-  return loopbackCluster({ mysqld, cacheDirectory, program, edit, report: () => {} });
+  return loopbackCluster({ mysqld, cacheDirectory, program, edit });
 }
 
 async function switchOverWithoutDns(cluster: Cluster, dns: DnsServer): Promise<void> {
   await dns.stop();
-  const former = await cluster.primary() as ClusterNode;
-  const result = await former.xenon(["cluster", "switchover", "--yes"]);
-  assert.ok(succeeded(result), describeResult(result));
+  const former = await cluster.waitForPrimary();
+  await former.xenonOk("cluster", "switchover", "--yes");
   const leader = await cluster.waitForPrimary({ except: former });
   const status = await waitFor(async () => {
     const status = await leader.status();

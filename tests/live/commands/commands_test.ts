@@ -1,7 +1,7 @@
 /** Runs the commands of dist/xenon against three real nodes, healthy and degraded. */
 import assert from "node:assert/strict";
-import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
-import { type Cluster, loopbackCluster } from "../../../lab/cluster.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { stackPrograms } from "../../../cmd/mysql/stacks.ts";
@@ -22,13 +22,7 @@ interface Ended {
 async function withCluster(
   test: (cluster: Cluster, leader: ClusterNode) => Promise<void>,
 ): Promise<void> {
-  const mysqld = await findMysqld();
-  await using cluster = loopbackCluster({
-    mysqld,
-    cacheDirectory,
-    program: [program],
-  });
-  await cluster.start();
+  await using cluster = await startCluster({ program: [program] });
   const leader = await cluster.waitForPrimary();
   await test(cluster, leader);
 }

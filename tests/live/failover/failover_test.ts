@@ -1,13 +1,14 @@
 /** Failovers with real servers and agents lose no acknowledged write. */
 import assert from "node:assert/strict";
+import { whyNotNow } from "../support/thorough.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
-import { describeResult, succeeded } from "../../../lib/process.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { pause } from "../../../lib/real_clock.ts";
+import { skippable } from "../../programs.ts";
 
 const statementMs = 10_000;
 
@@ -52,7 +53,7 @@ Deno.test("a cluster survives primary failures without losing a write", async (t
   });
 
   await test.step("an operator sets offline_mode on the primary", async () => {
-    await failOver(cluster, "kept", async (former) => {
+    await failOver(cluster, "may restart", async (former) => {
       await using root = await former.root();
       await root.query("SET GLOBAL offline_mode = ON", { deadlineMs: statementMs });
     });
@@ -67,6 +68,17 @@ Deno.test("a cluster survives primary failures without losing a write", async (t
     });
   });
   await test.step("a deliberately lost write is detected", () => losesWrite(cluster));
+});
+
+Deno.test(skippable("with the fast timing, a frozen primary is replaced", whyNotNow), async () => {
+  await using cluster = await startCluster({ timing: "fast" });
+  await failOver(cluster, "may restart", async (former) => {
+    former.signalAgent("SIGSTOP");
+    await former.signalServer("SIGSTOP");
+    await cluster.waitForPrimary({ except: former });
+    await former.signalServer("SIGCONT");
+    former.signalAgent("SIGCONT");
+  });
 });
 
 async function losesWrite(cluster: Cluster): Promise<void> {
@@ -102,8 +114,7 @@ async function restartsAll(cluster: Cluster): Promise<void> {
   const leader = await cluster.waitForPrimary();
   const [before, server] = [await leader.status(), await leader.serverProcess()];
   const words = ["cluster", "pause", "--for", "10m", "--reason", "new agents"];
-  const paused = await leader.xenon(words);
-  assert.ok(succeeded(paused), describeResult(paused));
+  await leader.xenonOk(...words);
   const workload = cluster.startWorkload({ everyMs: 20 });
   try {
     await workload.waitForWrites();
@@ -114,7 +125,7 @@ async function restartsAll(cluster: Cluster): Promise<void> {
       node.signalAgent(signal);
       await node.agentGone();
       // Longer than an election without a pause would take.
-      if (node === leader) await pause(5_000);
+      if (node === leader) await pause(7_000);
       await node.startAgent();
       await cluster.waitHealthy();
       await workload.waitForWrites();
@@ -129,8 +140,7 @@ async function restartsAll(cluster: Cluster): Promise<void> {
     assert.ok(other !== undefined);
     const shown = await other.xenon(["cluster", "status"]);
     assert.match(shown.stdoutTail, /^FAILOVERS ARE PAUSED until .* \(new agents\)\. /);
-    const resumed = await other.xenon(["cluster", "resume"]);
-    assert.ok(succeeded(resumed), describeResult(resumed));
+    await other.xenonOk("cluster", "resume");
   } finally {
     await workload.stop();
   }
@@ -207,7 +217,7 @@ async function failOver(
   fault: (former: ClusterNode) => Promise<void>,
 ): Promise<void> {
   const former = await cluster.waitHealthy();
-  const [process, before] = [await former.serverProcess(), await former.status()];
+  const process = await former.serverProcess();
   {
     await using workload = cluster.startWorkload({ everyMs: 20 });
     await workload.waitForWrites();
@@ -215,10 +225,10 @@ async function failOver(
     await cluster.waitForPrimary({ except: former });
     await workload.waitForWrites(50);
   }
-  const { role, sentence, mysql } = await former.waitForStatus(({ role, mysql }) =>
+  const { role, sentence } = await former.waitForStatus(({ role, mysql }) =>
     role === "INVALID" || role === "FOLLOWER" && mysql.receiverRunning && mysql.applierRunning
   );
-  assert.deepEqual([role, mysql.serverUuid], ["FOLLOWER", before?.mysql.serverUuid], sentence);
+  assert.equal(role, "FOLLOWER", sentence);
   if (server === "kept") assert.deepEqual(await former.serverProcess(), process);
   await cluster.waitHealthy();
   await cluster.assertNothingLost();

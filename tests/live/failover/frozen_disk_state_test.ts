@@ -48,6 +48,8 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
     await using root = await leader.root(patienceMs);
     await root.query(`INSERT INTO ${tableName} VALUES (1)`, { deadlineMs: patienceMs });
     await pause(frozenMs);
+    // The term alone proves nothing, because a leader keeps it for a while without a quorum.
+    assert.equal((await leader.status())?.margin.losses, 1, await cluster.describe());
   }
   await cluster.waitHealthy();
   const after = await leader.status();

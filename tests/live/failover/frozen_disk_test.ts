@@ -22,25 +22,22 @@ await testWithHosts(
   "a frozen disk causes no failover during a pause or a cooldown",
   async (test) => {
     await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
-    const settled = async () => {
-      return await cluster.waitHealthy();
-    };
 
     await test.step("during a pause the commit waits for the disk, and the term is unchanged", async () => {
-      const leader = await settled();
+      const leader = await cluster.waitHealthy();
       await report(leader, ["cluster", "pause", "--for", "5m", "--reason", "backup"]);
       await leadsThrough(leader, frozenMs, () => report(leader, ["cluster", "resume"]));
     });
 
     await test.step("without a pause the cluster fails over, twice", async () => {
       for (let round = 0; round < 2; round++) {
-        const leader = await settled();
+        const leader = await cluster.waitHealthy();
         await writeFrozen(leader, () => cluster.waitForPrimary({ except: leader }));
       }
     });
 
     await test.step("the third primary waits for its disk, and reports the cooldown", async () => {
-      const leader = await settled();
+      const leader = await cluster.waitHealthy();
       await waitFor(async () => (await leader.status())?.cooldown ?? null);
       await leadsThrough(leader, stalledMs);
       for (const words of [["why"], ["cluster", "status"]]) {
@@ -49,7 +46,7 @@ await testWithHosts(
     });
 
     await test.step("a dead primary is still replaced, and an operator ends the cooldown", async () => {
-      const leader = await settled();
+      const leader = await cluster.waitHealthy();
       await leader.signalServer("SIGKILL");
       const next = await cluster.waitForPrimary({ except: leader });
       assert.match(await report(next, ["cluster", "resume"]), /^The cooldown has ended/);

@@ -40,7 +40,6 @@ const loads: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
 await testWithHosts("load causes no failover", async (test) => {
   const serverLines = [`max_connections=${connectionsMax}`];
   await using cluster = await startCluster({ hosts: "namespace", serverLines });
-  await cluster.waitHealthy(patienceMs);
   const stage = { cluster, awayMs, writeEveryMs: 50 };
   for (const [title, make] of Object.entries(loads)) {
     await test.step(title, async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { skippable, whyMissing, whyNoNamespaces } from "../../programs.ts";
 
-const lab = new URL("./slow_names_lab.ts", import.meta.url).pathname;
+const script = new URL("./slow_names_script.ts", import.meta.url).pathname;
 
 /** An unresponsive DNS server delays a login by 6 s here, and by 10 to 30 s with usual settings. */
 const world = `set -e
@@ -22,7 +22,7 @@ Deno.test({
   fn: async () => {
     const resolver = Deno.makeTempFileSync();
     try {
-      const program = [Deno.execPath(), "run", "--quiet", "-A", lab];
+      const program = [Deno.execPath(), "run", "--quiet", "-A", script];
       const command = ["unshare", "--mount", "--net", "bash", "-c", world, "bash", resolver];
       const result = await run([...command, ...program], { deadlineMs: 180_000 });
       assert.ok(succeeded(result), `${describeResult(result)}\n${result.stderrTail}`);

@@ -47,7 +47,7 @@ const faults: readonly Fault[] = [
 await testWithHosts("typical hosts survive faults of the primary", async (test) => {
   await using cluster = await startCluster({ hosts: "packaged" });
   const [{ logPath }] = cluster.nodes as [PackagedNode];
-  // The package's unit restarts mysqld. The lab keeps that because it is the harder case.
+  // The package's unit restarts mysqld. The fixture keeps that because it is the harder case.
   assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql automatically .*Restart=no/);
   for (const fault of faults) {
     await test.step({
@@ -68,7 +68,7 @@ await testWithHosts("typical hosts survive faults of the primary", async (test) 
     const follower = cluster.nodes.find((_, index) => statuses[index]?.role === "FOLLOWER");
     assert.ok(follower !== undefined, await cluster.describe());
     const whole = await doctor(follower);
-    // The lab leaves the package's unit unchanged on each host.
+    // The fixture leaves the package's unit unchanged on each host.
     assert.deepEqual(whole.findings.map(({ name }) => name), Array(3).fill("unit_starts"));
     const checked = whole.checks.map(({ name }) => name);
     for (const name of ["member_unreached", "clocks_differ", "rewind"]) {

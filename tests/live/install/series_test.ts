@@ -51,7 +51,7 @@ for (const series of ["8.0", "8.4", "5.7"] as const) {
       await using cluster = await startUnderLoad({ mysqld, serverLines: habits[series], everyMs });
       await test.step("fails over", () => survive(cluster, series));
       await test.step("commits under the switchover throttle", () => commitBraked(cluster));
-      await test.step("switches over", () => handOver(cluster));
+      await test.step("switches over", () => switchOver(cluster));
       if (series === "5.7") {
         await test.step("explains why it cannot rebuild a server", () => refuseCopies(cluster));
       } else {
@@ -92,7 +92,7 @@ async function commitBraked(cluster: Cluster): Promise<void> {
   assert.equal(databases.length, 1);
 }
 
-async function handOver(cluster: Cluster): Promise<void> {
+async function switchOver(cluster: Cluster): Promise<void> {
   await switchOverTo(cluster, (await cluster.roles()).replica);
 }
 
@@ -113,11 +113,9 @@ async function restore(cluster: Cluster): Promise<void> {
   const { node } = host;
   const restored = await node.xenon(["mysql", "restore", `--from=${directory}`], long);
   assert.ok(succeeded(restored), describeResult(restored));
-  const added = await leader.xenon(["cluster", "add", node.id]);
-  assert.ok(succeeded(added), describeResult(added));
+  await leader.xenonOk("cluster", "add", node.id);
   await node.waitForStatus(({ role, mysql }) => role === "FOLLOWER" && mysql.receiverRunning);
-  const removed = await leader.xenon(["cluster", "remove", "--wait", node.id]);
-  assert.ok(succeeded(removed), describeResult(removed));
+  await leader.xenonOk("cluster", "remove", "--wait", node.id);
 }
 
 /** CLONE came with 8.0.17, and xtrabackup needs ssh. */

@@ -146,7 +146,7 @@ async function corrected(cluster: Cluster, former: ClusterNode): Promise<void> {
 
 async function assertStillLeads(cluster: Cluster, leader: ClusterNode): Promise<void> {
   const current = await cluster.waitForPrimary();
-  const log = Deno.readTextFileSync(leader.logPath).split("\n").slice(-25).join("\n");
+  const log = leader.log().split("\n").slice(-25).join("\n");
   assert.ok(
     current === leader,
     `${current.id} replaced ${leader.id}, whose log ends with:\n${log}`,

@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { describeResult, succeeded } from "../../../lib/process.ts";
-import { pause } from "../../../lib/real_clock.ts";
+import { describeResult } from "../../../lib/process.ts";
 
 const statementMs = 10_000;
 /**
@@ -25,7 +24,7 @@ Deno.test("two nodes grow to three and shrink again without blocking a write", a
     cluster.startNode(impatient),
     cluster.startNode(impatient),
   ]);
-  const [leader, second] = await founded(one, two);
+  const [leader, second] = await bootstrap(one, two);
   await write(leader, "CREATE DATABASE of_two");
 
   const added = await second.xenon(["cluster", "add", third.id]);
@@ -62,7 +61,7 @@ async function loseSecond(
   next: ClusterNode,
 ): Promise<void> {
   await second.stopAgent("SIGKILL");
-  Deno.kill(Number(Deno.readTextFileSync(second.sandbox.pidFile)), "SIGKILL");
+  await second.signalServer("SIGKILL");
   await write(leader, "CREATE DATABASE beside_a_dead_one");
   const removed = await leader.xenon(["cluster", "remove", second.id]);
   assert.match(removed.stdoutTail, new RegExp(`^${second.id} leaves`), describeResult(removed));
@@ -71,8 +70,7 @@ async function loseSecond(
 
   await next.startAgent();
   await next.waitForAgent();
-  const added = await leader.xenon(["cluster", "add", next.id]);
-  assert.ok(succeeded(added), describeResult(added));
+  await leader.xenonOk("cluster", "add", next.id);
   await leader.waitForStatus((status) => status.voters.length === 2);
   await next.waitForStatus((status) => status.role === "FOLLOWER" && status.voters.length === 2);
   await write(leader, "CREATE DATABASE of_two_at_last");
@@ -83,8 +81,7 @@ Deno.test("a voter of four that is removed while partitioned acknowledges nothin
   const nodes = await Promise.all([1, 2, 3, 4].map(() => cluster.startNode()));
   const [first, ...others] = nodes as [ClusterNode, ...ClusterNode[]];
   for (const node of nodes) await node.waitUntilReady();
-  const result = await first.xenon(["cluster", "add", others.map(({ id }) => id).join(",")]);
-  assert.ok(succeeded(result), describeResult(result));
+  await first.xenonOk("cluster", "add", others.map(({ id }) => id).join(","));
   const status = await first.waitForStatus((status) => (status.leader ?? "") !== "");
   const leader = nodes.find(({ id }) => id === status?.leader) ?? first;
   const away = nodes.findLast((node) => node !== leader)!;
@@ -109,8 +106,7 @@ Deno.test("a voter of four that is removed while partitioned acknowledges nothin
 
   await away.startAgent();
   await away.waitForAgent();
-  const again = await leader.xenon(["cluster", "add", away.id]);
-  assert.ok(succeeded(again), describeResult(again));
+  await leader.xenonOk("cluster", "add", away.id);
   await leader.waitForStatus((status) => status.voters.length === 4);
   await away.waitForStatus((status) => status.role === "FOLLOWER" && status.mysql.semiSync.replica);
   await write(leader, "CREATE DATABASE of_four");
@@ -118,14 +114,11 @@ Deno.test("a voter of four that is removed while partitioned acknowledges nothin
 
 /** Waits until the server reconnects and finds its account locked. */
 async function isRefused(node: ClusterNode): Promise<void> {
-  await using connection = await node.root();
-  const endsAt = performance.now() + 30_000;
-  for (let errno = 0; errno !== lockedAccount;) {
-    const [row] = await connection.query("SHOW REPLICA STATUS", { deadlineMs: statementMs });
-    errno = Number(row?.["Last_IO_Errno"]);
-    if (performance.now() > endsAt) throw new Error(`${node.id} is not refused: error ${errno}`);
-    await pause(50);
-  }
+  const errno = async () => Number((await node.sql("SHOW REPLICA STATUS"))[0]?.["Last_IO_Errno"]);
+  await waitFor(
+    async () => await errno() === lockedAccount,
+    async () => `${node.id} is not refused: error ${await errno()}`,
+  );
 }
 
 async function clientsOf(node: ClusterNode): Promise<number> {
@@ -136,13 +129,12 @@ async function clientsOf(node: ClusterNode): Promise<number> {
 }
 
 /** Bootstraps two nodes and returns the leader first. Neither has data, so the IDs decide. */
-async function founded(
+async function bootstrap(
   one: ClusterNode,
   two: ClusterNode,
 ): Promise<readonly [ClusterNode, ClusterNode]> {
   for (const node of [one, two]) await node.waitUntilReady();
-  const result = await one.xenon(["cluster", "add", two.id]);
-  assert.ok(succeeded(result), describeResult(result));
+  await one.xenonOk("cluster", "add", two.id);
   const status = await two.waitForStatus((status) => (status.leader ?? "") !== "");
   return status?.leader === one.id ? [one, two] : [two, one];
 }

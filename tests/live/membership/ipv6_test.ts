@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { testWithHosts } from "../support/hosts.ts";
-import { CopyLab, whyNoCopies } from "../support/hosts_copies.ts";
+import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
 import { assertSameData } from "../../../lab/safety.ts";
 
 await testWithHosts("everything works on hosts without IPv4", async (test) => {
-  await using copies = await CopyLab.open({ ipv6Only: true });
+  await using copies = await SshSetup.open({ ipv6Only: true });
   const { cluster } = copies;
   const step = (
     name: string,
@@ -18,8 +18,8 @@ await testWithHosts("everything works on hosts without IPv4", async (test) => {
       assert.ok(replica !== undefined);
       await primary.sql("INSERT INTO xenon_demo.probes VALUES ()");
       await work(primary, replica);
-      const next = await cluster.waitForPrimary();
-      await assertSameData([next, ...cluster.nodes.filter((node) => node !== next)]);
+      await cluster.waitForPrimary();
+      await assertSameData(cluster.nodes);
     });
 
   await step("/leader, the status and doctor write brackets", async (primary, replica) => {

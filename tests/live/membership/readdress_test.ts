@@ -41,7 +41,7 @@ await testWithHosts("cluster readdress gives members new addresses", async (test
       return at >= 0 && await agents[at]?.isWritable() ? cluster.nodes[at] ?? null : null;
     }, () => cluster.nodes.map((node) => node.logTail()).join("\n"));
     await primary.sql(`INSERT INTO xenon_demo.probes VALUES (${++rows})`);
-    await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+    await assertSameData(cluster.nodes);
     const [row] = await primary.sql("SELECT COUNT(*) AS n FROM xenon_demo.probes");
     assert.equal(Number(row?.["n"]), rows);
   };

@@ -1,10 +1,10 @@
 /** Idle and disabled nodes on real servers: which nodes vote, acknowledge and lead. */
 import assert from "node:assert/strict";
+import { waitFor } from "../../../lab/wait.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
 
-const leadMs = 30_000;
 const statementMs = 20_000;
 
 Deno.test("an idle node replicates and never acknowledges until it is made a voter", async () => {
@@ -97,13 +97,12 @@ Deno.test("a disabled node neither votes nor acknowledges, and a leader switches
 
 /** Switches over to this node. The others may still be connecting to the current primary. */
 async function lead(node: ClusterNode): Promise<void> {
-  const endsAt = performance.now() + leadMs;
-  while (true) {
+  await waitFor(async () => {
     const result = await node.xenon(["raft", "trytoleader"]);
-    if (succeeded(result)) return;
-    assert.ok(performance.now() < endsAt, describeResult(result));
+    if (succeeded(result)) return true;
     assert.match(result.stderrTail, /is not replicating from|has not yet received|is not complete/);
-  }
+    return false;
+  }, `${node.id} does not take over`);
 }
 
 /** Waits until the node's state file has the expected errant transactions. */

@@ -20,7 +20,7 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
   const stored = Deno.readTextFileSync(`${second.stateDirectory}/state.json`);
   assert.doesNotMatch(stored, /"unsettled":\s*true/);
 
-  Deno.kill(Number(Deno.readTextFileSync(leader.sandbox.pidFile)), "SIGKILL");
+  await leader.signalServer("SIGKILL");
   await second.waitForStatus((status) => status.role === "LEADER" && status.promotion === "");
   await workload.waitForWrites();
 

@@ -215,7 +215,7 @@ async function rebuild({ cluster, contract, operator: token }: Scene): Promise<v
         const { job } = await ask(`/nodes/${node}/jobs/${number}`);
         return job.state === "running" ? null : job;
       },
-      undefined,
+      `job ${number} does not end`,
       3 * patienceMs,
     );
   const canceled = (await ask("/rebuild", { node })).job.number;

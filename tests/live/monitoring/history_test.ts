@@ -200,9 +200,8 @@ async function remembered(
   fits: (change: Change) => boolean,
 ): Promise<Change> {
   const other = cluster.nodes.find((node) => node !== leader && node.agentAlive) ?? leader;
-  const found = await waitFor(
+  return await waitFor(
     async () => (await changes(other)).find(fits) ?? null,
     async () => JSON.stringify(await changes(other), null, 2),
   );
-  return found;
 }

@@ -85,9 +85,8 @@ async function changePassword(leader: ClusterNode, node: ClusterNode): Promise<v
 
 /** Waits for this warning on the node, and returns its message. */
 async function named(cluster: Cluster, node: ClusterNode, name: string): Promise<string> {
-  const sentence = await waitFor(async () => {
+  return await waitFor(async () => {
     const status = await node.status();
     return status?.troubles.find((trouble) => trouble.name === name)?.sentence ?? null;
   }, async () => `${name} is not named:\n${await cluster.describe()}`);
-  return sentence;
 }

@@ -37,7 +37,7 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
     const next = await cluster.waitForPrimary({ except: first });
     await cluster.waitHealthy();
     const said = await waitFor(() => {
-      const text = Deno.readTextFileSync(next.logPath);
+      const text = next.log();
       return /Cannot post to .* it answers 503/.exec(text)?.[0] ?? null;
     });
     assert.doesNotMatch(said ?? "s3cret", /s3cret/);

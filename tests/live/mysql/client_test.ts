@@ -6,7 +6,6 @@ import { Connection, killAndVerify } from "../../../mysql/client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../../mysql/client/client_error.ts";
 import { connectAsRoot, findFreePorts, openForWrites } from "../../../lab/sandbox.ts";
 import { LabServer } from "../support/lab.ts";
-import { pause } from "../../../lib/real_clock.ts";
 import { probeLogin } from "../../../mysql/client/login_probe.ts";
 
 /** A busy machine is slow. */
@@ -230,9 +229,5 @@ async function untilAllStopped(pid: number): Promise<void> {
   const threads = () => [...Deno.readDirSync(`/proc/${pid}/task`)].map(({ name }) => name);
   const stateOf = (thread: string) =>
     /\) (\S)/.exec(Deno.readTextFileSync(`/proc/${pid}/task/${thread}/stat`))?.[1];
-  const endsAt = performance.now() + patienceMs;
-  while (!threads().every((thread) => stateOf(thread) === "T")) {
-    assert.ok(performance.now() < endsAt, "the server stops in time");
-    await pause(1);
-  }
+  await waitFor(() => threads().every((thread) => stateOf(thread) === "T"));
 }

@@ -8,7 +8,6 @@ import type { Cluster, Roles } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
-import { describeResult, succeeded } from "../../../lib/process.ts";
 import {
   leftovers,
   pauseCopy,
@@ -113,8 +112,7 @@ export async function cancelOnce(cluster: Cluster, cancel: Cancel): Promise<void
 }
 
 async function cancelByCommand(replica: ClusterNode): Promise<void> {
-  const result = await replica.xenon(["jobs", "cancel"]);
-  assert.ok(succeeded(result), describeResult(result));
+  await replica.xenonOk("jobs", "cancel");
 }
 
 async function cancelByCall(replica: ClusterNode): Promise<void> {

@@ -100,8 +100,7 @@ async function changeLeader(cluster: Cluster): Promise<void> {
   const job = await submitRebuild(joiner, { from: donor.id });
   const goOn = await pauseCopy(joiner, job);
   await waitForStep(joiner, "S9");
-  const result = await donor.xenon(["raft", "trytoleader"]);
-  assert.ok(succeeded(result), describeResult(result));
+  await donor.xenonOk("raft", "trytoleader");
   goOn();
   const { job: ended } = await waitForJob(joiner, job);
   assert.equal(ended.state, "done", ended.sentence);

@@ -33,24 +33,23 @@ export async function assertRecovered(cluster: Cluster): Promise<void> {
 /** Starts a rebuild without waiting for it, and returns the job number. */
 export async function submitRebuild(
   node: ClusterNode,
-  wish: Readonly<Record<string, unknown>> = {},
+  request: Readonly<Record<string, unknown>> = {},
 ): Promise<number> {
   const answer = await node.call("jobs.submit", {
     kind: "rebuild",
-    wish: { from: null, ...wish },
+    wish: { from: null, ...request },
   });
   return (answer as { number: number }).number;
 }
 
 /** Waits until the job (by default the newest) has ended, across agent restarts. */
 export async function waitForJob(node: ClusterNode, number: number | null): Promise<JobPage> {
-  const page = await waitFor(async () => {
+  return await waitFor(async () => {
     const answer = await node.call("jobs.read", { number, from: 0 }).catch(() => null);
     if (answer === null) return null;
     const read = v.parse(jobPageSchema, answer);
     return read.job.state === "running" ? null : read;
   }, () => `job ${number} of ${node.id} does not end`);
-  return page;
 }
 
 /**

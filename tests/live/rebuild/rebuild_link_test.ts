@@ -30,8 +30,7 @@ await testWithHosts("clone rebuilds between namespace hosts", async (test) => {
     await cluster.waitFor(async () => {
       return succeeded(await joiner.xenon([...words, "--dry-run"]));
     });
-    const result = await joiner.xenon(words);
-    assert.ok(succeeded(result), describeResult(result));
+    await joiner.xenonOk(...words);
     await cluster.waitHealthy();
   });
   stop.abort();

@@ -107,8 +107,7 @@ async function addNewHost(cluster: Cluster): Promise<void> {
   const rebuilt = await node.xenon(["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(rebuilt), describeResult(rebuilt));
   assert.match(rebuilt.stdoutTail, new RegExp(`xenon cluster add ${node.id}`));
-  const joined = await leader.xenon(["cluster", "add", node.id]);
-  assert.ok(succeeded(joined), describeResult(joined));
+  await leader.xenonOk("cluster", "add", node.id);
   await votes(node);
   const again = await node.xenon(["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(again), describeResult(again));
@@ -123,8 +122,7 @@ async function addNewHost(cluster: Cluster): Promise<void> {
   }
   assert.match(host.manager.calls(), /^--no-ask-password stop --no-block -- /m);
   await votes(node);
-  const removed = await leader.xenon(["cluster", "remove", "--wait", node.id]);
-  assert.ok(succeeded(removed), describeResult(removed));
+  await leader.xenonOk("cluster", "remove", "--wait", node.id);
   // Replicas learn by the next heartbeat that the change is final. Until then an election needs all votes.
   const isFinal = (member: ClusterNode) =>
     !Deno.readTextFileSync(`${metaOf(member)}/state.json`).includes('"unsettled"');

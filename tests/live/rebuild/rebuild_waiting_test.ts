@@ -46,7 +46,7 @@ Deno.test("rebuildme clones an elected leader that waits for a replica, and writ
   await primary.sql("ALTER TABLE xenon_demo.old ENGINE=InnoDB");
   await assertSameData([primary, a]);
   await c.xenonOk("mysql", "rebuildme", `--from=${a.id}`, "--dry-run");
-  await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+  await assertSameData(cluster.nodes);
 });
 
 Deno.test("the only replica beside a witness loses its data while a client commits", async () => {

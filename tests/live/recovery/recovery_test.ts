@@ -64,7 +64,7 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
     await copyBack(cluster, primary, printed);
     const table = "`xenon_demo`.`numbers`";
     assert.equal((await tableChecksums(primary)).get(table), before.get(table));
-    await assertSameData([primary, ...cluster.nodes.filter((node) => node !== primary)]);
+    await assertSameData(cluster.nodes);
     assert.match(await replica.xenonOk("restore", "--stop"), /^Removed the restore/);
   });
 

@@ -30,7 +30,7 @@ export async function untilRepository(
   isMet: (status: RepositoryStatus) => unknown,
 ): Promise<RepositoryStatus> {
   let last: unknown;
-  const status = await waitFor(
+  return await waitFor(
     async () => {
       last = await node.call("backup.status").catch(String);
       const { repository = null } = v.safeParse(backupStatusSchema, last).output as {
@@ -38,12 +38,8 @@ export async function untilRepository(
       };
       return repository !== null && isMet(repository) ? repository : null;
     },
-    () =>
-      `${isMet} is not met by ${JSON.stringify(last)}\n${
-        Deno.readTextFileSync(node.logPath).slice(-2_000)
-      }`,
+    () => `${isMet} is not met by ${JSON.stringify(last)}\n${node.log().slice(-2_000)}`,
   );
-  return status;
 }
 
 /** Runs the command that `xenon restore` printed for copying a table back. */

@@ -99,11 +99,10 @@ async function endWhileCommitting(
 /** The step before which the agent is paused; empty if there is no such step. */
 async function standsAt(cluster: NamespaceCluster, former: NamespaceNode): Promise<string> {
   const path = `${notesOf(cluster, former)}/stands`;
-  const stands = await waitFor(async () => {
+  const stands = await cluster.waitFor(async () => {
     const text = await Deno.readTextFile(path).catch(() => "");
     return text !== "" ? text : await cluster.isHealthy() ? "" : null;
   });
-  assert.notEqual(stands, undefined, await cluster.describe());
   if (stands !== "") Deno.removeSync(path);
   return stands ?? "";
 }

@@ -94,7 +94,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
       const status = await former.status();
       return status?.role === "INVALID" ? status : null;
     });
-    assert.match(Deno.readTextFileSync(former.logPath), /Starting without a rewind.*MyISAM/);
+    assert.match(former.log(), /Starting without a rewind.*MyISAM/);
     assert.equal(keptOf(cluster, former).length, directories);
   });
 });

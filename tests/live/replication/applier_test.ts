@@ -1,7 +1,8 @@
 /** Applier sizing and the downtime budget, on servers with MySQL's default applier settings. */
 import assert from "node:assert/strict";
-import { cacheDirectory, findMysqld, program } from "../../../lab/checkout.ts";
-import { type Cluster, loopbackCluster } from "../../../lab/cluster.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
+import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { withDefaultApplier } from "../../../lab/sandbox_options.ts";
@@ -21,17 +22,14 @@ for (const series of ["5.7", "8.0"] as const) {
 }
 
 async function check(test: Deno.TestContext, mysqld: string): Promise<void> {
-  await using cluster = loopbackCluster({
+  await using cluster = await startCluster({
     mysqld,
-    cacheDirectory,
-    program,
     // Sizing starts disabled, so that the agents meet running appliers, as in an adoption.
     edit: (config) =>
       config.replace("[mysql]\n", `$&${disabled}`).replace("[raft]\n", "$&downtime-budget = 500\n"),
     editServer: withDefaultApplier,
     serverLines: ["max_allowed_packet=64M"],
   });
-  await cluster.start();
   await checkSizing(test, cluster);
   await checkBudget(test, cluster);
 }
@@ -130,7 +128,7 @@ async function throttle(cluster: Cluster) {
 
 async function cast(cluster: Cluster) {
   await cluster.waitHealthy();
-  const leader = await cluster.primary() as ClusterNode;
+  const leader = await cluster.waitForPrimary();
   return {
     leader,
     replicas: cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode],

@@ -4,7 +4,6 @@
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { describeResult, succeeded } from "../../../lib/process.ts";
 
 Deno.test("a new replication password survives every leader change", async (test) => {
   await using cluster = await startCluster();
@@ -27,8 +26,7 @@ Deno.test("a new replication password survives every leader change", async (test
   await test.step("a switchover to each node works", async () => {
     for (const node of [...others, former]) {
       if (await cluster.primary() === node) continue;
-      const result = await node.xenon(["raft", "trytoleader"]);
-      assert.ok(succeeded(result), describeResult(result));
+      await node.xenonOk("raft", "trytoleader");
       await cluster.waitHealthy();
       assert.equal(await cluster.primary(), node);
     }

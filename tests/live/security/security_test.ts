@@ -183,7 +183,7 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
   }, /secret$|\.password$|(ca|node)\.key$/);
 }
 
-/** The lab shares one secret file, but real hosts each have their own. */
+/** The fixture shares one secret file, but real hosts each have their own. */
 function withOwnSecretFile(config: string): string {
   const shared = /^secret-file = "(.*)"$/m.exec(config)?.[1] ?? "";
   const own = `${/^meta-datadir = "(.*)"$/m.exec(config)?.[1]}.secret`;

@@ -1,17 +1,16 @@
 /** A real server with its `MysqlDatabase`, for live tests. */
 
+import { waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { ReplicaName } from "../../../mysql/accounts/replication_account.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
-import { pause } from "../../../lib/real_clock.ts";
 import type { LabServer } from "./lab.ts";
 
 const replication = { user: "repl", password: "geheim'1" };
 /** A busy machine is slow. */
 const statementMs = 10_000;
-const patienceMs = 60_000;
 const silent = () => {};
 
 export class DatabaseNode implements AsyncDisposable {
@@ -76,27 +75,21 @@ export class DatabaseNode implements AsyncDisposable {
 
   /** Polls and reconciles as the agent does, until nothing is left to do. */
   async followUntilSettled(source: DatabaseNode, acknowledge = true): Promise<void> {
-    const endsAt = performance.now() + patienceMs;
-    while (performance.now() < endsAt) {
-      const wish = {
-        source: source.address,
-        acknowledge,
-        replica: this.replica,
-        mayShareAccount: true,
-      };
-      if ((await this.database.follow(wish, await this.facts())).settled) return;
-    }
-    throw new Error("replication was not reconciled");
+    const request = {
+      source: source.address,
+      acknowledge,
+      replica: this.replica,
+      mayShareAccount: true,
+    };
+    const settled = async () => (await this.database.follow(request, await this.facts())).settled;
+    await waitFor(settled, "replication was not reconciled");
   }
 
   async until(what: string, holds: (facts: ServerFacts) => boolean): Promise<ServerFacts> {
-    const endsAt = performance.now() + patienceMs;
-    while (performance.now() < endsAt) {
+    return await waitFor(async () => {
       const facts = await this.facts();
-      if (holds(facts)) return facts;
-      await pause(10);
-    }
-    throw new Error(`Timed out: ${what}`);
+      return holds(facts) && facts;
+    }, what);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

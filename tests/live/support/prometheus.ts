@@ -1,4 +1,4 @@
-/** A local Prometheus that scrapes a lab cluster, with xenon's alert rules. */
+/** A local Prometheus that scrapes a test cluster, with xenon's alert rules. */
 import { waitFor } from "../../../lab/wait.ts";
 import { findFreePorts } from "../../../lab/sandbox.ts";
 import { isThere } from "../../programs.ts";
@@ -57,11 +57,10 @@ export class Prometheus implements AsyncDisposable {
 
   /** Queries until the expression returns a result. */
   async waitFor(expression: string): Promise<readonly Found[]> {
-    const found = await waitFor(async () => {
+    return await waitFor(async () => {
       const series = await this.#query(expression).catch(() => []);
       return series.length > 0 ? series : null;
     }, () => `Prometheus never saw: ${expression}`);
-    return found;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,4 @@
-/** Searches for secrets in the command lines, files and output of a lab cluster. */
+/** Searches for secrets in the command lines, files and output of a test cluster. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import type { Cluster } from "../../../lab/cluster.ts";

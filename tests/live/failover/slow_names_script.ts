@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
+import { waitFor } from "../../../lab/wait.ts";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
@@ -125,11 +126,8 @@ async function until(
   database: MysqlDatabase,
   holds: (facts: ServerFacts) => boolean | Promise<boolean>,
 ): Promise<void> {
-  const endsAt = performance.now() + patienceMs;
-  for (;;) {
-    const look = await database.poll(patienceMs);
-    if (look.kind === "seen" && await holds(look.facts)) return;
-    assert.ok(performance.now() < endsAt, JSON.stringify(look));
-    await pause(100);
-  }
+  await waitFor(async () => {
+    const result = await database.poll(patienceMs);
+    return result.kind === "seen" && await holds(result.facts);
+  }, String(holds));
 }

@@ -14,7 +14,7 @@ export async function whyNoCopies(): Promise<string | null> {
   return whyNoSshd() ?? await whyNoStandin();
 }
 
-export class CopyLab implements AsyncDisposable {
+export class SshSetup implements AsyncDisposable {
   readonly cluster: NamespaceCluster;
   readonly keys: SshKeys;
   readonly sshds: readonly Sshd[];
@@ -28,7 +28,7 @@ export class CopyLab implements AsyncDisposable {
     );
   }
 
-  static async open(options: NetworkOptions = {}): Promise<CopyLab> {
+  static async open(options: NetworkOptions = {}): Promise<SshSetup> {
     const cluster = await startCluster({
       hosts: "namespace",
       ...options,
@@ -38,7 +38,7 @@ export class CopyLab implements AsyncDisposable {
     });
     try {
       installStandin(toolDirectoryOf(cluster.directory), await findMysqld());
-      const copies = new CopyLab(cluster, await SshKeys.make(`${cluster.directory}/keys`));
+      const copies = new SshSetup(cluster, await SshKeys.make(`${cluster.directory}/keys`));
       await copies.#start();
       return copies;
     } catch (error) {
