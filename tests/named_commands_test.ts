@@ -30,7 +30,9 @@ Deno.test("an unknown command, subcommand or option is found", () => {
 function unknownIn(source: string): string[] {
   const text = source.replace(/["'`] \+\s+["'`]/g, "");
   return [...text.matchAll(mention)].filter(([, prefix, line = ""]) => {
-    const words = line.replace(/(?:[.:,](?: |$)| (?:xenon|or|and|to|there)\b).*/, "").trim().split(" ");
+    const words = line.replace(/(?:[.:,](?: |$)| (?:xenon|or|and|to|there)\b).*/, "").trim().split(
+      " ",
+    );
     const [first = ""] = words;
     // Otherwise "xenon" is the subject of a sentence.
     const isCommand = subcommand(tree, first) || prefix?.startsWith("run") && first !== "as";

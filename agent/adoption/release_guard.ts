@@ -6,6 +6,7 @@ import { decodeEnvelope } from "../rpc/wire_raft.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { ShownNode } from "../status/endpoints.ts";
 import type { ReleasePlan, ReleaseRecord } from "./wire_release.ts";
+import { quorumOf } from "../../raft/quorum.ts";
 
 const unfinished = 'A release is not finished: repeat "xenon cluster release"';
 
@@ -32,6 +33,23 @@ export function detachRefusal(self: string, state: State, plan: ReleasePlan): st
   if (!state.paused) return "failovers were resumed";
   const known = membership.members.every(({ id }) => plan.members.includes(id));
   return known ? memberBlocker(state) : "the member list has changed";
+}
+
+/**
+ * Why a release must not go on with only the members in `released`; null if the others are too few
+ * to elect a second primary.
+ */
+export function quorumRefusal(
+  { plan, voters }: Pick<ReleaseRecord, "plan" | "voters">,
+  released: readonly string[],
+): string | null {
+  const remaining = (voters ?? plan.members).filter((id) => !released.includes(id));
+  // If the voters are unknown, all released members but one may have been idle.
+  const { q } = quorumOf(voters?.length ?? remaining.length + 1);
+  if (remaining.length < q) return null;
+  return `${
+    remaining.join(", ")
+  } may still be in the cluster, with enough votes to elect a primary`;
 }
 
 /**

@@ -25,6 +25,8 @@ export const releaseRecordSchema = v.object({
   /** `Durable.member` of the state that the release wrote. The record is ignored if the state differs. */
   member: v.string(),
   finished: v.boolean(),
+  /** The voters when this node left. Version 0.3.0 does not record them. */
+  voters: v.exactOptional(v.array(v.string())),
 });
 
 export type ReleaseRecord = v.InferOutput<typeof releaseRecordSchema>;

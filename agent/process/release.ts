@@ -11,6 +11,7 @@ import {
   detachRefusal,
   guardMethods,
   memberBlocker,
+  quorumRefusal,
   shownAfterRelease,
 } from "../adoption/release_guard.ts";
 import {
@@ -30,11 +31,14 @@ import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../state/store.ts";
 import { probeServer, runStep, type StepParts } from "./release_steps.ts";
 import { serve } from "../rpc/serve.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 export interface ReleaseParts extends StepParts {
   readonly options: NodeOptions;
   readonly jobParts: { readonly server: Pick<MysqlServer, "start"> };
 }
+
+const inspectMs = 3_000;
 
 export class Release {
   readonly #parts: ReleaseParts;
@@ -87,7 +91,7 @@ export class Release {
         "release.probe": (params) => probeServer(this.#parts, params),
         "release.detach": ({ plan }) => this.#detach(node, plan),
         "release.step": (params) => this.#step(params),
-        "release.finish": ({ plan }) => this.#save({ ...this.#recordOf(plan), finished: true }),
+        "release.finish": ({ plan }) => this.#finish(this.#recordOf(plan)),
       }),
     };
   }
@@ -133,7 +137,8 @@ export class Release {
       const refusal = detachRefusal(config.id, state, plan);
       if (refusal !== null) throw new Error(refusal);
       const durable = freshDurable(newUuid());
-      await this.#save({ plan, member: durable.member, finished: false });
+      const { voters } = node.status();
+      await this.#save({ plan, member: durable.member, finished: false, voters: [...voters] });
       if (config.id === plan.primary) await vip.keep();
       this.#detached = true;
       log.write(
@@ -158,6 +163,7 @@ export class Release {
       ? { ...params, finished: false }
       : this.#recordOf(params.plan);
     if (finished) return { changes: [], manual: [] };
+    if (!dryRun) await this.#requireNoQuorum(this.#recordOf(plan));
     const report = await runStep(this.#parts, { plan, step, dryRun });
     // Again, in case the host has rebooted since.
     if (address && !dryRun) await vip.keep();
@@ -165,6 +171,26 @@ export class Release {
     for (const text of dryRun ? [] : report.changes) log.write("info", `Release: ${text}`, {});
     for (const text of dryRun ? [] : report.manual) log.write("warning", `Release: ${text}`, {});
     return { ...report, changes: [...kept, ...report.changes] };
+  }
+
+  async #finish(record: ReleaseRecord): Promise<void> {
+    if (record.finished) return;
+    await this.#requireNoQuorum(record);
+    await this.#save({ ...record, finished: true });
+  }
+
+  /** The agent asks the members itself, because the command may be of an older version. */
+  async #requireNoQuorum(record: ReleaseRecord): Promise<void> {
+    const { config, peers } = this.#parts.options;
+    const call = { method: "release.inspect", params: {}, deadlineMs: inspectMs } as const;
+    const others = await Promise.all(
+      record.plan.members.filter((id) => id !== config.id).map(async (id) => {
+        const answer = await callPeer(peers, id, call);
+        return "ok" in answer && answer.ok.member?.cluster !== record.plan.cluster ? [id] : [];
+      }),
+    );
+    const refusal = quorumRefusal(record, [config.id, ...others.flat()]);
+    if (refusal !== null) throw new RpcError("refused", refusal);
   }
 
   async #save(record: ReleaseRecord): Promise<void> {

@@ -18,6 +18,7 @@ import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { ReleaseCommand } from "./release_command.ts";
 import type { Input, MethodCall, MethodName } from "../../agent/rpc/methods.ts";
+import { quorumRefusal } from "../../agent/adoption/release_guard.ts";
 
 type Seen = Inspection & { readonly id: string };
 
@@ -219,14 +220,16 @@ function blockers(
   ];
 }
 
-/** Members that are left behind must be too few to elect a leader. */
-function refuseMinority(seen: readonly Seen[], { members }: ReleasePlan): void {
-  if (2 * seen.length >= members.length) return;
-  throw new CommandError(
-    `Cannot release the cluster: only ${seen.length} of ${members.length} members answer, ` +
-      "and the others could still elect a leader",
-    { next: "start more of the agents, then repeat the command" },
-  );
+/** The agents check this too, but only after they have left the cluster. */
+function refuseMinority(seen: readonly Seen[], plan: ReleasePlan): void {
+  const record = seen.find(({ released }) =>
+    released?.plan.cluster === plan.cluster && released.voters
+  )?.released;
+  const refusal = quorumRefusal(record ?? { plan }, seen.map(({ id }) => id));
+  if (refusal === null) return;
+  throw new CommandError(`Cannot release the cluster: ${refusal}`, {
+    next: "start one more of those agents, then repeat the command",
+  });
 }
 
 function required<T>(replies: Parameters<typeof valuesIn<T>>[0], next: string) {

@@ -5,6 +5,7 @@ import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Cluster, Programs, Question } from "../ports.ts";
 import { releaseCluster } from "./release.ts";
+import { quorumRefusal } from "../../agent/adoption/release_guard.ts";
 
 const [primary = "", , last = ""] = guideNodes;
 
@@ -105,4 +106,21 @@ Deno.test("--force finishes an interrupted release without a lost member, and na
   const { stdout } = await agents.release(primary, { force: true });
   assert.ok(stdout.includes(`Not released, keep its agent stopped: ${last}`));
   assert.deepEqual([agents.violations, agents.finished.size], [[], 2]);
+});
+
+Deno.test("only voters count for the quorum that a forced release leaves behind", () => {
+  const plan = { members: [..."abcde"] } as ReleasePlan;
+  const cases = [
+    ["abc", "ade", false],
+    ["abc", "ab", true],
+    ["abcd", "ab", true],
+    ["abcde", "ab", false],
+    ["a", "a", true],
+    [null, "abc", false],
+    [null, "abcd", true],
+  ] as const;
+  for (const [voters, released, allowed] of cases) {
+    const refusal = quorumRefusal({ plan, ...voters && { voters: [...voters] } }, [...released]);
+    assert.equal(refusal === null, allowed, `${voters} without ${released}`);
+  }
 });
