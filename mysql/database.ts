@@ -169,7 +169,11 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /** Promotes the server to primary for a term, and verifies the result. */
-  async promote(request: PromoteRequest, scope: Leadership): Promise<void> {
+  promote(request: PromoteRequest, scope: Leadership): Promise<void> {
+    return this.#sessions.keepRoomFor(() => this.#promote(request, scope));
+  }
+
+  async #promote(request: PromoteRequest, scope: Leadership): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: request.progress };
     this.#replica.invalidateSysvars();
     this.#accounts.forget();

@@ -41,7 +41,9 @@ export interface DatabaseSettings {
   readonly lost?: () => void;
   /** Tracks which replication threads an operator stopped. */
   readonly threads?: ReplicationThreads;
-  /** Called when the server rejects an operator-configured setting. */
+  /** Outside a cluster, max_connections is never raised. */
+  readonly isMember?: () => boolean;
+  /** Called when the server rejects an operator-configured setting, or runs out of connections. */
   readonly warn?: (sentence: string) => void;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;

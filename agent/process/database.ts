@@ -43,6 +43,7 @@ export async function databaseSettings(
       ...placeOf(config),
     },
     renewPassword,
+    isMember: () => store.current.durable.membership !== null,
     threads: new ReplicationThreads(
       threadMemory({ id: config.server.id as NodeId, store, log: logger, date: Date.now }),
     ),

@@ -13,7 +13,8 @@ import { KilledAppliers } from "../replication/killed_appliers.ts";
 import type { ReplicationThreads } from "../replication/threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
-import { within } from "../../lib/real_clock.ts";
+import { helpUntil, within } from "../../lib/real_clock.ts";
+import { ConnectionLimit } from "./connection_limit.ts";
 
 /**
  * "look" polls the status. "log" reads the binary log position, which can block. "work" runs the
@@ -33,6 +34,9 @@ export interface SessionSettings {
   readonly lost?: () => void;
   /** If omitted, no thread counts as stopped by an operator. */
   readonly threads?: ReplicationThreads;
+  /** Whether max_connections may be raised for the agent's own logins. */
+  readonly isMember?: () => boolean;
+  readonly warn?: (message: string) => void;
 }
 
 /** The program_name attribute of the agent's sessions. */
@@ -53,6 +57,10 @@ const freshMax = 8;
 const loginMsMax = lookupMsMax + 10_000;
 /** Beyond this many orphaned sessions, the oldest are forgotten. */
 const orphansMax = 64;
+/** ER_CON_COUNT_ERROR */
+const tooManyConnections = 1040;
+const fullRetriesMax = 20;
+const makeRoomMs = 100;
 
 export class Sessions implements AsyncDisposable {
   /** Server stalls caused by these sessions. */
@@ -75,10 +83,14 @@ export class Sessions implements AsyncDisposable {
   /** Since when logins have been waiting for a greeting. */
   #silentSince: number | null = null;
   #disposed = false;
+  readonly #limit: ConnectionLimit;
+  #makingRoom: Promise<boolean> | null = null;
+  #promoting = false;
 
   constructor(settings: SessionSettings) {
     this.#settings = settings;
     this.threads = settings.threads;
+    this.#limit = new ConnectionLimit((message) => settings.warn?.(message));
     this.killedAppliers = new KilledAppliers(() => settings.threads?.applierKilled());
     const usual = {
       ...settings,
@@ -186,6 +198,14 @@ export class Sessions implements AsyncDisposable {
     }
   }
 
+  /** Keeps connections free for the agent and the replicas until the promotion has ended. */
+  async keepRoomFor(promotion: () => Promise<void>): Promise<void> {
+    this.#promoting = true;
+    const done = promotion().finally(() => this.#promoting = false);
+    await helpUntil(done, () => this.#makeRoom(), makeRoomMs);
+    await done;
+  }
+
   /** Closes an idle single-use connection in the background. */
   release(connection: Connection): void {
     this.#fresh.delete(connection);
@@ -246,7 +266,7 @@ export class Sessions implements AsyncDisposable {
   async #open(name: SessionName): Promise<Connection> {
     this.#silentSince ??= performance.now();
     try {
-      const connection = await this.#connect(name === "request");
+      const connection = await this.#connectEvenIfFull(name);
       this.#silentSince = null;
       // Read now: SHOW GRANTS blocks behind an account change that waits for an acknowledgement.
       if (name === "fence") this.#grants = await grantsOf(connection, this.#settings.connectMs);
@@ -261,6 +281,29 @@ export class Sessions implements AsyncDisposable {
     } finally {
       this.#opening.delete(name);
     }
+  }
+
+  /** Routine checks use the spare connection, and do not justify changing the limit. */
+  async #connectEvenIfFull(name: SessionName): Promise<Connection> {
+    for (let retries = 0;; retries++) {
+      try {
+        return await this.#connect(name === "request");
+      } catch (error) {
+        const full = error instanceof DatabaseError && error.errno === tooManyConnections;
+        const needed = this.#promoting || name !== "spare" && this.#settings.isMember?.();
+        if (!full || !needed || retries === fullRetriesMax || !await this.#makeRoom()) throw error;
+      }
+    }
+  }
+
+  /** Concurrent callers share one attempt. A promotion closes idle clients as a last resort. */
+  #makeRoom(): Promise<boolean> {
+    const connection = this.openNow("look") ??
+      [...this.#kept.values()].find(({ usable }) => usable);
+    if (connection === undefined) return Promise.resolve(false);
+    return this.#makingRoom ??= this.#limit.makeRoom(connection)
+      .then((made) => made || this.#promoting && this.#limit.closeIdleClients(connection))
+      .catch(() => false).finally(() => this.#makingRoom = null);
   }
 
   #timeoutError(waitMs: number): DatabaseError {

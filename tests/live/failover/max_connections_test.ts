@@ -1,0 +1,56 @@
+/** A failover to replicas whose connections are all taken by pools that keep retrying. */
+import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { pause } from "../../../lib/real_clock.ts";
+import type { Connection } from "../../../mysql/client/client.ts";
+
+for (const size of [100, Infinity]) {
+  Deno.test(`a primary is promoted while pools of size ${size} fill all replicas`, async () => {
+    await using cluster = await startCluster({ serverLines: ["max_connections=40"] });
+    const { primary, replica, other } = await cluster.roles();
+    await cluster.warmLogins();
+    await cluster.startWorkload().waitForWrites();
+    {
+      await using one = new Pool(cluster, replica, size);
+      await using two = new Pool(cluster, other, size);
+      await cluster.waitFor(() => one.refusals > 200 && two.refusals > 200);
+      assert.doesNotMatch(replica.log() + other.log(), /max_connections is/);
+      primary.signalAgent("SIGKILL");
+      await primary.signalServer("SIGKILL");
+      const next = await cluster.waitForPrimary({ except: primary });
+      assert.match(next.log(), /max_connections is \d+ instead of 40/);
+      if (size < Infinity) assert.doesNotMatch(next.log(), /idle client session/);
+    }
+    await cluster.assertNothingLost();
+  });
+}
+
+/** Opens connections until it has `size` of them, and replaces those that are closed. */
+class Pool implements AsyncDisposable {
+  refusals = 0;
+  #connections: Connection[] = [];
+  #open = true;
+  readonly #loops: Promise<void>[];
+
+  constructor({ account }: Cluster, node: ClusterNode, size: number) {
+    this.#loops = Array.from({ length: 4 }, async () => {
+      while (this.#open) {
+        await pause(10);
+        this.#connections = this.#connections.filter(({ usable }) => usable);
+        if (this.#connections.length >= size) continue;
+        await node.connect(account).then(
+          (one) => this.#connections.push(one),
+          () => this.refusals++,
+        );
+      }
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#open = false;
+    await Promise.all(this.#loops);
+    for (const connection of this.#connections) connection.destroy();
+  }
+}
