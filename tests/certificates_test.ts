@@ -12,6 +12,8 @@ import { createWebhookPost } from "../agent/webhooks/post.ts";
 import type { WebhookEvent } from "../agent/webhooks/webhook_event.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { probeLogin } from "../mysql/client/login_probe.ts";
+import { S3Store } from "../backup/repository/s3_store.ts";
+import type { S3Location } from "../backup/repository/settings.ts";
 
 const host = "localhost";
 const deadlineMs = 60_000;
@@ -94,6 +96,23 @@ const users: Readonly<Record<string, (files: Files) => Promise<boolean>>> = {
     }),
   "agent as server": acceptsClient,
   "webhook": (files) => receivesData(files, (port) => postWebhook(port, files.caFile)),
+  "S3": (files) =>
+    receivesData(files, (port) => {
+      const file = `${files.caFile}.credentials`;
+      const keys = "[default]\naws_access_key_id = id\naws_secret_access_key = key\n";
+      Deno.writeTextFileSync(file, keys, { mode: 0o600 });
+      const location: S3Location = {
+        kind: "s3",
+        endpoint: `https://${host}:${port}`,
+        region: "r",
+        bucket: "b",
+        virtualHosted: false,
+        prefix: "",
+        credentials: { file },
+        caFile: files.caFile,
+      };
+      return new S3Store(location, 1).get("key");
+    }),
   "MySQL VERIFY_CA": (files) => logsIn(files, "VERIFY_CA"),
   "MySQL VERIFY_IDENTITY": (files) => logsIn(files, "VERIFY_IDENTITY"),
 };

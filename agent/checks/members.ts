@@ -10,6 +10,7 @@ import type { Durations } from "./durations.ts";
 import { describe, type Finding, passed } from "./registry.ts";
 import { remedies } from "./remedies.ts";
 import type { Checkup } from "./wire_checkup.ts";
+import { compareVariables } from "./variable_differences.ts";
 
 /** A finding about a pair of nodes. */
 export type Conflict = Finding & { readonly about: string; readonly nodes: readonly string[] };
@@ -191,7 +192,7 @@ export interface Member {
   readonly aheadMs: number;
 }
 
-/** Compares the clocks and the client-visible variables of the members, for doctor. */
+/** Compares the clocks and the variables of the members, for doctor. */
 export function* compareCheckups(members: readonly Member[]): Iterable<Finding> {
   const [slowest, ...rest] = members.toSorted((one, other) => one.aheadMs - other.aheadMs);
   const fastest = rest.at(-1);
@@ -202,17 +203,5 @@ export function* compareCheckups(members: readonly Member[]): Iterable<Finding> 
   yield skewMs < 2_000
     ? { name: "clocks_differ", ...passed("the clocks of all members agree") }
     : { name: "clocks_differ", sentence, fix: remedies.timeSync };
-  for (const about of new Set(members.flatMap(({ checkup }) => Object.keys(checkup.variables)))) {
-    const byValue = Map.groupBy(members, ({ checkup }) => checkup.variables[about]);
-    byValue.delete(undefined);
-    const values = [...byValue].map(([value, nodes]) =>
-      `${JSON.stringify(value)} on ${nodes.map(({ id }) => id).join(" and ")}`
-    );
-    const result = values.length < 2 ? passed(`${about} is the same everywhere`) : {
-      severity: about === "max_connections" ? "note" as const : "warning" as const,
-      sentence: `${about} is ${values.join(", ")}, so it changes for clients after a failover`,
-      fix: `set the same ${about} in my.cnf on all members`,
-    };
-    yield { name: "setting_differs", ...result, about };
-  }
+  yield* compareVariables(members.map(({ id, checkup: { variables } }) => ({ id, variables })));
 }

@@ -4,6 +4,7 @@ import { destinationSchema } from "../rpc/wire_sender.ts";
 import { checkHost, needsXtrabackup } from "./host.ts";
 import type { HostFacts } from "./host_facts.ts";
 import { severities, toJson } from "./registry.ts";
+import { comparedVariables } from "./variable_differences.ts";
 
 const textMax = 4_000;
 const findingsMax = 256;
@@ -24,7 +25,7 @@ export const checkupSchema = v.object({
     })),
     v.maxLength(findingsMax),
   ),
-  /** The values of `clientVariables`. */
+  /** See `comparedVariables`. */
   variables: v.record(v.string(), text),
   /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
   destination: v.nullable(destinationSchema),
@@ -37,23 +38,12 @@ export const proofSchema = v.object({
   unreached: v.array(text),
 });
 
-/** Variables whose difference an application would notice after a failover. */
-const clientVariables = [
-  ...["sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server"],
-  ...["transaction_isolation", "max_allowed_packet", "max_connections"],
-];
-
 export function checkupOf(host: HostFacts, date: number): Checkup {
   const { login, config: { backup } } = host;
-  const variables = login?.kind === "in" ? login.server.variables : new Map<string, string>();
-  const known = clientVariables.flatMap((name) => {
-    const value = variables.get(name);
-    return value === undefined ? [] : [[name, value] as const];
-  });
   return {
     date,
     findings: checkHost(host).map(toJson),
-    variables: Object.fromEntries(known),
+    variables: login?.kind === "in" ? comparedVariables(login.server, host.config) : {},
     destination: needsXtrabackup(host)
       ? {
         user: backup.sshUser,

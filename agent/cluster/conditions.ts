@@ -34,7 +34,13 @@ export function primaryIsWritable(gathered: Gathered): string | null {
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
   return primaryIsWritable(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
-    lagging(gathered);
+    lagging(gathered) ?? readLockOf(gathered.view);
+}
+
+/** The warning about a global read lock on the primary, or null. */
+export function readLockOf({ troubles }: NodeStatus): string | null {
+  const lock = troubles.find(({ name }) => name === "global_read_lock");
+  return lock === undefined ? null : oneLine(lock.sentence);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
 import { isNeverWritable } from "../../raft/priority.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
-import { primaryIsWritable } from "./conditions.ts";
+import { primaryIsWritable, readLockOf } from "./conditions.ts";
 import { type ClusterView, type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
 import { nextLeader } from "./next_leader.ts";
 import { listed, oneLine, timeOf } from "./text.ts";
@@ -82,6 +82,13 @@ function assessWrites(seen: ClusterView): Verdict {
   const waiting = primaryIsWritable(seen);
   if (waiting !== null) {
     return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}` };
+  }
+  const lock = readLockOf(view);
+  if (lock !== null) {
+    return {
+      name: "writes_wait",
+      sentence: `${view.id} is the primary, but WRITES ARE BLOCKED. ${lock}`,
+    };
   }
   const { semiSync } = view.mysql;
   const blocked = semiSync.source && semiSync.clients < semiSync.k;

@@ -48,6 +48,7 @@ export async function pollServer(
   const named = namedSemiSyncQuery(read);
   if (named !== null) namedQueries.set(connection, named);
   const told = sessions?.killedAppliers.withoutKillError(read) ?? read;
+  await sessions?.threads?.detectKill(told, (sql) => connection.query(sql, limits));
   const facts = await withWorker(
     sessions?.threads?.observe(told, mark) ?? told,
     (sql) => connection.query(sql, limits),

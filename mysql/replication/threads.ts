@@ -5,6 +5,8 @@
  */
 import { DatabaseError } from "../client/client_error.ts";
 import type { OperatorHolds, ReplicationFacts, ServerFacts } from "../facts/facts.ts";
+import { KilledReceiver } from "./killed_receiver.ts";
+import type { Row } from "../sql/rows.ts";
 
 export type ThreadName = "receiver" | "applier";
 
@@ -62,6 +64,7 @@ export class ReplicationThreads {
   readonly #stopping = new Set<ThreadName>();
   readonly #stoppedBy = new Map<ThreadName, string>();
   readonly #failures = new Map<ThreadName, { readonly cause: string; readonly count: number }>();
+  readonly #killedReceiver = new KilledReceiver();
   #last: ReplicationFacts | null = null;
 
   constructor(memory: ThreadMemory) {
@@ -71,6 +74,19 @@ export class ReplicationThreads {
   /** Taken before a poll, and given to `observe` with its result. */
   get mark(): number {
     return this.#changes;
+  }
+
+  /** Called before `observe`, so that a receiver that was killed is started again. */
+  async detectKill(
+    facts: ServerFacts,
+    query: (sql: string) => Promise<readonly Row[]>,
+  ): Promise<void> {
+    const running = () => this.#memory.read()?.receiver === "running";
+    if (
+      !running() || !await this.#killedReceiver.check(facts, this.#changes, query) || !running()
+    ) return;
+    this.#stoppedBy.set("receiver", "a KILL statement had ended it");
+    this.#set(["receiver"], "stopped");
   }
 
   /** Updates the record from a poll, and adds the stopped threads, hold and delay to its facts. */

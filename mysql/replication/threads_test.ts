@@ -90,3 +90,24 @@ Deno.test("a recreated channel gets the delay that the replica had", () => {
   assert.ok(plan.kind === "run");
   assert.ok(plan.statements.some(({ sql }) => sql.includes("SOURCE_DELAY = 3600")));
 });
+
+Deno.test("a killed receiver is not held, unless a STOP may have ended it", async () => {
+  for (
+    const [kills, stops, held] of [[1, 0, false], [0, 1, true], [1, 1, true], [0, 0, true]] as const
+  ) {
+    const replica = running();
+    const detect = (receiver: "running" | "stopped", counters: Record<string, number>) => {
+      const rows = Object.entries(counters).map(([Variable_name, Value]) => ({
+        Variable_name,
+        Value,
+      }));
+      return replica.threads.detectKill(
+        followerWith({ replication: { receiver } }),
+        () => Promise.resolve(rows),
+      );
+    };
+    await detect("running", { Com_kill: 0, Com_replica_stop: 0 });
+    await detect("stopped", { Com_kill: kills, Com_replica_stop: stops });
+    assert.equal(isReceiverHeld(replica.poll({ receiver: "stopped" })), held);
+  }
+});
