@@ -45,7 +45,7 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
     timing: "guide",
     // Configs from radondb/xenon log in over TCP. All other tests use the socket, as init does.
     edit: (config) => config.replace(/^socket = .*\n/m, ""),
-    serverLines: ["skip_name_resolve=OFF"],
+    editServer: (options) => options.replace("skip_name_resolve=ON\n", ""),
   });
   await using workload = cluster.startWorkload({ writers: 4, everyMs: 50 });
   const before = await listOf(cluster);
