@@ -3,12 +3,13 @@ import type { Effect } from "./effect.ts";
 import type { Event } from "./event.ts";
 import type { Message } from "./message.ts";
 import { isManaged, type Leader, type State, type Unfollowable } from "./state.ts";
-import type { Config, NodeId, Replica } from "./types.ts";
+import type { Config, Millis, NodeId, Replica } from "./types.ts";
 import { replicates, unreplicableSet } from "./peer_status.ts";
 import { ineligibleReason } from "./eligibility.ts";
 import { readOnlyBy } from "./errant.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
+import { leaseEnd } from "./timing.ts";
 import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 
 /** The node's status message: its role, its activity and anything that blocks it. */
@@ -61,6 +62,12 @@ export function reasonOf(config: Config, state: State): Reason | null {
   const { membership, disabled, uncertain } = state.durable;
   if (membership === null) return { name: "no_cluster" };
   if (state.role === "fencing") return state.because;
+  if (
+    state.role === "leader" && !state.paused &&
+    leaseEnd(config, state) <= lastHeartbeatAt(config, state)
+  ) {
+    return { name: "quorum_silent", ms: config.leaseMs };
+  }
   const follows = state.role === "follower" && state.leader !== null;
   const excluded = state.role === "follower" && (disabled || state.invalid !== null);
   return excluded || (follows && uncertain !== null) ? ineligibleReason(config, state) : state.why;
@@ -113,10 +120,14 @@ function acknowledgementBlocker(config: Config, state: Leader, id: NodeId): stri
 export function answering(config: Config, state: Leader): readonly NodeId[] {
   const { membership } = state.durable;
   if (membership === null) return [];
-  const lastSentAt = state.heartbeatAt - config.heartbeatMs;
+  const lastSentAt = lastHeartbeatAt(config, state);
   return voters(membership).map((voter) => voter.id).filter((id) =>
     id !== config.id && lastSentAt - (state.acks[id] ?? -Infinity) < config.leaseMs
   );
+}
+
+function lastHeartbeatAt(config: Config, state: Leader): Millis {
+  return state.heartbeatAt - config.heartbeatMs;
 }
 
 /** Formats a state for scenario files. */

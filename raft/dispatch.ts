@@ -285,15 +285,15 @@ function override(
   state: State,
   { event, message }: { readonly event: Received; readonly message: OverrideRequest },
 ): Step {
-  const { at, request } = event;
-  if (state.role === "leader" || state.role === "fencing") {
+  const { at, request, envelope: { from } } = event;
+  if (state.role === "leader" && from !== config.id || state.role === "fencing") {
     return [state, reply(event, verdict(state, { name: "busy", role: state.role }))];
   }
   const why = { name: "majority_given_up" } as const;
   const [follower, answers] = state.role === "candidate"
     ? yieldToRival(config, state, { at, why })
     : [state, []];
-  const [next, effects] = onForcedQuorum(config, follower, { message, request, at });
+  const [next, effects] = onForcedQuorum(config, follower, { message, from, request, at });
   return [next, [...answers, ...effects]];
 }
 

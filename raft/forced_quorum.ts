@@ -1,5 +1,5 @@
 /**
- * Forced failover after a majority is permanently lost. The operator accepts the loss of any
+ * Forced failover after too many voters are permanently lost. The operator accepts the loss of any
  * transactions that only the lost nodes had. The survivors store a new member list and use its
  * quorum. All of them must vote for its first leader, so no transaction on a survivor is lost.
  *
@@ -8,10 +8,11 @@
  * of the list that evicted them.
  */
 import type { OverrideRequest, SurveyReply } from "./message.ts";
-import type { Follower, State } from "./state.ts";
+import type { Follower, Leader, State } from "./state.ts";
 import type { Config, Durable, Member, Membership, Millis, NodeId, Position } from "./types.ts";
 import { persisting, type Step, verdict, withTerm } from "./common.ts";
 import { committedLacking } from "./committed.ts";
+import { fenceServer } from "./leader.ts";
 import { isNewer } from "./list_version.ts";
 import { campaignRefusal } from "./eligibility.ts";
 import { memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
@@ -24,7 +25,10 @@ import { dataRefusal, liveLeader, voterRefusal } from "./vote.ts";
 
 /** This node's state, for the assessment of a forced failover. */
 export function survey(config: Config, state: State, at: Millis): SurveyReply {
-  const { durable, server, leaderHeardAt } = state;
+  const { durable, leaderHeardAt } = state;
+  // Commits that wait for lost replicas are no fault of this server.
+  const blocked = state.server.health === "blocked";
+  const server = blocked ? { ...state.server, health: "alive" as const } : state.server;
   const follows = state.role === "follower" && liveLeader(config, state, at) !== null;
   const alive = config.witness || server.health === "alive";
   const votes = alive && voterRefusal(config, durable) === null;
@@ -44,7 +48,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
     ready: hasVote ? votes : alive,
     votes,
     ...reportedIneligibility(
-      campaignRefusal(config, { ...state, durable: withVote(config, durable) }),
+      campaignRefusal(config, { ...state, server, durable: withVote(config, durable) }),
     ),
   };
 }
@@ -83,9 +87,15 @@ export function assess(
   const membership = newestList(surveyed);
   if (membership === null) return null;
   const silent = membership.members.map((member) => member.id).filter((one) => !surveyed.has(one));
+  // With a witness, the survivors may elect a leader that can never get its acknowledgements.
+  const servers = voters(membership).filter((one) =>
+    one.kind !== "witness" && surveyed.has(one.id)
+  );
+  const canCommit = servers.length > quorum(membership).k;
   const electable = voters(membership).map((voter) => voter.id)
-    .filter((one) => isElectable(config, one, { membership, surveyed }));
-  const leader = [...surveyed.values()].find((reply) => reply.leader !== null)?.leader ?? null;
+    .filter((one) => canCommit && isElectable(config, one, { membership, surveyed }));
+  const leader = [...surveyed.values()].map((reply) => reply.leader)
+    .find((one) => one !== null && (canCommit || one !== id)) ?? null;
   const refused: Reason | null = leader !== null
     ? { name: "cluster_led", node: leader }
     : electable.length > 0
@@ -167,6 +177,8 @@ function survivorRefusal(
     return { name: "successor_unfit", node: id, because, reason };
   }
   for (const [node, other] of surveyed) {
+    // A leader's GTID set omits its waiting commits, which its replicas may have received.
+    if (other.leader === id && own.leader === id) continue;
     const refused = compareSurvivors(config, membership.cluster, { id, own, node, other });
     if (refused !== null) return refused;
   }
@@ -213,7 +225,13 @@ export function listWithout(
 ): Membership {
   const { unsettled: _, newVoter: __, ...before } = membership;
   const epoch = before.epoch + 1;
-  const members = before.members.flatMap((member) => staying(member, { id, surveyed, epoch }));
+  const survivors = before.members.flatMap((member) => staying(member, { id, surveyed, epoch }));
+  // Beside one server, a witness's vote would require an acknowledgement that no joining server may
+  // give yet. As a learner it gets its vote back once there is a second server.
+  const alone = survivors.filter(({ kind }) => kind === "voter").length === 1;
+  const members = survivors.map((member): Member =>
+    alone && member.kind === "witness" ? { ...member, kind: "learner" } : member
+  );
   const former = before.members
     .filter((member) => !members.some((one) => one.id === member.id && one.since === member.since))
     .map((member) => replicaOf(member));
@@ -246,18 +264,20 @@ function staying(
 }
 
 /**
- * Stores the survivors' list, unless this node knows a later term, a newer list or a live leader.
+ * Stores the survivors' list, unless this node knows a later term, a newer list, or a live leader other
+ * than the sender. A leader that is itself the sender fences its server first.
  */
 export function onForcedQuorum(
   config: Config,
-  state: Follower,
+  state: Follower | Leader,
   asked: {
+    readonly from: NodeId;
     readonly message: OverrideRequest;
     readonly request: number | null;
     readonly at: Millis;
   },
 ): Step {
-  const { message: { membership, before }, request, at } = asked;
+  const { message: { membership, before }, from, request, at } = asked;
   const { durable, server } = state;
   const answer = (next: State, refused: Reason | null) =>
     request === null ? [] : [{ kind: "reply", request, message: verdict(next, refused) } as const];
@@ -269,11 +289,19 @@ export function onForcedQuorum(
     ? { name: "candidate_list_outdated", epoch: mine.epoch }
     : memberOf(membership, config.id)?.member !== durable.member
     ? { name: "no_member" }
+    : state.role === "leader" || state.leader?.id === from
+    ? null
     : liveLeader(config, state, at);
   if (refused !== null) return [state, answer(state, refused)];
   // Promised transactions that the server no longer has are given up too.
   const promised = server.health === "alive" ? server.held : durable.promised;
   const next = { ...withTerm(durable, term), membership, promised };
+  if (state.role === "leader") {
+    const [fencing, effects] = fenceServer({ ...state, durable: next }, {
+      name: "majority_given_up",
+    });
+    return [fencing, [...effects, persisting(next), ...answer(fencing, null)]];
+  }
   const [seed, electionAt] = electionTimer(config, state, at);
   const known = { leader: null, ballot: null, why: null };
   const after: Follower = { ...state, ...known, durable: next, seed, electionAt };

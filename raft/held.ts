@@ -1,11 +1,12 @@
 /**
- * Members that do not apply what they receive: delayed replicas, and replicas whose replication an
- * operator holds. They vote but cannot lead. A write acknowledged only by such a member would block
- * a failover, so they acknowledge only while too few other replicas do.
+ * Members that do not apply what they receive: delayed replicas, and replicas whose applier has
+ * failed or is held by an operator. They vote but cannot lead. A write acknowledged only by such a
+ * member would block a failover, so they acknowledge only while too few other replicas do.
  */
 import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import type { Leader, State } from "./state.ts";
 import type { Config, Millis, NodeId, Position, ServerView } from "./types.ts";
+import { EMPTY_POSITION } from "./types.ts";
 import { acknowledges, hasAnswered } from "./peer_status.ts";
 import { isNeverWritable } from "./priority.ts";
 import { ackers, quorum } from "./quorum.ts";
@@ -17,11 +18,12 @@ import { ackers, quorum } from "./quorum.ts";
  */
 const connectingElections = 4;
 
-function isHeldName(name: string | undefined): boolean {
-  return name === "replication_held" || name === "replica_delayed";
+/** Whether this reason for ineligibility is that the member does not apply. */
+export function isHeldName(name: string | undefined): boolean {
+  return name === "replication_held" || name === "replica_delayed" || name === "applier_failed";
 }
 
-/** Whether replication on this server is held or delayed. */
+/** Whether replication on this server is held, delayed or stopped by an error. */
 export function isHeld({ unfit }: ServerView): boolean {
   return unfit !== null && typeof unfit !== "string" && isHeldName(unfit.name);
 }
@@ -69,4 +71,30 @@ export function isSpare(state: State): boolean {
 export function binding({ positions }: Config, { server }: State, held: Position): Position {
   if (server.acknowledged === undefined) return held;
   return positions.subtract(held, positions.subtract(held, server.acknowledged));
+}
+
+/**
+ * Whether the unapplied relay log of a held replica may be deleted. Both cases need an elected leader whose
+ * binary log has every transaction of it that counts.
+ *
+ * "diverged": it has transactions that the leader lacks, which no client saw committed and which must never be
+ * applied. "needed": writes wait for this replica, and MySQL deletes the relay log when the source of a
+ * stopped applier changes.
+ */
+export function relayLogReplacement(
+  { positions: { contains, subtract } }: Config,
+  state: State,
+  unapplied: Position,
+): "diverged" | "needed" | null {
+  if (state.role !== "follower" || state.leader?.forHeld === undefined) return null;
+  if (!isHeld(state.server)) return null;
+  if (subtract(unapplied, state.leader.forHeld.purged) !== unapplied) return null;
+  const { invalid, following, leader, durable } = state;
+  if (invalid === null) {
+    return following?.acknowledge === true && following.source.id === leader.id ? "needed" : null;
+  }
+  // After a forced failover, the leader may lack transactions that clients saw committed.
+  const forced = (durable.membership?.override?.term ?? 0) > (durable.lastLeader?.term ?? 0);
+  const unappliedOnly = unapplied !== EMPTY_POSITION && contains(unapplied, invalid.set);
+  return invalid.kind === "extra" && unappliedOnly && !forced ? "diverged" : null;
 }

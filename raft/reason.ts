@@ -85,6 +85,7 @@ export interface Facts {
   server_unavailable: { readonly health?: ServerView["health"]; readonly slow?: true };
   server_unfit: Because;
   replication_held: Because;
+  applier_failed: Because;
   replica_delayed: { readonly seconds: number };
   transactions_lost: Transactions;
   committed_missing: Transactions & { readonly self: NodeId };

@@ -58,6 +58,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   server_unavailable: ({ health }) =>
     `MySQL is ${health === undefined ? "not available" : healthLabels[health]}`,
   server_unfit: ({ because }) => reasonMessage(because),
+  applier_failed: ({ because }) => reasonMessage(because),
   replication_held: ({ because }) => reasonMessage(because),
   replica_delayed: ({ seconds }) => `the server is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>

@@ -106,6 +106,12 @@ function serverAdvice(
     const what = "if only this replica has the last writes, run on that host";
     return { name, ...remedy(what, "xenon mysql release --clear-delay") };
   }
+  if (name === "applier_failed" && leader === "") {
+    const sentence =
+      "if only this replica has the last writes, correct the cause of its applier's " +
+      "error and run START REPLICA SQL_THREAD there; a rebuild needs a primary";
+    return { name, sentence };
+  }
   // During a pause, only a replica without a primary needs attention.
   if (name === "paused" && leader === "") {
     const what = "bring back the last primary, or allow a failover";

@@ -20,6 +20,7 @@ function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
 export function primaryIsWritable(gathered: Gathered): string | null {
   const leader = leaderOf(gathered);
   if (leader === undefined) return noPrimary;
+  if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
   const { mysql, promotion } = leader;
   if (mysql.state === "ALIVE" && mysql.option === "READWRITE" && promotion === "") return null;
   if (leader.reasons.some(({ name }) => name === "diverged")) {
@@ -28,6 +29,17 @@ export function primaryIsWritable(gathered: Gathered): string | null {
   return leader.reasons[0]?.name === "successor_awaited"
     ? `${leader.id} is configured never to be writable, and keeps the data until another node takes over`
     : `${leader.id} was elected, but its server is not writable yet`;
+}
+
+/** Such a leader keeps its role for a grace period, although another may have been elected. */
+export function hasLostQuorum({ reasons }: NodeStatus): boolean {
+  return reasons[0]?.name === "quorum_silent";
+}
+
+/** Whether the reachable voters have too few servers for a primary and its acknowledgements. */
+export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathered): boolean {
+  return statusesOf(nodes).filter(({ id }) => voters.includes(id) && id !== witness).length <=
+    quorum.k;
 }
 
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */

@@ -2,6 +2,7 @@
 import { plural } from "../../lib/plural.ts";
 import type { Change } from "../history/changes.ts";
 import { type Advice, adviceFor, remedy } from "./advice.ts";
+import { lacksServers } from "./conditions.ts";
 import type { ClusterView, NodeAnswer } from "./gather.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
 import { type Loss, nextLosses, unavailableVoters } from "./next_loss.ts";
@@ -81,7 +82,14 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
 
 /** Only an operator can know that the other hosts will not return. */
 function lostQuorum(seen: ClusterView, { name }: Verdict): readonly Advice[] {
-  if (seen.view === null || name !== "majority_silent") return [];
+  if (seen.view === null || seen.view.cluster === null) return [];
+  if (seen.view.role === "LEADER" && lacksServers(seen)) {
+    const what =
+      "if the unreachable servers are permanently lost, continue without their acknowledgements";
+    const fix = `xenon cluster failover --to ${seen.view.id} --allow-data-loss`;
+    return [{ node: seen.view.id, name: "servers_gone", ...remedy(what, fix) }];
+  }
+  if (name !== "majority_silent") return [];
   const reachable = (id: string) =>
     seen.nodes.some((node) => node.id === id && node.kind === "answered");
   const best = nextLeader(seen).chances.find(({ id }) => reachable(id));

@@ -54,7 +54,9 @@ export function describePolicy(
 export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = []): Outlook {
   const { voters, witness, quorum } = view;
   const others = nodes.filter(({ id }) => voters.includes(id) && !lost.includes(id));
-  const voting = others.filter((node) => node.kind === "answered").filter(hasVote);
+  // The vote of an uncertain voter needs those of all others, or the last leader as the candidate.
+  const voting = others.filter((node) => node.kind === "answered").filter(hasVote)
+    .filter((node) => !lost.includes(view.id) || !isUncertain(node));
   const chances = others.filter(({ id }) => id !== witness).map((node) => ({
     node,
     hindrance: blockerOf(node, { voting, view }),
@@ -88,6 +90,10 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
 function hasVote({ id, status }: Answered): boolean {
   if (status.unfit?.reasons[0]?.name === "disabled" || status.role === "IDLE") return false;
   return status.witness === id || status.role === "WITNESS" || status.mysql.state === "ALIVE";
+}
+
+function isUncertain({ status }: Answered): boolean {
+  return status.unfit?.reasons.some(({ name }) => name === "transactions_uncertain") ?? false;
 }
 
 interface Others {

@@ -1,4 +1,5 @@
 /** Predicts, for each reachable voter, how its failure would affect writes. */
+import { isHeldName } from "../../raft/held.ts";
 import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
 import { primaryIsWritable } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
@@ -30,6 +31,14 @@ export function effectOfLosing(gathered: Gathered, lost: readonly string[]): Omi
     nodes.filter((node) => acknowledges(node, view.id) && ![primary, ...lost].includes(node.id))
       .length >= view.quorum.k;
   if (!lost.includes(view.id)) {
+    // With an even number of voters, half of them can acknowledge but are no quorum. Two need none.
+    const { n, q } = view.quorum;
+    const left = statusesOf(nodes).filter(({ id }) =>
+      view.voters.includes(id) && !lost.includes(id)
+    );
+    if (n > q && left.length < q && canCommit(view.id)) {
+      return { then: "writes_down", successor: null };
+    }
     return { then: canCommit(view.id) ? "writes_go_on" : "writes_wait", successor: null };
   }
   const { winner: successor } = nextLeader(gathered, lost);
@@ -44,9 +53,11 @@ export function unavailableVoters(gathered: Gathered): number {
   return gathered.view.voters.length - nextLeader(gathered).votes;
 }
 
+/** A member that does not apply starts to acknowledge when too few others do. */
 function acknowledges(node: NodeAnswer, leader: string): boolean {
   if (node.kind === "missing") return false;
-  const { role, mysql, leader: followed } = node.status;
+  const { role, mysql, unfit, leader: followed } = node.status;
+  const spare = unfit?.reasons.some(({ name }) => isHeldName(name)) ?? false;
   return role === "FOLLOWER" && followed === leader && mysql.receiverRunning &&
-    mysql.semiSync.replica;
+    (mysql.semiSync.replica || spare);
 }

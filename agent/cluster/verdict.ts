@@ -1,7 +1,7 @@
 /** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
 import { isNeverWritable } from "../../raft/priority.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
-import { primaryIsWritable, readLockOf } from "./conditions.ts";
+import { hasLostQuorum, lacksServers, primaryIsWritable, readLockOf } from "./conditions.ts";
 import { type ClusterView, type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
 import { nextLeader } from "./next_leader.ts";
 import { listed, oneLine, timeOf } from "./text.ts";
@@ -79,9 +79,15 @@ function assessWrites(seen: ClusterView): Verdict {
     return { name: "no_cluster", sentence };
   }
   if (view.role !== "LEADER") return withoutLeader(seen);
+  if (hasLostQuorum(view)) {
+    const sentence = `No quorum: the primary ${view.id} cannot reach enough voters, ` +
+      "and is fenced within seconds unless they return";
+    return { name: "majority_silent", sentence };
+  }
   const waiting = primaryIsWritable(seen);
   if (waiting !== null) {
-    return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}` };
+    const cause = lacksServers(seen) ? "; too few servers are reachable to acknowledge writes" : "";
+    return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}${cause}` };
   }
   const lock = readLockOf(view);
   if (lock !== null) {

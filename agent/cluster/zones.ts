@@ -46,7 +46,7 @@ export function zoneLines(seen: ClusterView): readonly string[] {
         doubt === undefined ? "takes over" : `may take over (${doubt})`
       }`,
       writes_wait: "writes are blocked",
-      writes_down: "there is no automatic failover",
+      writes_down: "writes are down",
     };
     const data = lossless ? "no data is lost" : "ACKNOWLEDGED WRITES MAY BE LOST";
     return `If zone ${zone} is lost: ${writes[then]}, and ${data}`;

@@ -36,7 +36,7 @@ Deno.test("the loss of each zone is predicted, for writes and for data", () => {
     aab: "a writes_down lossy, b writes_go_on",
     abb: "a another_leads, b writes_wait",
     abw: "a writes_wait, b writes_wait, w writes_go_on",
-    aabb: "a writes_down lossy, b writes_go_on",
+    aabb: "a writes_down lossy, b writes_down",
     aabbc: "a another_leads, b writes_go_on, c writes_go_on",
     aabbw: "a writes_wait, b writes_wait, w writes_go_on",
   };
@@ -49,8 +49,8 @@ Deno.test("the loss of each zone is predicted, for writes and for data", () => {
 
 Deno.test("four voters in two zones get a warning", () => {
   assert.deepEqual(zoneLines(clusterIn("aabb")), [
-    "If zone a is lost: there is no automatic failover, and ACKNOWLEDGED WRITES MAY BE LOST",
-    "If zone b is lost: writes continue, and no data is lost",
+    "If zone a is lost: writes are down, and ACKNOWLEDGED WRITES MAY BE LOST",
+    "If zone b is lost: writes are down, and no data is lost",
   ]);
   const counts = ["aabb", "abc", "aaa"].map((zones) => zoneAdvice(clusterIn(zones)).length);
   assert.deepEqual(counts, [1, 0, 0]);

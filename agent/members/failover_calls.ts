@@ -138,6 +138,8 @@ export class FailoverCalls {
         "repeat the command to complete it";
       throw new RpcError("refused", `${messageOf(error)}; ${begun}`);
     }
+    // A former leader campaigns by itself, once its server is fenced and has restarted if necessary.
+    if (surveyed.get(config.id)?.leader === config.id) return { sentences: [`Evicted ${evicted}`] };
     const elected = await exchanges.operator((request, at) => ({ kind: "stand", at, request }));
     if (elected.refused !== null) throw new RpcError("refused", elected.refused);
     return { sentences: [`${config.id} is now the leader, without ${evicted}`] };

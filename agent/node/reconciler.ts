@@ -3,10 +3,13 @@
  * source, repairs the primary's settings, and releases commits whose acknowledgement was lost.
  */
 import { enoughNoopCommits, purposeUuid } from "../../mysql/sql/empty_transaction.ts";
-import { applierMayResume, type ServerFacts } from "../../mysql/facts/facts.ts";
+import { applierMayResume, type ServerFacts, unapplied } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { acceptsWrites, hasMarker, isManaged, type Leader, type State } from "../../raft/state.ts";
 import { quorum, replicas } from "../../raft/quorum.ts";
+import { isHeld, relayLogReplacement } from "../../raft/held.ts";
+import { format } from "../../mysql/gtid.ts";
+import { position } from "../positions.ts";
 import { mayForget } from "../../raft/receipt.ts";
 import type { Config, ServerView } from "../../raft/types.ts";
 import {
@@ -16,7 +19,7 @@ import {
 } from "./committed_record.ts";
 import type { ApplierSizing } from "./applier_sizing.ts";
 import type { Throttle } from "./throttle.ts";
-import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
+import { HeldReplica } from "./held_replica.ts";
 import type { Interpreter } from "./interpreter.ts";
 import type { Clock, Database, Log } from "../ports.ts";
 import { SourceMonitor, type SourceMonitorOptions } from "./source_monitor.ts";
@@ -115,7 +118,9 @@ export class Reconciler {
   async #reconcileReplica(view: ServerView, facts: ServerFacts): Promise<string | null> {
     const { database, interpreter } = this.#options;
     const state = this.#options.state();
-    const replaceRelayLog = relayLogReplacement(state, facts);
+    const replaceRelayLog = isHeld(state.server)
+      ? relayLogReplacement(this.#options.config, state, position(format(unapplied(facts))))
+      : null;
     // A diverged replica has had no source since its receiver was stopped.
     const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;
     if (following === undefined) return null;

@@ -68,9 +68,11 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
   const out = [...unable, ...neverPrimary].map(({ node }) => node);
   const writers = others.filter(({ id, kind }) => kind === "voter" && !out.includes(id)).length;
   const limited = neverPrimary.length > 0 && writers < left;
+  const servers =
+    ackers(membership).filter(({ id }) => !unable.some(({ node }) => node === id)).length;
   const tolerates = limited && writers === 0
     ? "no other node may become writable"
-    : describeTolerance(limited ? writers : left);
+    : describeTolerance(limited ? writers : left, servers - 1 - k);
   const note = extra > 0 ? " (the member list is not settled yet)" : "";
   return {
     losses: Math.max(0, limited ? writers : left),
@@ -104,9 +106,16 @@ function none(sentence: string, reason?: string): Margin {
   return { losses: 0, sentence, reasons };
 }
 
-/** `left` is negative if too many voters have failed already. */
-function describeTolerance(left: number): string {
+/**
+ * `left` is negative if too many voters have failed already. `spareServers` is smaller than that with
+ * a witness, which acknowledges nothing.
+ */
+function describeTolerance(left: number, spareServers: number): string {
   if (left < 0) return "no lossless failover is possible now";
+  if (left > 0 && spareServers < left) {
+    const down = counted(Math.max(0, spareServers) + 1, "server is", "servers are");
+    return `no data is lost in ${counted(left, "failure")}, but writes wait while ${down} down`;
+  }
   return `tolerates ${left === 0 ? "no further failure" : counted(left, "failure")}`;
 }
 

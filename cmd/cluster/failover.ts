@@ -6,7 +6,7 @@
 import { seconds } from "../../agent/history/changes.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
-import { primaryIsWritable } from "../../agent/cluster/conditions.ts";
+import { lacksServers, primaryIsWritable } from "../../agent/cluster/conditions.ts";
 import { gatherAnywhere, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import type { Gathered, Unanswered } from "../../agent/cluster/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
@@ -45,7 +45,7 @@ export async function failOver(
   { world, programs }: CommandContext,
 ): Promise<Outcome> {
   const { to, dryRun, allowDataLoss, common, form } = request;
-  await refuseIfLeaderExists(cluster, to);
+  const leads = await isBlockedLeader(cluster, to);
   const limitMs = changeDeadlineMs(common);
   const ask = () => surveyFrom(cluster, to);
   const survey = dryRun ? await ask() : await startServers(cluster, { ask, limitMs, world });
@@ -61,12 +61,17 @@ export async function failOver(
     });
     return show(elected(leader.id, true));
   }
-  if (!allowDataLoss) throw dataLossError(survey, to);
+  if (!allowDataLoss) throw dataLossError(survey, to, leads);
   if (survey.refused !== null) throw refusalError(survey.refused, to);
   if (dryRun) return show(planned(survey, to, world.columns));
   await confirm(survey, request, { world, programs });
   const params = { without: survey.silent.map(({ id }) => id) };
-  const leader = await promote(cluster, to, { method: "cluster.failover", params, limitMs, world });
+  const call = { method: "cluster.failover", params, limitMs, world } as const;
+  if (leads) {
+    await promoteAgain(cluster, to, call);
+    return show(done(survey, to));
+  }
+  const leader = await promote(cluster, to, call);
   // The unreachable members returned in time, so the election was a normal one.
   if (leader.members.some((id) => params.without.includes(id))) {
     return show(elected(leader.id, true));
@@ -74,15 +79,22 @@ export async function failOver(
   return show(done(survey, leader.id));
 }
 
-/** If there is a leader, the operator needs a switchover, which loses nothing. */
-async function refuseIfLeaderExists(cluster: Cluster, to: string): Promise<void> {
+/**
+ * Whether `to` leads, but too few servers are left to acknowledge its commits. Throws for any other
+ * leader, because the operator then needs a switchover, which loses nothing.
+ */
+async function isBlockedLeader(cluster: Cluster, to: string): Promise<boolean> {
   const { nodes, view } = await gatherAnywhere(cluster, roundDeadlineMs);
-  if (view === null || view.role !== "LEADER") return;
+  if (view === null || view.role !== "LEADER") return false;
   const answering = nodes.filter(({ kind, id }) => kind === "answered" && view.voters.includes(id));
   // During a pause, a leader keeps its role even without a majority.
   const pausedWithoutQuorum = pauseOf(nodes) !== null && answering.length < view.quorum.q;
+  const blocked = lacksServers({ nodes, view });
+  if (blocked && !pausedWithoutQuorum && view.id === to) return true;
   const next = pausedWithoutQuorum
     ? "failovers are paused; run xenon cluster resume first"
+    : blocked
+    ? `to continue without the unreachable members: xenon cluster failover --to ${view.id}`
     : view.promotion !== ""
     ? `its promotion is still in progress: ${oneLine(view.sentence)}`
     : view.id === to
@@ -119,12 +131,12 @@ function refuseIfUnnecessary(
   );
 }
 
-function dataLossError(survey: FailoverSurvey, to: string): CommandError {
+function dataLossError(survey: FailoverSurvey, to: string, leads: boolean): CommandError {
   const { silent, refused } = survey;
   const nodeList = listed(silent.map(({ id }) => id), "and");
   const because = silent.length === 0
     ? "the reachable members cannot elect it"
-    : `no election is possible without ${nodeList}, which ${
+    : `no ${leads ? "acknowledgement" : "election"} is possible without ${nodeList}, which ${
       silent.length === 1 ? "is" : "are"
     } unreachable`;
   const message = `Cannot promote ${to} without risking data loss: ${because}`;
@@ -291,6 +303,23 @@ async function promote(
   throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.because)}${now}`, {
     next: "retry, or find the cause with xenon why",
   });
+}
+
+/** The leader gives up its term, and is elected under the new member list. */
+async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Promise<void> {
+  const { method, params, limitMs, world } = call;
+  const endsAt = world.now() + limitMs;
+  const next = "check xenon cluster status";
+  const answer = await callAgent(cluster, to, { method, params, deadlineMs: limitMs });
+  if (answer.kind !== "answered") {
+    throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.because)}`, { next });
+  }
+  world.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
+  for (; world.now() < endsAt; await world.sleep(pauseMs)) {
+    const seen = await gatherAnywhere(cluster, roundDeadlineMs);
+    if (seen.view !== null && primaryIsWritable(seen) === null) return;
+  }
+  throw new CommandError("The lost members are evicted, but no primary is writable yet", { next });
 }
 
 /**

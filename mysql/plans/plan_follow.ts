@@ -46,7 +46,7 @@ export interface FollowGoal {
   readonly mayForget?: boolean;
   /** Retry an applier that stopped on a transient error: disk space, memory or a lock. */
   readonly mayResume?: boolean;
-  /** Set when the source can send the unapplied relay log again; see `agent/node/held_replica.ts`. */
+  /** Set when the source can send the unapplied relay log again; see `raft/held.ts`. */
   readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 
@@ -76,11 +76,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   if (goal.mayForget === true && relayLogLost(facts) !== null) return resetRelayLog(facts);
   const resumes = goal.mayResume === true && !isApplierHeld(facts) && applierMayResume(replication);
   if (applierHasFailed(replication) && !resumes) {
-    // A failed applier is reported and its source is never changed, but the receiver may keep
-    // running.
-    const receiving = replication.receiver !== "stopped" || !usesSource(replication, goal);
-    if (receiving) return refuse(applierFailed(replication));
-    return run(...settings, startReceiver(facts));
+    return followWithoutApplier(facts, replication, { goal, settings });
   }
   if (!usesSource(replication, goal) && !keepsChannel(facts, replication, goal)) {
     return point(facts, replication, { goal, settings });
@@ -90,6 +86,28 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
     return stopReceiver(facts) ?? run(...settings, ...startStopped(facts, replication));
   }
   return run(...settings, ...startStopped(facts, replication));
+}
+
+/**
+ * A failed applier stays stopped, but the receiver can still acknowledge. Its source changes only if
+ * writes need that, or if no relay log would be lost.
+ */
+function followWithoutApplier(
+  facts: ServerFacts,
+  replication: ReplicationFacts,
+  by: { readonly goal: FollowGoal; readonly settings: readonly Statement[] },
+): Plan {
+  const { goal, settings } = by;
+  if (usesSource(replication, goal)) {
+    const stop = acknowledgesWrongly(facts, goal.acknowledge) ? stopReceiver(facts) : undefined;
+    return stop ??
+      run(...settings, ...replication.receiver === "stopped" ? [startReceiver(facts)] : []);
+  }
+  if (isEmpty(unapplied(facts)) && relayLogLost(facts) === null) {
+    return point(facts, replication, by);
+  }
+  if (goal.replaceRelayLog !== "needed") return refuse(applierFailed(replication));
+  return stopReceiver(facts) ?? discardRelayLog(facts, "needed");
 }
 
 /**

@@ -7,6 +7,8 @@ import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { State } from "../../raft/state.ts";
 import { silence } from "../../raft/common.ts";
+import { relayLogReplacement } from "../../raft/held.ts";
+import { quorum } from "../../raft/quorum.ts";
 import { mayForget } from "../../raft/receipt.ts";
 import { mayResume } from "../../raft/resume.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
@@ -24,6 +26,7 @@ import {
   type Outcome,
   promote,
   type Site,
+  statement,
 } from "./procedures.ts";
 import type { Happening, Surroundings } from "./surroundings.ts";
 import { TakingBack } from "./rewind.ts";
@@ -71,6 +74,12 @@ export class SimAgent {
       leads: () => this.#leads,
       following: () => this.#following,
       mayForget: () => mayForget(this.state),
+      replacesRelayLog: () => {
+        const { held, executed } = world.site.server;
+        const unapplied = world.config.positions.subtract(held.text(), executed.text());
+        return this.state !== null &&
+          relayLogReplacement(world.config, this.state, unapplied) !== null;
+      },
       work: () => this.#work,
       site: () => this.#site(),
     });
@@ -275,10 +284,26 @@ export class SimAgent {
       case "leadOn":
         this.#leads = effect.term;
         this.#keeper?.leadOn();
+        this.#restoreWaitCount();
         return this.#world.observer.leadsOn(this.index, this.run, effect.term);
       default:
         return this.#operate(effect);
     }
+  }
+
+  /** As the reconciler does. The previous process may have ended during a membership change. */
+  #restoreWaitCount(): void {
+    const site = this.#site();
+    const { membership } = this.disk;
+    const k = membership === null ? 0 : quorum(membership).k;
+    this.#work?.add({
+      scope: "leadership",
+      op: null,
+      *begin() {
+        yield* statement(site, () => site.server.setSemiSync(k > 0, k));
+        return null;
+      },
+    });
   }
 
   #operate(effect: Effect & { readonly op: number }): void {

@@ -27,6 +27,7 @@ export type CheckerName =
   | "leaseEnds"
   | "fencedInTime"
   | "primaryStays"
+  | "predicted"
   | "closedStays"
   | "errantStays"
   | "divergedStaysReadOnly"

@@ -74,6 +74,8 @@ export class FakeServer {
   superReadOnly = true;
   /** super_read_only was requested and is blocked behind waiting commits. */
   superPending = false;
+  /** The applier stops with an error at the next transaction, whenever it is started. */
+  applierFails = false;
   semiSync = { on: false, k: 0 };
   /** Only reported: the acknowledgements of such a replica are outside the guarantees. */
   unmanagedAcknowledger = false;
@@ -202,6 +204,10 @@ export class FakeServer {
   cancelSuperReadOnly(): void {
     this.superPending = false;
     for (const session of this.sessions) if (session.phase === "blocked") this.commit(session);
+  }
+
+  get applierFailed(): boolean {
+    return this.applierFails && this.applied < this.relay.length;
   }
 
   /** super_read_only off; read_only stays, so only the agent can write. */

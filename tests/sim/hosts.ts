@@ -72,10 +72,7 @@ export class Hosts {
     this.#healed = true;
     network.heal();
     lateAnswers.heal();
-    for (const index of lost) {
-      this.#lost.add(index);
-      this.#powerLoss(index, Infinity);
-    }
+    for (const index of lost) this.lose(index);
     for (const agent of agents) {
       if (lost.includes(agent.index)) continue;
       agent.diskMs = 2;
@@ -99,6 +96,12 @@ export class Hosts {
     for (const { index, alive } of this.#cluster.servers) {
       if (!alive && !this.down.has(index)) this.#wished.add(index);
     }
+  }
+
+  /** The host fails and does not return. */
+  lose(index: number): void {
+    this.#lost.add(index);
+    this.#powerLoss(index, Infinity);
   }
 
   /** The lost hosts return after all. */

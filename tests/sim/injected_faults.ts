@@ -208,10 +208,10 @@ export function slowGrowth(dice: Random, kind: "add" | "addWitness" = "add"): re
 export function splitGrowth(dice: Random): readonly Fault[] {
   const leader = dice.below(3);
   const rest = [0, 1, 2].filter((node) => node !== leader);
-  const at = dice.between(2600, 4000);
+  const when = { at: 2500, on: "persist", count: 1 + dice.below(10) } as const;
   const apart = [leader, 3].flatMap((one) =>
-    rest.flatMap((two) => [cut(one, two, at), cut(two, one, at)])
-  );
+    rest.flatMap((two) => [cut(one, two, 0), cut(two, one, 0)])
+  ).map((one) => ({ ...one, when }));
   const joined = [2500, 3000, 3500].map((at) => fault("add", { at, node: 3, forMs: 0 }));
   return [...joined, fault("slowNetwork", { at: 2500, node: 0, forMs: 6000 }), ...apart];
 }

@@ -1,11 +1,12 @@
-/** Injected bugs in the forced failover, and the faults that expose them. */
+/** Injected bugs in the forced failover and other ways out of an outage, and the faults that expose them. */
 import type { Message } from "../../raft/message.ts";
 import { wasEvicted } from "../../raft/quorum.ts";
 import { type Core, realCore } from "./core.ts";
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./injected.ts";
-import { withState } from "./injected_core.ts";
+import { onMessage, withEvents, withState } from "./injected_core.ts";
+import { predictionRun } from "./prediction.ts";
 import { threeVoters } from "./shape.ts";
 
 export const plantedGivenUp: readonly PlantedBug[] = [
@@ -29,6 +30,30 @@ export const plantedGivenUp: readonly PlantedBug[] = [
     foundBy: ["liveness", "oneAcknowledger", "oneLeaderATerm", "acknowledgedIsKept"],
     seedsMax: 100,
   },
+  {
+    name: "a leader without replicas refuses to continue alone",
+    plant: {
+      ...predictionRun(0, "none"),
+      shape: { ...threeVoters, witness: 2 },
+      core: withEvents((event, state) => {
+        const forced = event.kind === "received" && event.envelope.message.kind === "override";
+        const led = state.role === "leader" || state.role === "follower" && state.leader !== null;
+        return forced && led ? { kind: "tick", at: event.at } : event;
+      }),
+    },
+    foundBy: ["predicted"],
+    seedsMax: 20,
+  },
+  {
+    name: "a replica with a failed applier never follows the next primary",
+    plant: {
+      ...predictionRun(0, "applierFailed"),
+      shape: threeVoters,
+      core: onMessage("heartbeat", ({ forHeld: _, ...heartbeat }) => heartbeat),
+    },
+    foundBy: ["predicted"],
+    seedsMax: 20,
+  },
 ];
 
 /**
@@ -48,7 +73,9 @@ function halfHeardLeader(dice: Random): readonly Fault[] {
     }))
   );
   const when = { at: at + 2000, on, count: 1 };
-  return [...apart, { kind: "giveUp", when, node: 4, other: 0, forMs: 0 }];
+  // The majority must not learn of the forced list from the second node.
+  const later = apart.filter(({ node }) => node === 4).map((cut) => ({ ...cut, node: 3, when }));
+  return [...apart, ...later, { kind: "giveUp", when, node: 4, other: 0, forMs: 0 }];
 }
 
 /** Drops every message that would tell a node of its eviction. */

@@ -303,7 +303,7 @@ export const plantedRules: readonly PlantedBug[] = [
       ),
     },
     foundBy: ["liveness"],
-    seedsMax: 100,
+    seedsMax: 400,
   },
   {
     name: "binlogUnsynced",

@@ -17,10 +17,10 @@ export function lateVotes(dice: Random): readonly Fault[] {
   return [...late, ...silences];
 }
 
-/** Leaders' agents die. The others see refused connections and elect at once. */
+/** Leaders' agents and servers die. The others see refused connections and elect at once. */
 export function deadAgents(dice: Random): readonly Fault[] {
   return [2500, 4500, 6500, 8500].map((at) =>
-    fault("agentCrash", { at: at + dice.between(0, 500), node: "leader", forMs: 1500 })
+    fault("bothCrash", { at: at + dice.between(0, 500), node: "leader", forMs: 1500 })
   );
 }
 

@@ -193,7 +193,7 @@ export class Replication {
   }
 
   #apply(replica: FakeServer): void {
-    if (!replica.applierRunning) return;
+    if (!replica.applierRunning || replica.applierFails) return;
     const end = Math.min(replica.applied + appliedAtOnceMax, replica.relay.length);
     for (; replica.applied < end; replica.applied++) {
       const transaction = replica.relay[replica.applied];

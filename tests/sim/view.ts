@@ -6,6 +6,8 @@ import { heldBy, incarnationOf } from "./procedures.ts";
 
 export const mysqlPort = 3306;
 
+const applierFailed = { name: "applier_failed", because: "error 1032" } as const;
+
 /** Hosts are named by letters: 0 is `a`. */
 export function nameOf(index: number): string {
   return String.fromCharCode("a".charCodeAt(0) + index);
@@ -27,7 +29,7 @@ export function viewOf(
     writable: server.alive && !server.superReadOnly && !server.readOnly,
     waitsFor: server.alive && server.semiSync.on ? server.semiSync.k : 0,
     unmanagedAcknowledger: server.unmanagedAcknowledger,
-    unfit: server.alive ? null : "the server is dead",
+    unfit: !server.alive ? "the server is dead" : server.applierFailed ? applierFailed : null,
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     logEnd: server.alive ? String(server.binlog.length) : null,
     // The model uses the end of the binary log at the time when the receiver started.
@@ -67,7 +69,8 @@ export function sameView(left: ServerView, right: ServerView): boolean {
     left.receivingFrom === right.receivingFrom && left.inStep === right.inStep &&
     left.origin === right.origin && left.incarnation?.process === right.incarnation?.process &&
     left.incarnation?.boot === right.incarnation?.boot &&
-    left.waitsFor === right.waitsFor && left.hostRestartForgets === right.hostRestartForgets &&
+    left.acknowledged === right.acknowledged && left.waitsFor === right.waitsFor &&
+    left.hostRestartForgets === right.hostRestartForgets &&
     left.relayLog?.name === right.relayLog?.name && left.relayLog?.file === right.relayLog?.file &&
     left.relayLogLost === right.relayLogLost;
 }

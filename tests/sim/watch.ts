@@ -4,7 +4,7 @@
  */
 import type { Following } from "../../raft/effect.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { EMPTY_POSITION, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
+import { EMPTY_POSITION, type Position, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
 import { accountOf, follow, type Site, statement, type Wanted } from "./procedures.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { sameView, viewOf } from "./view.ts";
@@ -21,6 +21,7 @@ export interface Watched {
   readonly leads: () => number | null;
   readonly following: () => Following | null;
   readonly mayForget: () => boolean;
+  readonly replacesRelayLog: () => boolean;
   readonly work: () => Work | null;
   readonly site: () => Site;
 }
@@ -34,6 +35,8 @@ export class Watch {
   #blockedSince = Infinity;
   #hungSince = Infinity;
   #unfitUntil = -Infinity;
+  /** The GTID set at which a replica with a failed applier stopped acknowledging. */
+  #quietAt: Position | null = null;
 
   constructor(world: Surroundings, agent: Watched) {
     this.#world = world;
@@ -43,6 +46,7 @@ export class Watch {
   /** The agent died, so its next process starts without a poll. */
   forget(): void {
     this.#view = UNSEEN_SERVER;
+    this.#quietAt = null;
   }
 
   /** Makes the node temporarily ineligible after no replica could replicate from it. */
@@ -66,7 +70,7 @@ export class Watch {
     if (server.hung && !hung) return;
     const seen = viewOf(server, { flaws, blocked, hung });
     const unfit = clock.now < this.#unfitUntil ? "nobody could replicate from it" : seen.unfit;
-    const view = { ...seen, unfit };
+    const view = { ...seen, unfit, ...this.#acknowledged(seen) };
     if (!sameView(view, this.#view) || clock.now - this.#viewSentAt >= quietMs) {
       this.#view = view;
       this.#viewSentAt = clock.now;
@@ -76,6 +80,15 @@ export class Watch {
     }
     if (blocked && this.#agent.leads() !== null && !flaws.neverNudges) this.#nudge();
     this.keepFollowing();
+  }
+
+  /** As agent/node/held_replica.ts reports it. */
+  #acknowledged({ held }: ServerView): Pick<ServerView, "acknowledged"> {
+    const { server } = this.#world.site;
+    const quiet = server.applierFailed && !server.acknowledges &&
+      !this.#agent.following()?.acknowledge;
+    this.#quietAt = quiet ? this.#quietAt ?? held : null;
+    return this.#quietAt === null ? {} : { acknowledged: this.#quietAt };
   }
 
   /** A lost acknowledgement is never resent, so a no-op commit releases the waiting ones. */
@@ -100,6 +113,11 @@ export class Watch {
     const { server } = this.#world.site;
     if (work === null || work.busy || !server.alive || this.#world.config.witness) return;
     const wanted = this.#wanted();
+    if (server.applierFailed && wanted?.source !== server.receiver.source) {
+      this.#world.site.replication.stopReceiver(server);
+      if (!this.#agent.replacesRelayLog()) return;
+      server.emptyRelayLog();
+    }
     const kept = wanted === null
       ? !server.receiver.running
       : server.receiver.running && server.receiver.source === wanted.source &&

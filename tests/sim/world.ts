@@ -69,6 +69,8 @@ export interface RunOptions {
   readonly unmanagedAcknowledger?: boolean;
   /** From this time the primary must stay. Only the faults lose messages. */
   readonly stableFromMs?: number;
+  /** Continues the run once the cluster has recovered from its faults. */
+  readonly afterRecovery?: (cluster: GivenUpWorld) => void;
   /** Replaces the drawn faults, for shrinking. */
   readonly faults?: readonly Fault[];
   readonly trace?: (line: string) => void;
@@ -128,6 +130,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     const founded = agents.some((agent) => agent.disk.membership !== null);
     // Operators who name different nodes may block each other's bootstrap.
     if (founded || !world.contested) untilAlive(clock, lives);
+    options.afterRecovery?.(world);
   } catch (error) {
     violation = broken(error);
   }

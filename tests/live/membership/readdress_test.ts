@@ -57,6 +57,16 @@ await testWithHosts("cluster readdress gives members new addresses", async (test
     await writesAgain();
   });
 
+  await test.step("all hosts during a pause, while the primary is writable", async () => {
+    await cluster.nodes[0]?.xenonOk("cluster", "pause");
+    const changes: string[] = [];
+    for (const node of cluster.nodes) await node.stopAgent("SIGTERM");
+    for (const node of cluster.nodes) changes.push(await move(node));
+    for (const node of cluster.nodes) await readdress(node, changes.join());
+    await writesAgain();
+    await cluster.nodes[0]?.xenonOk("cluster", "resume");
+  });
+
   await test.step("all hosts at once, after their agents have failed to start", async () => {
     for (const node of cluster.nodes) node.signalAgent("SIGKILL");
     const changes: string[] = [];

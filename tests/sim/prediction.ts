@@ -1,0 +1,154 @@
+/**
+ * Checks `xenon why` against the outcome: one more host is lost, writes must do what status predicted,
+ * and the advised command must restore them. The prediction and the advice are the product's own.
+ */
+import { clusterAdvice } from "../../agent/cluster/explain_cluster.ts";
+import { type Gathered, newestOf, type NodeAnswer } from "../../agent/cluster/gather.ts";
+import { nextLosses } from "../../agent/cluster/next_loss.ts";
+import { assessCluster } from "../../agent/cluster/verdict.ts";
+import { Counters } from "../../agent/status/counters.ts";
+import { snapshot } from "../../agent/status/snapshot.ts";
+import { freshMemory } from "../../agent/state/store.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { followerFacts, followerWith } from "../fakes/mysql_server.ts";
+import type { SimAgent } from "./agent.ts";
+import { Violation } from "./checkers.ts";
+import type { FakeServer } from "./fake_mysql.ts";
+import { GivenUp, type GivenUpWorld } from "./forced_quorum.ts";
+import { nameOf } from "./view.ts";
+import type { RunOptions } from "./world.ts";
+
+/** What is wrong with one replica before the prediction. */
+export const impairments = ["none", "applierFailed", "hostLost"] as const;
+export type Impairment = typeof impairments[number];
+
+/** Enough for several elections, and for the grace period of a leader without a quorum. */
+const settleMs = 7_000;
+
+/** `lost` selects the voter that fails. Each checked prediction is added to `predictions`. */
+export function predictionRun(
+  lost: number,
+  impairment: Impairment,
+  predictions = new Set<string>(),
+): RunOptions {
+  return {
+    givesUp: false,
+    afterRecovery(cluster) {
+      impair(cluster, impairment);
+      if (!writesAfterSettling(cluster)) return;
+      const losses = nextLosses(gather(cluster));
+      const loss = losses[lost % losses.length];
+      if (loss === undefined || losses.length === 1) return;
+      cluster.hosts.lose(indexOf(cluster, loss.node));
+      const writes = writesAfterSettling(cluster);
+      if (writes !== ["writes_go_on", "another_leads"].includes(loss.then)) {
+        const { sentence } = assessCluster(gather(cluster));
+        throw new Violation("predicted", `${loss.then} without ${loss.node}, but: ${sentence}`);
+      }
+      predictions.add(loss.then);
+      if (!writes) followAdvice(cluster);
+    },
+  };
+}
+
+function impair({ agents, servers, hosts }: GivenUpWorld, impairment: Impairment): void {
+  const replica = servers.find(({ index }) => agents[index]?.state?.following?.acknowledge);
+  if (replica === undefined) return;
+  if (impairment === "applierFailed") replica.applierFails = true;
+  if (impairment === "hostLost") hosts.lose(replica.index);
+}
+
+function writesAfterSettling({ clock, checkers }: GivenUpWorld): boolean {
+  clock.run(clock.now + settleMs);
+  return clock.now - checkers.lastAcknowledgedAt < 1_500;
+}
+
+/** Repairs appliers and forces failovers as advised. One remedy may reveal the need for another. */
+function followAdvice(cluster: GivenUpWorld): void {
+  for (let round = 0; round < 3; round++) {
+    const seen = gather(cluster);
+    for (const { node, name, fix } of clusterAdvice(seen, assessCluster(seen))) {
+      const index = indexOf(cluster, node);
+      // The remedy is a change of the configuration, which is not modeled.
+      if (name === "successor_awaited") return;
+      if (name === "applier_failed") (cluster.servers[index] as FakeServer).applierFails = false;
+      if (!fix?.startsWith("xenon cluster failover")) continue;
+      const command = new GivenUp(cluster, []);
+      cluster.hosts.startServers();
+      // The command names a survivor with more data, if there is one.
+      cluster.clock.after(500, () =>
+        command.report(index, (better) => {
+          if (better !== null && better !== index) command.report(better, () => {});
+        }));
+    }
+    if (writesAfterSettling(cluster)) return;
+  }
+  throw new Violation(
+    "predicted",
+    `no advice restores writes: ${assessCluster(gather(cluster)).sentence}`,
+  );
+}
+
+function indexOf({ agents }: GivenUpWorld, id: string): number {
+  return agents.findIndex(({ index }) => nameOf(index) === id);
+}
+
+function gather({ agents, servers }: GivenUpWorld): Gathered {
+  const all = agents.map((agent) => answerOf(agent, servers[agent.index] as FakeServer));
+  const view = newestOf(all.toSorted((one, other) => epochOf(other) - epochOf(one)));
+  return { nodes: all.filter(({ id }) => view.members.includes(id)), view };
+}
+
+function epochOf(node: NodeAnswer): number {
+  return node.kind === "answered" ? node.status.epoch : 0;
+}
+
+function answerOf(agent: SimAgent, server: FakeServer): NodeAnswer {
+  const { config, state } = agent;
+  if (state === null) return { kind: "missing", id: config.id, because: "its host is down" };
+  const status = snapshot({
+    config,
+    state,
+    facts: server.alive && !config.witness ? factsOf(server) : null,
+    factsAgeMs: 0,
+    now: agent.localNow(),
+    mysqlEndpoint: "",
+    serverRuns: server.alive,
+    serverIsRestarting: false,
+    monitor: true,
+    notes: [],
+    troubles: [],
+    memory: freshMemory,
+    jobs: { word: "NONE", lastError: "", lastBackup: null, apart: null, holds: null },
+    uptimeSeconds: 0,
+    stateUptimeSeconds: 0,
+    agentVersion: "",
+    settings: [],
+    away: null,
+    cooldown: null,
+    counters: new Counters().current,
+  });
+  return { kind: "answered", id: config.id, status };
+}
+
+/** Without GTID sets, whose simulated form status cannot parse. */
+function factsOf(server: FakeServer): ServerFacts {
+  const { readOnly, superReadOnly, semiSync: { on, k }, downstream, acknowledges } = server;
+  const clients = [...downstream].filter((connection) => connection.acknowledges).length;
+  return followerWith({
+    readOnly,
+    superReadOnly,
+    semiSyncSource: {
+      ...followerFacts.semiSyncSource,
+      enabled: on,
+      status: on,
+      waitForCount: k,
+      clients,
+    },
+    semiSyncReplica: { ...followerFacts.semiSyncReplica, enabled: acknowledges },
+    replication: {
+      receiver: server.upstream === null ? "stopped" : "running",
+      applier: server.applierFailed ? "stopped" : "running",
+    },
+  });
+}
