@@ -66,6 +66,8 @@ export interface LocalNode {
   readonly executed: string;
   /** A message if this node has the only copy of data that its binary log cannot restore. */
   readonly onlyCopy: string | null;
+  /** After a reset of its GTID history, the primary may lack any of its transactions. */
+  readonly reusedGtids?: boolean;
   readonly sentence: string;
 }
 

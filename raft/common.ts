@@ -56,6 +56,7 @@ export function commonOf(state: State): Common {
     succession: state.succession,
     gone: state.gone,
     leaderHeardAt: state.leaderHeardAt,
+    primaryHeardAt: state.primaryHeardAt,
     pendingRequest: state.pendingRequest,
     why: state.why,
     dateAhead: state.dateAhead,

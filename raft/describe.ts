@@ -37,7 +37,7 @@ export function describe(config: Config, state: State): string {
       }
       if (state.invalid !== null) {
         const unfit = ineligibleReason(config, state);
-        if (unfit?.name === "acknowledged_only_here") {
+        if (unfit?.name === "acknowledged_only_here" || unfit?.name === "gtids_reset") {
           return `Not following ${state.leader?.id ?? "a leader"}: ${reasonMessage(unfit)}`;
         }
         return `Not following ${state.leader?.id ?? "a leader"}: ${unfollowable(state.invalid)}; ` +

@@ -2,7 +2,7 @@
  * Whether this node can become the leader. Checked before each election, and reported in every
  * heartbeat reply so that the leader does not switch over to an ineligible node.
  */
-import type { Common, State, Unfollowable } from "./state.ts";
+import { type Common, hasReusedGtids, type State, type Unfollowable } from "./state.ts";
 import type { Config, Durable, ServerView } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { acknowledgedPart, committedLacking } from "./committed.ts";
@@ -25,6 +25,7 @@ export function campaignRefusal(config: Config, state: State): Reason | null {
   if (noVote !== null) return noVote;
   const excluded = excludedByOperator(config, durable);
   if (excluded !== null) return excluded;
+  if (hasReusedGtids(durable)) return { name: "gtids_reset" };
   const { health, unfit } = server;
   if (memberOf(durable.membership, config.id)?.kind !== "voter") return { name: "member_leaving" };
   if (durable.founding !== null) return { name: "founding_unfinished" };
@@ -53,6 +54,7 @@ export function ineligibleReason(
   const { durable, server, invalid } = state;
   const excluded = excludedByOperator(config, durable);
   if (excluded !== null) return excluded;
+  if (hasReusedGtids(durable)) return { name: "gtids_reset" };
   if (invalid !== undefined && invalid !== null) {
     const transactions = acknowledgedPart(config, durable, invalid.set);
     if (invalid.kind === "extra" && transactions !== EMPTY_POSITION) {

@@ -4,7 +4,13 @@
  */
 import type { Effect } from "./effect.ts";
 import type { Heartbeat } from "./message.ts";
-import type { Ballot, Common, Follower, Unfollowable } from "./state.ts";
+import {
+  type Ballot,
+  type Common,
+  type Follower,
+  hasReusedGtids,
+  type Unfollowable,
+} from "./state.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { isAdoptedTerm } from "./adoption.ts";
@@ -54,6 +60,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     electionAt,
     durable,
     leaderHeardAt: at,
+    primaryHeardAt: heartbeat.opened ? at : state.primaryHeardAt,
     awaitsLeaderUntil: -Infinity,
     second: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
     leader: {
@@ -141,6 +148,7 @@ function unfollowableBy(
   by: { readonly held: Position; readonly heartbeat: Heartbeat },
 ): Unfollowable | null {
   const { held, heartbeat } = by;
+  if (hasReusedGtids(state.durable)) return { kind: "extra", set: held };
   const { base, loaded, membership } = heartbeat;
   const extra = extraTransactions(config, held, { base, loaded, cluster: membership.cluster });
   if (extra !== EMPTY_POSITION) return { kind: "extra", set: extra };

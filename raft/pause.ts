@@ -119,7 +119,7 @@ export function sincePause(config: Config, state: Common, at: Millis): Millis | 
   if (pause === null || lastLeader?.id === config.id) return null;
   const endedAt = pause.until - state.dateAhead;
   // The last long renewal may have come just before the end of the pause, and a heartbeat just
-  // after.
-  if (state.leaderHeardAt !== null && state.leaderHeardAt >= endedAt + config.leaseMs) return null;
+  // after. A leader in its promotion does not count: it may still have been waiting for that lease.
+  if (state.primaryHeardAt >= endedAt + config.leaseMs) return null;
   return Math.max(0, at - endedAt);
 }

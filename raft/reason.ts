@@ -36,6 +36,7 @@ export const fixedMessages = {
   vote_interrupted: "the state of MySQL changed during the election",
   replicas_unconnected: "too few voters can replicate from the primary",
   server_closing: "MySQL is still being fenced",
+  gtids_reset: "its binary logs and GTID history were reset while it was the primary",
   leader_awaited:
     "contact with the other voters has just returned, so the leader may still be running",
   agent_returns: "the agent has restarted and is checking whether MySQL is still the primary",

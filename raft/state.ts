@@ -46,6 +46,8 @@ export interface Common {
    * When a leader was last heard or this node was elected; null if never. Kept across role changes.
    */
   readonly leaderHeardAt: Millis | null;
+  /** When a leader that had completed its promotion was last heard. */
+  readonly primaryHeardAt: Millis;
   /** The unanswered request from an operator or a stop signal. */
   readonly pendingRequest: PendingRequest | null;
   /** The latest reason that blocks the node; part of its status message. */
@@ -253,4 +255,9 @@ export function hasMarker({ stage }: Pick<Leader, "stage">): boolean {
  */
 export function isManaged({ membership, founding, term }: Durable): boolean {
   return membership !== null && (founding === null || term > 0);
+}
+
+/** Whether the server's GTIDs may name other transactions than on the other members. */
+export function hasReusedGtids({ resetOrigin, origin }: Durable): boolean {
+  return resetOrigin !== undefined && resetOrigin === origin;
 }

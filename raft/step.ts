@@ -12,6 +12,7 @@ import { candidateFrozen, candidateTick, yieldToRival } from "./candidate.ts";
 import { checkState } from "./check.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower } from "./common.ts";
 import { followerTick, onLeaderGone } from "./follower.ts";
+import { onGtidReset } from "./gtid_reset.ts";
 import { leaveDemoted } from "./transfer.ts";
 import { unreachable } from "./invariant.ts";
 import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
@@ -56,6 +57,7 @@ export function start(
     succession: null,
     gone: {},
     leaderHeardAt: null,
+    primaryHeardAt: -Infinity,
     pendingRequest: null,
     why: null,
     dateAhead: begin.date - begin.at,
@@ -166,6 +168,8 @@ function roleTick(config: Config, state: State, at: Millis): Step {
 
 /** Handles a poll: detects restarts, and fences a writable server on any node but the leader. */
 function serverSeen(config: Config, state: State, event: Event & { kind: "server" }): Step {
+  const reset = onGtidReset(config, state, event);
+  if (reset !== null) return reset;
   if (state.role === "leader") return leaderServer(config, state, event);
   if (state.role === "fencing" && state.lookBy !== null) return onResumed(config, state, event);
   const { view, at } = event;

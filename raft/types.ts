@@ -302,6 +302,8 @@ export interface Durable {
    * The server_uuid that `promised` refers to. A different one means that the data was replaced.
    */
   readonly origin: string;
+  /** The server_uuid of a primary whose GTID history was reset; see gtid_reset.ts. */
+  readonly resetOrigin?: string;
   /** The bootstrap for which this new node is reserved. */
   readonly founding: Bootstrap | null;
 }

@@ -4,7 +4,7 @@
  */
 import type { Effect } from "./effect.ts";
 import type { Envelope, PreVote, Vote } from "./message.ts";
-import type { Ballot, Follower, State } from "./state.ts";
+import { type Ballot, type Follower, hasReusedGtids, type State } from "./state.ts";
 import type { Config, Durable, Membership, Millis, NodeId, Position } from "./types.ts";
 import { campaign } from "./candidate.ts";
 import {
@@ -249,7 +249,8 @@ function grant(
   const effects: Effect[] = [persisting(durable), { kind: "reply", request, message }];
   // A candidate's errant or diverged transactions must not spread before it has won.
   const suspect = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
-  const early = !diverged && !suspect && config.positions.contains(vote.held, held);
+  const early = !diverged && !hasReusedGtids(durable) && !suspect &&
+    config.positions.contains(vote.held, held);
   if (config.witness || !early) return [voted, effects];
   // Connect now, so that the winner does not have to wait for its first acknowledgement.
   const [pointed, more] = pointAt(config, voted, { source: vote.source, term: vote.term });

@@ -7,7 +7,7 @@ import { acknowledgedPart } from "../../raft/committed.ts";
 import { answering } from "../../raft/describe.ts";
 import { gapToOthers } from "../../raft/followable.ts";
 import { memberOf } from "../../raft/quorum.ts";
-import type { Leader, State } from "../../raft/state.ts";
+import { hasReusedGtids, type Leader, type State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Position } from "../../raft/types.ts";
 import { position } from "../positions.ts";
 import type { Finding } from "./registry.ts";
@@ -16,6 +16,13 @@ import { remedies } from "./remedies.ts";
 /** The leader checks its replicas, and a diverged node itself. `purged` is the local gtid_purged. */
 export function* checkData(config: Config, state: State, purged: string): Iterable<Finding> {
   if (state.role === "leader") return yield* checkReplicas(config, state);
+  if (hasReusedGtids(state.durable)) {
+    const sentence = "writes since the reset of its GTID history may exist ONLY ON THIS SERVER, " +
+      "because replicas skip reused GTIDs";
+    const fix = 'run "xenon mysql rebuildme --force", which saves them to files, then apply the ' +
+      "missing ones to the primary as new transactions";
+    return yield { name: "only_copy", sentence, fix };
+  }
   if (state.role !== "follower" || state.invalid?.kind !== "extra") return;
   const { positions } = config;
   const { set } = state.invalid;

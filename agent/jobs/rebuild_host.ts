@@ -68,6 +68,7 @@ function localOf(status: NodeStatus, inStep: boolean): LocalNode {
     held: alive ? held() : null,
     executed: mysql.executed,
     onlyCopy: status.troubles.find(({ name }) => name === "only_copy")?.sentence ?? null,
+    reusedGtids: status.unfit?.reasons.some(({ name }) => name === "gtids_reset") ?? false,
     sentence: status.sentence,
   };
 }

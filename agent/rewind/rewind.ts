@@ -15,7 +15,7 @@ import { acknowledgedPart } from "../../raft/committed.ts";
 import type { Event } from "../../raft/event.ts";
 import { extraTransactions } from "../../raft/heartbeat.ts";
 import { otherVoters, quorum } from "../../raft/quorum.ts";
-import type { KnownLeader, State } from "../../raft/state.ts";
+import { hasReusedGtids, type KnownLeader, type State } from "../../raft/state.ts";
 import type { Config, Position } from "../../raft/types.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
 import { position } from "../positions.ts";
@@ -117,6 +117,7 @@ export function mayStart(config: Config, state: State, seen: Others & Waited): M
   if (membership === null || lastLeader?.id !== config.id) return "start";
   // After a forced failover, the later leader may lack transactions that clients saw committed.
   if (lastLeader.term < (membership.override?.term ?? 0)) return "start";
+  if (hasReusedGtids(state.durable)) return "start";
   const { k, q } = quorum(membership);
   // Without semi-sync there are no unacknowledged transactions.
   if (k === 0) return "start";

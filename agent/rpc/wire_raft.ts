@@ -58,6 +58,7 @@ export const durableSchema = v.object({
   forgets: v.optional(forgetsSchema, { process: null, host: null }),
   relayLog: v.optional(v.nullable(v.object({ name: stored, file: count })), null),
   origin: stored,
+  resetOrigin: v.exactOptional(stored),
   founding: v.nullable(foundingSchema),
 });
 

@@ -179,6 +179,7 @@ export function copyRequestOf(checkpoint: RebuildCheckpoint, limits: CopyLimits)
  */
 function errantTransactions(local: LocalNode, survey: Survey): GtidSet | null {
   if (local.held === null || survey.leader === null) return null;
+  if (local.reusedGtids) return parse(local.held);
   return subtract(parse(local.held), parse(survey.leader.executed));
 }
 
@@ -293,7 +294,7 @@ function initialCheckpoint(
     ...named,
     ran: local.running,
     // Data that could not be checked for errant transactions is never deleted.
-    keepOld: keepOld || (extra === null && found.holdsData),
+    keepOld: keepOld || local.reusedGtids === true || (extra === null && found.holdsData),
     member: survey.member,
     gtids: null,
   };

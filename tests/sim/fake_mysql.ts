@@ -206,6 +206,17 @@ export class FakeServer {
     for (const session of this.sessions) if (session.phase === "blocked") this.commit(session);
   }
 
+  /** RESET BINARY LOGS AND GTIDS, while no commit waits. */
+  resetGtids(): void {
+    this.#acknowledged.clear();
+    this.binlog = [];
+    this.committed = 0;
+    this.relay = [];
+    this.applied = 0;
+    this.executed = new TransactionSet();
+    this.held = new TransactionSet();
+  }
+
   get applierFailed(): boolean {
     return this.applierFails && this.applied < this.relay.length;
   }

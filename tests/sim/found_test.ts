@@ -93,6 +93,10 @@ for (const [seed, story, options] of all) {
   });
 }
 
+Deno.test("seed 11075: an unfinished promotion ended the wait for the long lease of a pause", () => {
+  assert.equal(run(11_075).violation, null);
+});
+
 for (const seed of [2063, 7663, 9820]) {
   Deno.test(`seed ${seed}: a replica kept rewound transactions and refused every vote`, () => {
     assert.equal(run(seed, {}).violation, null);

@@ -6,6 +6,7 @@ import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./injected.ts";
 import { onMessage, withEvents, withState } from "./injected_core.ts";
+import { gtidResetRun } from "./gtid_reset.ts";
 import { predictionRun } from "./prediction.ts";
 import { threeVoters } from "./shape.ts";
 
@@ -52,6 +53,19 @@ export const plantedGivenUp: readonly PlantedBug[] = [
       core: onMessage("heartbeat", ({ forHeld: _, ...heartbeat }) => heartbeat),
     },
     foundBy: ["predicted"],
+    seedsMax: 20,
+  },
+  {
+    name: "a reset of the primary's GTID history goes unnoticed",
+    plant: {
+      ...gtidResetRun,
+      core: withState((state, event) =>
+        state.role === "leader" && event.kind === "server"
+          ? { ...state, server: event.view }
+          : state
+      ),
+    },
+    foundBy: ["numberedOnce"],
     seedsMax: 20,
   },
 ];
