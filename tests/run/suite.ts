@@ -22,7 +22,9 @@ export const suites = ["test", "test-integration", "test-all"] as const;
 export type Suite = typeof suites[number];
 
 /** The live files of `make test`. They need only MySQL and the built executable. */
-export const essential: readonly string[] = ["install/single_file"].map(livePath);
+export const essential: readonly string[] = ["failover/lifecycle", "install/single_file"].map(
+  livePath,
+);
 
 /** The files of `make test-integration`, longest first. */
 export const integration: readonly string[] = [
@@ -52,6 +54,15 @@ export const integration: readonly string[] = [
   "security/agent_locked_out",
   "support/safety",
 ].map(livePath);
+
+/** The longest jobs start first, so that none of them runs alone at the end. */
+const startOrder = [
+  "tests/static_test.ts",
+  ...essential,
+  "unit-tests",
+  "tests/sim/sim_test.ts",
+  ...integration,
+];
 
 /** It tests the simulator itself, and takes minutes. */
 const injectedBugs = "tests/sim/injected_test.ts";
@@ -117,8 +128,10 @@ export function select(
     const groups = Map.groupBy(chosen.filter((path) => partOf(path) === part), jobNameOf);
     return [...groups].map(([name, paths]) => ({ name, part, paths }));
   });
-  if (suite === "test-integration") {
-    jobs.sort((left, right) => integration.indexOf(left.name) - integration.indexOf(right.name));
+  if (suite !== "test-all") {
+    const rank = ({ name }: Job) =>
+      startOrder.includes(name) ? startOrder.indexOf(name) : startOrder.length;
+    jobs.sort((left, right) => rank(left) - rank(right));
   }
   return [...jobs, ...new Set(named).values().map(jobOf)];
 }
