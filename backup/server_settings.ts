@@ -3,11 +3,14 @@
  * unencrypted with each backup and segment, so only values that cannot be secrets are read.
  */
 import * as v from "valibot";
+import { has } from "../mysql/capabilities.ts";
+import { parseVersion, type Version } from "../mysql/version.ts";
+import type { ServerVariables } from "../mysql/server/server_variables.ts";
 import { type Row, text } from "../mysql/sql/rows.ts";
 import { readSystemTimeZone } from "./system_time_zone.ts";
 
 /** A name that a MySQL series lacks is ignored. */
-export const replayVariables: readonly string[] = [
+const replayVariables: readonly string[] = [
   // Full-text indexes
   "ft_max_word_len",
   "ft_min_word_len",
@@ -19,8 +22,6 @@ export const replayVariables: readonly string[] = [
   "innodb_ft_user_stopword_table",
   "ngram_token_size",
   // Table definitions
-  "character_set_server",
-  "collation_server",
   "default_storage_engine",
   "explicit_defaults_for_timestamp",
   "innodb_default_row_format",
@@ -37,7 +38,6 @@ export const replayVariables: readonly string[] = [
   "time_zone",
   // Account statements
   "automatic_sp_privileges",
-  "default_authentication_plugin",
   "partial_revokes",
 ];
 
@@ -50,7 +50,7 @@ export const serverSettingsSchema = v.object({
   persisted: v.record(variableName, v.nullable(v.string())),
   /** The libraries of the plugins that a statement can name. */
   plugins: v.array(v.pipe(v.string(), v.regex(libraryName))),
-  /** From `readSystemTimeZone`. */
+  /** From `readSystemTimeZone`; empty if unknown. */
   systemTimeZone: v.string(),
 });
 
@@ -66,39 +66,45 @@ export interface ObservedSettings {
 
 type Query = (sql: string) => Promise<readonly Row[]>;
 
-const names = replayVariables.map((name) => `'${name}'`).join(", ");
+/** Each query returns names and values. Null if the version has no such table. */
+export function settingsQueries(version: Version) {
+  const names = replayVariables.map((name) => `'${name}'`).join(", ");
+  return {
+    variables: `SHOW GLOBAL VARIABLES WHERE Variable_name IN (${names})`,
+    persisted: has(version, "SET PERSIST")
+      ? "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.persisted_variables"
+      : null,
+    setAt: has(version, "the table variables_info")
+      ? "SELECT VARIABLE_NAME, UNIX_TIMESTAMP(SET_TIME) * 1000 FROM performance_schema.variables_info " +
+        `WHERE VARIABLE_SOURCE = 'DYNAMIC' AND VARIABLE_NAME IN (${names})`
+      : null,
+    plugins: "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS " +
+      "WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_TYPE IN ('AUTHENTICATION', 'FTPARSER')",
+  };
+}
 
 /** `earlier` is a result from the same server process, whose start time and system time zone cannot have changed. */
 export async function observeSettings(
   query: Query,
   earlier?: ObservedSettings,
 ): Promise<ObservedSettings> {
-  const pairs = async (sql: string) =>
-    (await query(sql)).map((row) => [text(row, "Variable_name"), text(row, "Value", "")] as const);
-  const { persisted_globals_load: canPersist, ...variables } = Object.fromEntries(
-    await pairs(
-      `SHOW GLOBAL VARIABLES WHERE Variable_name IN (${names}, 'persisted_globals_load')`,
-    ),
-  );
-  const persisted = canPersist !== "ON" ? [] : await pairs(
-    "SELECT VARIABLE_NAME AS Variable_name, VARIABLE_VALUE AS Value " +
-      "FROM performance_schema.persisted_variables",
-  );
-  const setAt = canPersist === undefined ? [] : await pairs(
-    "SELECT VARIABLE_NAME AS Variable_name, UNIX_TIMESTAMP(SET_TIME) * 1000 AS Value FROM " +
-      `performance_schema.variables_info WHERE VARIABLE_SOURCE = 'DYNAMIC' AND VARIABLE_NAME IN (${names})`,
-  );
-  const plugins = await query(
-    "SELECT DISTINCT PLUGIN_LIBRARY AS file FROM information_schema.PLUGINS " +
-      "WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_TYPE IN ('AUTHENTICATION', 'FTPARSER') ORDER BY 1",
-  );
+  const read = parseVersion(text((await query("SELECT VERSION() AS version"))[0] ?? {}, "version"));
+  if (!read.ok) throw new Error(read.because);
+  const queries = settingsQueries(read.version);
+  const pairs = async (sql: string | null) =>
+    (sql === null ? [] : await query(sql)).map((row) =>
+      Object.keys(row).map((column) => text(row, column, "")) as [string, string]
+    );
+  const variables = Object.fromEntries(await pairs(queries.variables));
+  const [persisted, setAt] = [await pairs(queries.persisted), await pairs(queries.setAt)];
+  const libraries = new Set((await pairs(queries.plugins)).map(([, file]) => file));
   return {
     settings: {
       variables,
       persisted: Object.fromEntries(
         persisted.map(([name, value]) => [name, mayBeSecret(name, value) ? null : value]),
       ),
-      plugins: plugins.map((row) => text(row, "file", "")).filter((file) => libraryName.test(file)),
+      plugins: [...libraries].filter((file) => libraryName.test(file)).sort(),
       systemTimeZone: earlier?.settings.systemTimeZone ?? await readSystemTimeZone(query),
     },
     startedAt: earlier?.startedAt ?? await readStartTime(query),
@@ -114,7 +120,8 @@ async function readStartTime(query: Query): Promise<number> {
 }
 
 function mayBeSecret(name: string, value: string): boolean {
-  const keywords = /^(sql_mode|transaction_isolation|optimizer_switch|binlog_row_\w+)$/;
+  const keywords =
+    /^(sql_mode|(character_set|collation)_server|transaction_isolation|optimizer_switch|binlog_row_\w+)$/;
   if (replayVariables.includes(name) || keywords.test(name)) return false;
   return /(password|pwd|secret|secret_id|token|key|pin)$/.test(name) ||
     !/^(ON|OFF|\d+(\.\d+)?)$/.test(value);
@@ -136,4 +143,31 @@ export function settingsAt(
   const { settings, setAt } = observed;
   const setLater = Object.entries(previous.variables).filter(([name]) => at < (setAt[name] ?? 0));
   return { ...settings, variables: { ...settings.variables, ...Object.fromEntries(setLater) } };
+}
+
+/** For data whose settings were not recorded. `mysqld --help` spells some of them differently from the server. */
+export function settingsOfHost(host: ServerVariables): ServerSettings {
+  const all = new Map([["time_zone", host.get("default_time_zone") ?? "SYSTEM"], ...host]);
+  const variables = [...all].filter(([name]) => replayVariables.includes(name))
+    .map(([name, value]) => [name, value.replace(/^TRUE$/, "ON").replace(/^FALSE$/, "OFF")]);
+  return {
+    variables: Object.fromEntries(variables),
+    persisted: {},
+    plugins: [],
+    systemTimeZone: "",
+  };
+}
+
+/** As options, these would prevent the start of a server that lacks the engine or the time zone tables. */
+export const setAfterStart: readonly string[] = ["default_storage_engine", "time_zone"];
+
+export function startOptions({ variables, plugins }: ServerSettings): readonly string[] {
+  const options = replayVariables.filter((name) => !setAfterStart.includes(name)).flatMap(
+    (name) => {
+      const unset = name === "ft_stopword_file" ? "(built-in)" : "";
+      const value = variables[name] ?? unset;
+      return value === unset ? [] : [`--loose-${name.replaceAll("_", "-")}=${value}`];
+    },
+  );
+  return [...options, ...plugins.map((library) => `--plugin-load-add=${library}`)];
 }

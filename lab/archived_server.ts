@@ -9,7 +9,7 @@ import { type Damage, noDamage } from "../backup/repository/catalog.ts";
 import type { Repository } from "../backup/repository/repository.ts";
 import { type ObservedSettings, observeSettings } from "../backup/server_settings.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
-import { Connection, type Row } from "../mysql/client/client.ts";
+import type { Row } from "../mysql/client/client.ts";
 import { readVariables } from "../mysql/server/server_location.ts";
 import {
   connectAsRoot,
@@ -157,12 +157,4 @@ export class ArchivedServer implements AsyncDisposable {
 
 export async function labRestoreHost(mysqld: string): Promise<RestoreHost> {
   return restoreHost(mysqld, await readVariables({ mysqld, words: ["--no-defaults"] }));
-}
-
-/** Connects to the temporary server of a restore with the option file that it printed. */
-export async function connectToRestored(clientFile: string): Promise<Connection> {
-  const text = await Deno.readTextFile(clientFile);
-  const value = (name: string) => new RegExp(`^${name}="?([^"\\n]*)`, "m").exec(text)?.[1] ?? "";
-  const login = { user: value("user"), password: value("password"), socketPath: value("socket") };
-  return await Connection.connect({ ...login, connectMs: 10_000 });
 }

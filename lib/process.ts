@@ -99,7 +99,7 @@ export function describeResult(result: ProcessResult): string {
  */
 export async function startDetached(
   command: readonly string[],
-  options: { readonly outputFile: string },
+  options: { readonly outputFile: string; readonly environment?: Readonly<Record<string, string>> },
 ): Promise<number> {
   const [program = "", ...args] = command;
   const output = openSync(options.outputFile, "a", 0o640);
@@ -107,7 +107,7 @@ export async function startDetached(
     const child = spawn(program, args, {
       detached: true,
       stdio: ["ignore", output, output],
-      env: inheritedEnvironment(),
+      env: { ...inheritedEnvironment(), ...options.environment },
     });
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", () => resolve());

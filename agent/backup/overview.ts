@@ -34,7 +34,6 @@ export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups
       ok: drill.ok,
       seconds: drill.seconds,
       message: drill.message,
-      backup: drill.backup,
     },
   };
 }

@@ -5,10 +5,14 @@ import { realDirectories } from "../../backup/files/real_directories.ts";
 import { backupsIn } from "../../backup/local/directory.ts";
 import type { BackupOptions } from "../../backup/local/request.ts";
 import { decodeManifest, manifestName } from "../../backup/local/manifest.ts";
+import { watchTables } from "../../backup/local/idle_tables.ts";
 import { takeBackup } from "../../backup/local/take_backup.ts";
 import { reservedBytes } from "../../backup/recovery/replay.ts";
+import { observeSettings } from "../../backup/server_settings.ts";
+import type { Connection } from "../../mysql/client/client.ts";
+import { recordChecksums, type ServerChecksums } from "../../mysql/verify/server_checksums.ts";
 import { type Clock, waitUnless } from "../../lib/clock.ts";
-import { contains, parse } from "../../mysql/gtid.ts";
+import { contains, parse, union } from "../../mysql/gtid.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { has } from "../../mysql/capabilities.ts";
 import type { Config } from "../config/config_shape.ts";
@@ -22,6 +26,8 @@ export interface RepositoryJobOptions {
   readonly clock: Clock;
   readonly mysqld: string;
   readonly backupOptions: () => BackupOptions;
+  /** A new connection to the local server. */
+  readonly connect: () => Promise<Connection>;
   readonly executed: () => Promise<string>;
   readonly leaderStatus: () => Promise<BackupStatus | null>;
 }
@@ -61,12 +67,8 @@ async function backUp(
     if (await runInWorker(settings, { task: "probe", params }, probe)) return exists;
     const leader = { ...options, task, history: params.history };
     // A copy that is older than the request might not close a gap in the archive.
-    let target: string | undefined;
-    await untilLeader(
-      leader,
-      "This server did not catch up with the primary",
-      async (committed) => contains(parse(await options.executed()), parse(target ??= committed)),
-    );
+    await catchUp(leader);
+    const { settings: server } = await observeSettings((sql) => query(options, sql));
     await realDirectories.removeTree(staging);
     await copy(options, task, staging);
     const path = `${staging}/${backupsIn(await realDirectories.list(staging) ?? []).at(-1)}`;
@@ -80,7 +82,7 @@ async function backUp(
     task.report("Uploading the verified copy");
     const bytes = await runInWorker(
       settings,
-      { task: "upload", params: { ...params, path } },
+      { task: "upload", params: { ...params, path, server } },
       following(task),
     );
     return bytes === null
@@ -100,6 +102,7 @@ async function copy(options: RepositoryJobOptions, task: JobTask, staging: strin
     host: local ? { ...base.host, self: "" } : base.host,
     retention: { keepCount: 0, keepDays: 0 },
     reserveBytes: reservedBytes,
+    watchTables: (tables) => watchTables((sql) => query(options, sql), local ? tables : []),
   }, {
     ...task,
     wish: { to: staging, from: local ? base.host.self : null, method: "auto" },
@@ -108,10 +111,27 @@ async function copy(options: RepositoryJobOptions, task: JobTask, staging: strin
   });
 }
 
+/** Uses a new connection, because a copy may take longer than wait_timeout. */
+async function query({ connect }: RepositoryJobOptions, sql: string) {
+  await using connection = await connect();
+  return await connection.query(sql, { deadlineMs: probeMs });
+}
+
+type JobContext = RepositoryJobOptions & { readonly task: JobTask; readonly history: number };
+
+async function catchUp(context: JobContext): Promise<void> {
+  let target: string | undefined;
+  await untilLeader(
+    context,
+    "This server did not catch up with the primary",
+    async (committed) => contains(parse(await context.executed()), parse(target ??= committed)),
+  );
+}
+
 async function untilLeader(
-  context: RepositoryJobOptions & { readonly task: JobTask; readonly history: number },
+  context: JobContext,
   failure: string,
-  isMet: (committed: string) => boolean | Promise<boolean>,
+  isMet: (committed: string, status: BackupStatus) => boolean | Promise<boolean>,
 ): Promise<void> {
   const { clock, task, leaderStatus, history } = context;
   for (const endsAt = clock.now() + leaderWaitMs; clock.now() < endsAt;) {
@@ -119,7 +139,7 @@ async function untilLeader(
     if ((status?.repository?.overview?.history.number ?? history) > history) {
       throw new Error("The cluster started a new history during the backup");
     }
-    if (typeof status?.committed === "string" && await isMet(status.committed)) return;
+    if (typeof status?.committed === "string" && await isMet(status.committed, status)) return;
     await waitUnless(task.signal, clock, pollMs);
   }
   throw new Error(`${failure} within ${leaderWaitMs / 60_000} minutes`);
@@ -137,7 +157,8 @@ async function drill(
     if (task.resumed) throw new Error("The agent was restarted during the restore drill");
     await task.remember({ step: "restore", memo: null });
     const variables = Object.fromEntries(await options.backupOptions().host.variables());
-    const drill = { ...params, node: config.server.id, directory, mysqld, variables };
+    const checksums = await archivedChecksums({ ...options, task, history: params.history });
+    const drill = { ...params, node: config.server.id, directory, mysqld, variables, checksums };
     const { ok, message, seconds } = await runInWorker(
       settings,
       { task: "drill", params: drill },
@@ -153,6 +174,24 @@ async function drill(
     }
     throw error;
   }
+}
+
+/** The checksums of the local server at a position after the newest backup. Waits until that position is archived. */
+async function archivedChecksums(context: JobContext): Promise<ServerChecksums | null> {
+  await catchUp(context);
+  context.task.report("Computing the checksums of this server's tables");
+  await using connection = await context.connect();
+  const checksums = await recordChecksums(connection, context.task.signal);
+  await untilLeader(
+    context,
+    "The archive did not reach this server's position",
+    (_, { repository }) => {
+      // The restore reports a gap.
+      const { covered = "", wanted = "" } = repository?.overview ?? {};
+      return contains(union(parse(covered), parse(wanted)), parse(checksums?.executed ?? ""));
+    },
+  );
+  return checksums;
 }
 
 function following(task: JobTask): CallOptions {

@@ -4,6 +4,7 @@
  */
 import { chooseDonor, type DonorCandidate } from "../../backup/donor.ts";
 import { backupName } from "../../backup/local/directory.ts";
+import { seriesOf } from "../../backup/recovery/ranges.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { JobSummary } from "../rpc/wire_jobs.ts";
 import { dueRun, nextRun, type Schedule, timeOfName } from "./schedule.ts";
@@ -42,6 +43,8 @@ const retryMsMax = 3_600_000;
 const unreachableMs = 30_000;
 /** Another member may still archive the missing transactions from its own log. */
 const gapGraceMs = 30_000;
+const versionsEveryMs = 30_000;
+const anyDonor = { self: "", from: null };
 const kinds = ["backup", "drill"] as const;
 
 export class Scheduler {
@@ -54,7 +57,11 @@ export class Scheduler {
   #gapSince: number | null = null;
   /** Gaps that keep recurring must not cause one backup after another. */
   #gapClosedAt = -Infinity;
+  /** Neither must an upgraded member whose backups fail or are canceled. */
+  #seriesTriedAt = -Infinity;
   #starting = false;
+  /** The members as they were last seen, for their MySQL versions. */
+  #survey = { at: -Infinity, members: [] as readonly DonorCandidate[] };
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
@@ -87,6 +94,9 @@ export class Scheduler {
     const now = this.#options.date();
     this.#gapSince = overview.gap === "" ? null : this.#gapSince ?? now;
     if (this.#running !== null) return await this.#watch();
+    if (now - this.#survey.at >= versionsEveryMs) {
+      this.#survey = { at: now, members: await this.#options.members() };
+    }
     for (const kind of kinds) {
       const failure = this.#failures.get(kind);
       const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
@@ -102,14 +112,18 @@ export class Scheduler {
     this.#starting = true;
     let node = "the cluster";
     try {
-      const members = await this.#options.members();
+      const members = this.#survey.members = await this.#options.members();
       if (this.#running !== null) await this.#watch();
       if (this.#running === null) await this.#adopt(members);
       if (this.#running !== null) {
         const { kind, node, job } = this.#running;
         throw new Busy(`A ${kind} is already running on ${node} as job ${job}: wait for it`);
       }
-      node = this.#choose(members);
+      // A backup is for the newest series in use, and a drill needs the series of the backup.
+      const series = kind === "backup"
+        ? newestSeries(members)
+        : seriesOf(ownBackups(overview).at(-1)?.serverVersion ?? "");
+      node = this.#choose(members, series);
       const name = backupName(new Date(at));
       const params = { name, repository: overview.id, history: overview.history.number };
       const job = await this.#options.submit(node, jobNames[kind], params);
@@ -135,7 +149,24 @@ export class Scheduler {
     const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs &&
       now - this.#gapClosedAt >= retryMsMax;
     if (newest === undefined || newest.damaged || gap) return now;
+    const failedAt = overview.lastDrill?.ok === false ? overview.lastDrill.endedAt : 0;
+    if (Math.max(done, newest.takenAt) < failedAt && failedAt <= now) return now;
+    if (this.#seriesChanged(newest.serverVersion) && now - this.#seriesTriedAt >= retryMsMax) {
+      return now;
+    }
     return dueRun(schedule, Math.max(done, ...own.map(({ name }) => timeOfName(name))), now);
+  }
+
+  /** True after an upgrade of any member, or a downgrade of all. */
+  #seriesChanged(backupVersion: string | undefined): boolean {
+    const { members } = this.#survey;
+    const series = newestSeries(members);
+    if (backupVersion === undefined || series === "") return false;
+    const order = compareSeries(series, seriesOf(backupVersion));
+    const mayRunIt = ({ seen }: DonorCandidate) =>
+      seen?.role !== "WITNESS" &&
+      (!seen?.alive || seriesOf(seen.version) === seriesOf(backupVersion));
+    return order > 0 || (order < 0 && !members.some(mayRunIt));
   }
 
   /** Takes over a job that the previous leader started. */
@@ -151,15 +182,15 @@ export class Scheduler {
   }
 
   /** Each retry uses the next replica. The primary is used only if no replica is healthy. */
-  #choose(members: readonly DonorCandidate[]): string {
-    const request = { self: "", from: null };
+  #choose(members: readonly DonorCandidate[], series: string): string {
     const untried = members.filter(({ id, seen }) =>
       !this.#failedNodes.has(id) && seen?.role !== "LEADER"
     );
-    let choice = chooseDonor(untried, request);
+    let choice = chooseDonor(ofSeries(untried, series), anyDonor);
+    if (choice.kind === "none") choice = chooseDonor(untried, anyDonor);
     if (choice.kind === "none") {
       this.#failedNodes.clear();
-      choice = chooseDonor(members, request);
+      choice = chooseDonor(members, anyDonor);
     }
     if (choice.kind === "none") throw new Error(choice.problems.join("; "));
     return choice.donor.id;
@@ -181,6 +212,9 @@ export class Scheduler {
     // A job that an operator canceled is not retried until its next scheduled time.
     if (job?.state === "done" || job?.state === "canceled") {
       this.#done.set(kind, job.state === "canceled" ? now : name === null ? 0 : timeOfName(name));
+      const { members } = this.#survey;
+      const upgraded = ofSeries(members, newestSeries(members)).some(({ id }) => id === node);
+      if (kind === "backup" && (job.state === "canceled" || !upgraded)) this.#seriesTriedAt = now;
     }
     if (job?.state === "done") {
       this.#failures.delete(kind);
@@ -197,6 +231,22 @@ export class Scheduler {
 }
 
 class Busy extends Error {}
+
+function compareSeries(a: string, b: string): number {
+  return a.localeCompare(b, "en", { numeric: true });
+}
+
+function ofSeries(members: readonly DonorCandidate[], series: string): readonly DonorCandidate[] {
+  return members.filter(({ seen }) => seriesOf(seen?.version ?? "") === series);
+}
+
+/** Among the members that would take a backup now; empty if there is none. */
+function newestSeries(members: readonly DonorCandidate[]): string {
+  const usable = members.filter((member) => chooseDonor([member], anyDonor).kind === "donor");
+  const replicas = usable.filter(({ seen }) => seen?.role !== "LEADER");
+  return (replicas.length > 0 ? replicas : usable).map(({ seen }) => seriesOf(seen?.version ?? ""))
+    .sort(compareSeries).at(-1) ?? "";
+}
 
 export function ownBackups({ backups, history }: Pick<Overview, "backups" | "history">) {
   return backups.filter((backup) => backup.history === history.number);

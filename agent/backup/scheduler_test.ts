@@ -13,6 +13,9 @@ class Cluster {
   names = ["2026-07-01T02-00-00Z"];
   gap = "";
   drills = "";
+  lastDrill: Overview["lastDrill"] = null;
+  readonly versions: Record<string, string> = { a: "8.0.40", b: "8.0.40", c: "8.0.40" };
+  backupVersion = "8.0.40";
   scheduler = this.elect();
 
   elect(): Scheduler {
@@ -44,9 +47,15 @@ class Cluster {
     return {
       id: "id",
       history: { number: 1, reason: "first", createdAt: 0 },
-      backups: this.names.map((name) => ({ ...backup, name, takenAt: timeOfName(name) })),
+      backups: this.names.map((name) => ({
+        ...backup,
+        name,
+        serverVersion: this.backupVersion,
+        takenAt: timeOfName(name),
+      })),
       gap: this.gap,
-      ...{ ranges: [], lastDrill: null, missingObjects: [], covered: "", wanted: "", purged: "" },
+      lastDrill: this.lastDrill,
+      ...{ ranges: [], missingObjects: [], covered: "", wanted: "", purged: "" },
     };
   }
 
@@ -60,7 +69,9 @@ class Cluster {
   end(state: JobSummary["state"]): void {
     const job = this.jobs.at(-1)!;
     job.state = state;
-    if (state === "done" && job.kind === "repository-backup") this.names.push(job.name);
+    if (state !== "done" || job.kind !== "repository-backup") return;
+    this.names.push(job.name);
+    this.backupVersion = this.versions[job.node]!;
   }
 
   #member(id: string): DonorCandidate {
@@ -69,7 +80,7 @@ class Cluster {
       replicates: true,
       secondsBehind: 0,
       backup: "NONE",
-      version: "",
+      version: this.versions[id]!,
       executed: "",
     };
     const seen = {
@@ -144,4 +155,39 @@ Deno.test("a drill that is due waits for the backup, and runs once", async () =>
     await cluster.pass(60);
   }
   assert.deepEqual(cluster.jobs.map(({ kind }) => kind), ["repository-backup", "restore-drill"]);
+});
+
+Deno.test("a rolling upgrade starts one backup, on an upgraded replica, and so does a downgrade", async () => {
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+  const nodesAfter = async (versions: Record<string, string>) => {
+    Object.assign(cluster.versions, versions);
+    return (await cluster.pass(120)).map((job) => job[0]).join("");
+  };
+  assert.equal(await nodesAfter({ b: "8.0.41" }), "");
+  assert.equal(await nodesAfter({ c: "8.4.3" }), "c");
+  cluster.end("done");
+  cluster.down.add("c");
+  assert.equal(await nodesAfter({}), "c");
+  cluster.down.clear();
+  assert.equal(await nodesAfter({ a: "8.4.3", b: "8.4.3" }), "c");
+  assert.equal(await nodesAfter({ a: "8.0.40", b: "8.0.40", c: "8.0.40" }), "cb");
+});
+
+Deno.test("an upgraded replica whose backups fail does not cause one backup after another", async () => {
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+  cluster.versions["c"] = "8.4.3";
+  for (const state of ["failed", "done"] as const) {
+    await cluster.pass(60);
+    cluster.end(state);
+  }
+  assert.deepEqual((await cluster.pass(3_000)).map((job) => job[0]), ["c", "b"]);
+});
+
+Deno.test("a failed drill starts one backup, even across a failover", async () => {
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+  cluster.lastDrill = { endedAt: cluster.now, node: "b", ok: false, seconds: 1, message: "" };
+  assert.equal((await cluster.pass(60)).length, 1);
+  cluster.end("done");
+  cluster.elect();
+  assert.equal((await cluster.pass(7_200)).length, 1);
 });

@@ -1,5 +1,6 @@
 /** What is wrong with point-in-time recovery. None of it affects commits or failovers. */
 import { describeReason } from "../../backup/archive/choose_history.ts";
+import { listed } from "../../backup/inventory_checks.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
 import type { CheckName, Finding } from "../checks/registry.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "./wire_backup.ts";
@@ -11,6 +12,7 @@ export const backupCheckNames = [
   "archive_gap",
   "archive_new_history",
   "backup_overdue",
+  "backup_partial",
   "restore_drill_failed",
 ] as const satisfies readonly CheckName[];
 
@@ -69,7 +71,14 @@ function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number
 function ofContents({ gap, missingObjects, history, lastDrill, backups }: Overview, now: number) {
   const { number, reason, createdAt } = history;
   const hasBackup = backups.some((backup) => backup.history === number);
+  const excluded = backups.at(-1)?.excluded ?? [];
   return [
+    [
+      "backup_partial",
+      excluded.length > 0 &&
+      `the newest backup lacks the rows of ${listed(excluded)}: convert each with ` +
+        "ALTER TABLE ... ENGINE=InnoDB, and run: xenon backup now",
+    ],
     [
       "archive_gap",
       gap !== "" &&

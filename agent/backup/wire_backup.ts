@@ -33,8 +33,6 @@ export const overviewSchema = v.object({
     ok: v.boolean(),
     seconds: v.number(),
     message: v.string(),
-    /** The backup that it started from. */
-    backup: v.optional(v.string()),
   })),
   /** Transactions after the newest backup that are not archived and that the primary's binary log lacks. */
   gap: v.string(),

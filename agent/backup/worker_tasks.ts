@@ -1,18 +1,17 @@
 /** The tasks of the backup worker, a child process that keeps compression and repository I/O out of the agent. */
 import { Archiver, type ArchiveRound, type LocalLog } from "../../backup/archive/archiver.ts";
 import { removeRestore } from "../../backup/recovery/restore_state.ts";
-import { type RestoreHost, runRestore } from "../../backup/recovery/run_restore.ts";
-import { formatTime } from "../../backup/recovery/target.ts";
-import { ServerFailure } from "../../backup/recovery/temporary_server.ts";
+import { runDrill } from "../../backup/recovery/drill.ts";
+import type { RestoreHost } from "../../backup/recovery/run_restore.ts";
 import { uploadBackup } from "../../backup/repository/backups.ts";
 import { maintain } from "../../backup/repository/expire.ts";
 import { type Drill, keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RetentionPolicy } from "../../backup/repository/retention.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
-import { plural } from "../../lib/plural.ts";
+import type { ServerSettings } from "../../backup/server_settings.ts";
 import { formatLine } from "../../mysql/gtid.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import type { ServerChecksums } from "../../mysql/verify/server_checksums.ts";
 import { isolateScratch } from "../jobs/scratch_keyring.ts";
 import { overviewOf } from "./overview.ts";
 import type { JobParams } from "./wire_backup.ts";
@@ -26,6 +25,7 @@ interface DrillTask extends JobParams {
   readonly directory: string;
   readonly mysqld: string;
   readonly variables: Readonly<Record<string, string>>;
+  readonly checksums: ServerChecksums | null;
 }
 
 export const temporaryServerMemoryBytes = 256 * 2 ** 20;
@@ -94,7 +94,9 @@ export class WorkerTasks {
   }
 
   /** Returns the stored bytes, or null if another member has stored this backup. */
-  async upload(task: JobParams & { readonly path: string }): Promise<number | null> {
+  async upload(
+    task: JobParams & { readonly path: string; readonly server?: ServerSettings },
+  ): Promise<number | null> {
     let bytesDone = 0;
     const record = await uploadBackup(await this.#open(task.repository, true), {
       ...task,
@@ -104,51 +106,22 @@ export class WorkerTasks {
     return record?.parts.reduce((sum, { bytes }) => sum + bytes, 0) ?? null;
   }
 
-  /** Restores the newest point, records the outcome in the repository, and removes the server. */
   async drill(task: DrillTask): Promise<Drill> {
-    const repository = await this.#open(task.repository, true);
-    const startedAt = performance.now();
-    let failure: unknown = null;
-    const message = await this.#restoreLatest(repository, task).catch((error) =>
-      messageOf(failure = error).slice(0, 1_000)
-    );
-    const seconds = Math.round((performance.now() - startedAt) / 100) / 10;
-    await removeRestore(task.directory);
-    this.#signal.throwIfAborted();
-    const drill = { endedAt: Date.now(), node: task.node, seconds, ok: failure === null, message };
-    // The catalog is not encrypted, so the server's log stays in the job.
-    const stored = failure instanceof ServerFailure
-      ? `${failure.summary}; see xenon jobs there`
-      : message;
-    await repository.write(keys.drill(task.name), { ...drill, message: stored });
-    return drill;
-  }
-
-  async removeDrill({ directory }: { readonly directory: string }): Promise<boolean> {
-    return await removeRestore(directory);
-  }
-
-  async #restoreLatest(repository: Repository, task: DrillTask): Promise<string> {
-    let summary = "";
-    await removeRestore(task.directory);
-    await runRestore({
-      repository,
-      request: { target: { kind: "latest" }, history: task.history, backup: null },
-      result: "server",
-      directory: task.directory,
+    return await runDrill({
+      ...task,
+      repository: await this.#open(task.repository, true),
       host: restoreHost(task.mysqld, new Map(Object.entries(task.variables))),
       memoryBytes: temporaryServerMemoryBytes,
       signal: this.#signal,
       reporter: {
-        planned: ({ backup, transactions, lastKept }) => {
-          summary = `restored ${backup.name} and ${plural(transactions, "transaction")}` +
-            (lastKept === null || transactions === 0 ? "" : ` up to ${formatTime(lastKept.at)}`);
-        },
         report: (report) => this.#emit({ report }),
         progress: (step, bytesDone, bytesTotal) => this.#emit({ step, bytesDone, bytesTotal }),
       },
     });
-    return summary;
+  }
+
+  async removeDrill({ directory }: { readonly directory: string }): Promise<boolean> {
+    return await removeRestore(directory);
   }
 
   async #open(id: string, patient = false): Promise<Repository> {

@@ -79,6 +79,7 @@ export const checks = {
   archive_gap: ["warning", "Transactions were purged before being archived"],
   archive_new_history: ["warning", "A restore or forced failover started a new history"],
   backup_overdue: ["warning", "A backup failed or is late"],
+  backup_partial: ["warning", "The newest backup lacks the rows of a table"],
   restore_drill_failed: ["warning", "The last restore drill failed"],
 } as const satisfies Record<string, readonly [Severity, string]>;
 

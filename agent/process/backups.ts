@@ -15,6 +15,7 @@ import type { BackupOptions } from "../../backup/local/request.ts";
 import { restore } from "../../backup/local/restore.ts";
 import { removeOldSends } from "../../backup/xtrabackup/cleanup.ts";
 import { Sending } from "../../backup/xtrabackup/sending.ts";
+import { settingsOfHost, startOptions } from "../../backup/server_settings.ts";
 import { startOnce } from "../../backup/start_once.ts";
 import { takeBackup } from "../../backup/local/take_backup.ts";
 import { versionOf } from "../../mysql/server/server.ts";
@@ -101,7 +102,12 @@ export function backupOptions(
       const variables = await ports.host.variables();
       const request = { workDirectory: copy.workDirectory, owner, sharesKeys: false };
       const isolation = await isolateScratch(variables, request);
-      const options = [...isolation.options, ...fixedOptions(settings, variables)];
+      const options = [
+        ...isolation.options,
+        ...fixedOptions(settings, variables),
+        // Crash recovery may update full-text indexes.
+        ...startOptions(settingsOfHost(variables)),
+      ];
       const memoryBytes = checkMemoryBytes;
       return await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
     },

@@ -1,5 +1,7 @@
 /** Requests, options and checkpoints of local backups and restores. */
 import * as v from "valibot";
+import type { EngineTable } from "../../mysql/facts/engines.ts";
+import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
@@ -45,6 +47,11 @@ export interface BackupOptions {
   readonly retention: Retention;
   /** Space that must remain free at the destination, because MySQL may use the same disk. */
   readonly reserveBytes?: number;
+  /**
+   * With this, tables that the method cannot copy do not prevent the backup. Those that it cannot add either are
+   * listed in the manifest as excluded.
+   */
+  readonly watchTables?: (tables: readonly EngineTable[]) => Promise<CopyIdleTables>;
   readonly now: () => Date;
 }
 

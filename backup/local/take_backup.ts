@@ -6,6 +6,7 @@
  * The step IDs ("S1") are stored in the job journal and shown in JSON.
  */
 import { makeOpenDirectory } from "../../lib/directories.ts";
+import { describeTable, type EngineTable } from "../../mysql/facts/engines.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import {
   backupDirectoryProblem,
@@ -22,13 +23,14 @@ import {
   decodeBackupRequest,
   decodePart,
 } from "./request.ts";
+import type { CopyIdleTables } from "./idle_tables.ts";
 import { contentsOf } from "../files/checksums.ts";
 import type { CopyDonor, CopyMethod, CopyRequest } from "../copy_method.ts";
 import { chooseDonor } from "../donor.ts";
 import { syncDirectory } from "../files/directory.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
-import type { Inventory } from "../inventory.ts";
-import { inventoryProblems } from "../inventory_checks.ts";
+import { entriesMax, type Inventory } from "../inventory.ts";
+import { inventoryProblems, listed, uncopiedTables } from "../inventory_checks.ts";
 import {
   dataName,
   encodeManifest,
@@ -59,6 +61,8 @@ interface Backup {
   readonly settings: FixedSettings | null;
   /** The donor's GTID set when it was selected. */
   readonly wanted: string;
+  /** The donor's tables whose rows the method does not copy. */
+  readonly uncopied: readonly EngineTable[];
 }
 
 /** Returns the job's final message. A failure or a cancel leaves no files behind. */
@@ -77,8 +81,9 @@ async function make(options: BackupOptions, backup: Backup, task: BackupTask): P
     await task.remember({ step: "S2", memo: { part: backup.part } });
     await options.directories.make(backup.copy.workDirectory, backup.copy.owner);
     task.report(`Writing the backup to ${backup.part} until it is verified`);
+    const addTables = await options.watchTables?.(backup.uncopied);
     const gtids = await copyAndPrepare(backup, task);
-    const manifest = await verify(options, { backup, task, gtids });
+    const manifest = await verify(options, { backup, task, gtids, addTables });
     await finish(options, backup, manifest);
     task.report("Wrote the manifest with all checksums");
     return `${backup.request.to}/${backup.name} holds ${sizeOf(manifest)}`;
@@ -144,7 +149,8 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
   task.report(`Donor: ${id} (${choice.why}); method: ${method.method.name}`);
-  return { ...draft, method: method.method };
+  const uncopied = inventory === null ? [] : uncopiedTables(inventory, method.method.name);
+  return { ...draft, method: method.method, uncopied };
 }
 
 /**
@@ -182,7 +188,7 @@ async function spaceProblem(
 
 /** The first usable method, or the problems of all methods. */
 async function chooseMethod(
-  { methods }: BackupOptions,
+  options: BackupOptions,
   { request, copy, task, inventory }: {
     readonly inventory: Inventory | null;
     readonly request: BackupRequest;
@@ -191,17 +197,28 @@ async function chooseMethod(
   },
 ): Promise<{ readonly method: CopyMethod | null; readonly problems: readonly string[] }> {
   const reasons: string[] = [];
-  for (const method of methods) {
+  const lost = ({ name }: CopyMethod) =>
+    inventory === null ? 0 : uncopiedTables(inventory, name).length;
+  const { methods, watchTables } = options;
+  for (const method of watchTables ? methods.toSorted((a, b) => lost(a) - lost(b)) : methods) {
     if (request.method !== "auto" && request.method !== method.name) continue;
-    const kind = { method: method.name, purpose: "backup" } as const;
     const problems = [
-      ...inventory === null ? [] : inventoryProblems(inventory, kind),
+      ...inventory === null ? [] : copyProblems(options, inventory, method),
       ...await method.check(copy, task),
     ];
     if (problems.length === 0) return { method, problems: [] };
     reasons.push(...problems.map((problem) => `${method.name}: ${problem}`));
   }
   return { method: null, problems: reasons };
+}
+
+function copyProblems({ watchTables }: BackupOptions, inventory: Inventory, { name }: CopyMethod) {
+  // A list that was cut off cannot name every excluded table.
+  const tolerated = watchTables !== undefined && inventory.tables.length < entriesMax;
+  return inventoryProblems(tolerated ? { ...inventory, tables: [] } : inventory, {
+    method: name,
+    purpose: "backup",
+  });
 }
 
 function cannot(reasons: readonly string[]): Error {
@@ -251,13 +268,15 @@ async function copyAndPrepare({ method, copy, part }: Backup, task: BackupTask) 
 
 /** Starts a server on the copy, checks its content, and checksums every file. */
 async function verify(
-  { directories, startOnce, now }: BackupOptions,
-  { backup, task, gtids }: {
+  options: BackupOptions,
+  { backup, task, gtids, addTables }: {
+    readonly addTables: CopyIdleTables | undefined;
     readonly backup: Backup;
     readonly task: BackupTask;
     readonly gtids: string | null;
   },
 ): Promise<Manifest> {
+  const { directories, startOnce, now } = options;
   const { target, workDirectory, donor, owner } = backup.copy;
   const { signal } = task;
   await directories.give(target, owner);
@@ -270,12 +289,19 @@ async function verify(
     signal,
   });
   // The donor's tables may have changed since the preflight, and older agents do not report them.
-  const problems = inventoryProblems(started.inventory, { method, purpose: "backup" });
+  const problems = copyProblems(options, started.inventory, backup.method);
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
   const { set } = gtidsOfCopy(started.executed, gtids);
   const missing = missingFrom(set, backup.wanted);
   if (missing !== null) throw new Error(`The copy lacks transactions of the donor: ${missing}`);
   task.report("Verified: MySQL starts on the backup and has all of the donor's transactions");
+  const added = (await addTables?.(target, signal) ?? []).map(describeTable);
+  const excluded = uncopiedTables(started.inventory, method).filter((table) =>
+    !added.includes(describeTable(table))
+  );
+  if (excluded.length > 0) {
+    task.report(`Warning: the backup lacks the rows of ${listed(excluded.map(describeTable))}`);
+  }
   const { folders: below, files } = await contentsOf(target, {
     signal,
     progress: (bytesDone) => task.progress({ bytesDone, bytesTotal: null }),
@@ -286,6 +312,7 @@ async function verify(
     serverVersion: backup.serverVersion,
     donorVersion: donor.version,
     ...(backup.settings === null ? {} : { settings: backup.settings }),
+    ...excluded.length > 0 && { excluded },
     source: donor.id,
     gtids: set,
     startedAt: backup.startedAt.toISOString(),

@@ -11,6 +11,8 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
+import { describeTable } from "../../mysql/facts/engines.ts";
+import { whyNotRestorable } from "../local/manifest.ts";
 import { GtidCollector, gtidOf, holds, type Transaction } from "../archive/log_file.ts";
 import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
 import { statementsOf, summarize } from "../archive/statements.ts";
@@ -31,7 +33,14 @@ import {
 import { directoryOf, findDamage, readCatalog } from "../repository/catalog_reader.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { formatTime, type Target } from "./target.ts";
+import { failedDrills, isUnreadable } from "./ranges.ts";
+import {
+  allTables,
+  describeSelection,
+  formatTime,
+  type TableSelection,
+  type Target,
+} from "./target.ts";
 
 export interface PlanRequest {
   readonly target: Target;
@@ -39,6 +48,13 @@ export interface PlanRequest {
   readonly history: number | null;
   /** Null chooses the newest backup that leads to the target. */
   readonly backup: string | null;
+  /** Transactions to leave out. */
+  readonly skip?: GtidSet;
+  readonly tables?: TableSelection;
+  /** Prefers a backup on which this MySQL version can start. */
+  readonly serverVersion?: string;
+  /** What the primary had committed at some moment after the target time. */
+  readonly committed?: GtidSet;
 }
 
 export interface ShownTransaction {
@@ -58,6 +74,8 @@ export interface Plan {
   /** Null if that transaction is not in the archive. */
   readonly lastKept: ShownTransaction | null;
   readonly firstLeftOut: ShownTransaction | null;
+  /** Why the restored data may be incomplete or different. */
+  readonly warnings: readonly string[];
 }
 
 /** `fixed` is the set of an interrupted restore, which must not move when the archive has grown since. */
@@ -77,10 +95,10 @@ export async function planRestore(
   if (target.kind === "latest" && fixed === null && mayBeIncomplete(catalog, history)) {
     throw explain("the newest transaction is unknown because a catalog record is damaged");
   }
-  const resolved = fixed ?? await resolve(repository, lineage, target);
+  const resolved = fixed ?? await resolve(repository, lineage, request);
   if (typeof resolved === "string") throw explain(resolved);
   const gtids = union(resolved, originOf(catalog, history));
-  const route = routeTo(gtids, lineage, request.backup);
+  const route = routeTo(gtids, lineage, { ...request, catalog });
   if (typeof route === "string") throw explain(route);
   const wanted = subtract(gtids, route.backup.gtids);
   const logBytes = await measure(repository, route.segments, wanted).catch((error) => {
@@ -93,7 +111,27 @@ export async function planRestore(
     transactions: Number(count(wanted)),
     logBytes,
     ...await edgesOf(repository, lineage, gtids),
+    warnings: warningsOf(catalog, { ...route, gtids }, request),
   };
+}
+
+function warningsOf(
+  catalog: Catalog,
+  { backup, gtids }: Pick<Plan, "backup" | "gtids">,
+  { skip = emptySet, tables = allTables }: PlanRequest,
+): readonly string[] {
+  const empty = (backup.excluded ?? []).map(describeTable).join(", ");
+  const selection = describeSelection(tables).join(" ");
+  const drill = failedDrills(catalog, backup, gtids).at(-1);
+  return [
+    backup.server === undefined &&
+    "this backup has no record of the server's settings, so this host's option file and time zone are used",
+    empty !== "" &&
+    `these tables are restored EMPTY, because the backup lacks their rows: ${empty}`,
+    !isEmpty(skip) && `the changes of ${formatLine(skip)} are left out`,
+    selection !== "" && `not all tables are restored (${selection})`,
+    drill !== undefined && `a drill failed on these transactions: ${drill.message}`,
+  ].filter((line) => line !== false);
 }
 
 /** True if the history's last segment may be one whose record is unreadable. Keys sort by position. */
@@ -168,7 +206,7 @@ function lostHistory({ backups, segments, unreadable }: Catalog, newest: History
 async function resolve(
   repository: Repository,
   lineage: Lineage,
-  target: Target,
+  { target, committed }: PlanRequest,
 ): Promise<GtidSet | string> {
   const { segments, backups, history } = lineage;
   const everything = (items: readonly { readonly gtids: GtidSet }[]) =>
@@ -187,11 +225,13 @@ async function resolve(
   const { at } = target;
   // Damaged segments count here, because the pieces before the damage may be all that is needed.
   const hopeful = { ...lineage, segments: segments.map((one) => ({ ...one, damaged: false })) };
-  const range = rangesOf(hopeful).find(({ from, to }) => from <= at && at <= to);
+  const range = rangesOf(hopeful).find(({ from, to, gtids }) =>
+    from <= at && (at <= to || (committed !== undefined && contains(gtids, committed)))
+  );
   if (range === undefined) {
     return `${formatTime(at)} is not covered; --latest restores the newest point`;
   }
-  if (at === range.to) return range.gtids;
+  if (at >= range.to) return range.gtids;
   const later = segments.filter(({ lastAt }) => lastAt > at);
   for await (const piece of piecesOf(repository, later)) {
     if (piece.firstAt > at) return piece.before;
@@ -222,12 +262,26 @@ async function setBefore(
 function routeTo(
   gtids: GtidSet,
   { backups, segments }: Lineage,
-  name: string | null,
+  { backup: name, skip = emptySet, serverVersion, catalog }: PlanRequest & {
+    readonly catalog: Catalog;
+  },
 ): Pick<Plan, "backup" | "segments"> | string {
   const named = backups.filter((backup) => name === null || backup.name === name);
   if (named.length === 0) return `this history has no usable backup named ${name}`;
-  const backup = named.findLast((one) => contains(gtids, one.gtids));
-  if (backup === undefined) return `the target is earlier than the backup ${named[0]?.name}`;
+  if (!contains(gtids, skip)) {
+    return `--skip ${formatLine(subtract(skip, gtids))} is not before the target`;
+  }
+  const earlier = named.filter((one) => contains(gtids, one.gtids));
+  if (earlier.length === 0) return `the target is earlier than the backup ${named[0]?.name}`;
+  const possible = earlier.filter((one) => isEmpty(intersect(one.gtids, skip)));
+  const backup = possible.findLast((one) =>
+    !isUnreadable(catalog, one) &&
+    whyNotRestorable(one, serverVersion ?? one.serverVersion) === null &&
+    contains(chainFrom(one.gtids, segments).gtids, gtids)
+  ) ?? possible.at(-1);
+  if (backup === undefined) {
+    return `the backup ${earlier[0]?.name} already has transactions of --skip`;
+  }
   const chain = chainFrom(backup.gtids, segments);
   if (contains(chain.gtids, gtids)) return { backup, segments: chain.segments };
   const archived = segments.reduce((all, one) => union(all, one.gtids), backup.gtids);
@@ -268,13 +322,24 @@ async function edgesOf(
   const last = keeping.toSorted((a, b) => Number(reach(a) - reach(b))).slice(-1);
   const kept = (await Array.fromAsync(piecesOf(repository, last, gtids))).at(-1);
   const next = segments.find((one) => !contains(gtids, one.gtids));
-  const [left] = next === undefined
-    ? []
-    : await Array.fromAsync(piecesOf(repository, [next], subtract(next.gtids, gtids)));
   return {
     lastKept: await show(repository, kept, "last"),
-    firstLeftOut: await show(repository, left, "first"),
+    firstLeftOut: next === undefined
+      ? null
+      : await firstTransaction(repository, [next], subtract(next.gtids, gtids)),
   };
+}
+
+/** The first of `wanted` in the order of replay. */
+export async function firstTransaction(
+  repository: Repository,
+  segments: readonly Segment[],
+  wanted: GtidSet,
+): Promise<ShownTransaction | null> {
+  for await (const piece of piecesOf(repository, segments, wanted)) {
+    return await show(repository, piece, "first");
+  }
+  return null;
 }
 
 async function show(

@@ -13,15 +13,17 @@ import {
   parse,
   subtract,
 } from "../../mysql/gtid.ts";
+import { useOneWorker } from "../../mysql/plans/plan_applier.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { openPieces, piecesOf } from "../archive/pieces.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { Plan } from "./plan.ts";
+import { firstTransaction, type Plan, type ShownTransaction } from "./plan.ts";
 import { type RelayBatch, relayBatches } from "./relay_batches.ts";
-import type { TemporaryServer } from "./temporary_server.ts";
+import { formatTime } from "./target.ts";
+import { ServerFailure, type TemporaryServer } from "./temporary_server.ts";
 
 export interface ReplayOptions {
   readonly repository: Repository;
@@ -42,10 +44,42 @@ const diskEveryMs = 500;
 /** An idle applier that still lacks transactions after this many polls has skipped them. */
 const idlePollsMax = 40;
 
+/** The first transaction that the server rejects. */
+export class ReplayFailure extends ServerFailure {
+  constructor(readonly transaction: ShownTransaction, log: string) {
+    const { gtid, at, statement } = transaction;
+    super(`Cannot apply the transaction ${gtid} of ${formatTime(at)}`, `${statement}: ${log}`);
+  }
+}
+
+class ApplierStopped extends Error {}
+
 /** Applies what the server lacks of the plan, so calling it again continues an interrupted replay. */
 export async function replay(options: ReplayOptions): Promise<void> {
-  const { repository, plan, server, progress } = options;
+  const { repository, plan, server } = options;
   await using connection = await server.connect();
+  if (!await applyMissing(connection, options)) {
+    // Parallel workers stop in any order. A single one stops at the first transaction that fails.
+    await connection.query(useOneWorker(server.version), limits);
+    if (!await applyMissing(connection, options)) {
+      const missing = subtract(plan.gtids, await executedOn(connection));
+      const failed = await firstTransaction(repository, plan.segments, missing);
+      if (failed === null) throw server.failure(`The replay stopped before ${formatLine(missing)}`);
+      throw new ReplayFailure(failed, server.lastErrors());
+    }
+  }
+  const executed = await executedOn(connection);
+  if (compare(executed, plan.gtids) === "equal") return;
+  throw new Error(
+    "The restored data differs from the plan. " +
+      `Missing: ${formatLine(subtract(plan.gtids, executed)) || "nothing"}; ` +
+      `unexpected: ${formatLine(subtract(executed, plan.gtids)) || "nothing"}`,
+  );
+}
+
+/** False if the applier has stopped with an error. */
+async function applyMissing(connection: Connection, options: ReplayOptions): Promise<boolean> {
+  const { repository, plan, server, progress } = options;
   const applier = new Applier(connection, options);
   await applier.reset();
   const incoming = `${server.directory}/incoming`;
@@ -68,17 +102,28 @@ export async function replay(options: ReplayOptions): Promise<void> {
       bytesDone += batch.bytes;
       next = await following;
     }
+  } catch (error) {
+    if (error instanceof ApplierStopped) return false;
+    throw error;
   } finally {
     await batches.return(undefined);
   }
   await realDirectories.removeTree(incoming);
-  const executed = await executedOn(connection);
-  if (compare(executed, plan.gtids) === "equal") return;
-  throw new Error(
-    "The restored data differs from the plan. " +
-      `Missing: ${formatLine(subtract(plan.gtids, executed)) || "nothing"}; ` +
-      `unexpected: ${formatLine(subtract(executed, plan.gtids)) || "nothing"}`,
-  );
+  return true;
+}
+
+/** Records these GTIDs as executed, so that the replay leaves their transactions out. */
+export async function commitEmpty(connection: Connection, { sources }: GtidSet): Promise<void> {
+  for (const [source, intervals] of sources) {
+    for (const { first, last } of intervals) {
+      for (let number = first; number <= last; number++) {
+        for (const sql of [`SET gtid_next = '${source}:${number}'`, "BEGIN", "COMMIT"]) {
+          await connection.query(sql, limits);
+        }
+      }
+    }
+  }
+  await connection.query("SET gtid_next = AUTOMATIC", limits);
 }
 
 export async function executedOn(connection: Connection): Promise<GtidSet> {
@@ -142,9 +187,7 @@ class Applier {
       const left = count(missing);
       progress(1 - Number(left) / Number(count(gtids)));
       if (isEmpty(missing)) return;
-      if (text(status, columns.applierRunning) !== "Yes") {
-        throw this.#server.failure(`The replay stopped before ${formatLine(missing)}`);
-      }
+      if (text(status, columns.applierRunning) !== "Yes") throw new ApplierStopped();
       idlePolls = left === before && await this.#isIdle() ? idlePolls + 1 : 0;
       before = left;
       if (idlePolls > idlePollsMax) {

@@ -13,6 +13,8 @@ const stateSchema = v.object({
   history: v.number(),
   backup: v.string(),
   gtids: v.string(),
+  /** The transactions that were committed as empty ones. */
+  skipped: v.optional(v.string()),
   phase: v.picklist(["downloading", "replaying", "moving", "done"]),
 });
 

@@ -1,7 +1,18 @@
 /** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
 import { makeOpenDirectory } from "../../lib/directories.ts";
+import type { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
-import { contains, formatLine, parse, subtract } from "../../mysql/gtid.ts";
+import {
+  contains,
+  emptySet,
+  formatLine,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  parse,
+  subtract,
+  union,
+} from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
@@ -17,7 +28,8 @@ import { downloadBackup } from "../repository/backups.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
 import { batchBytesMax } from "./relay_batches.ts";
-import { executedOn, replay, reservedBytes } from "./replay.ts";
+import { commitEmpty, executedOn, replay, reservedBytes } from "./replay.ts";
+import { restorePersisted, stagesOf, startWithSettings } from "./replay_settings.ts";
 import {
   lockDirectory,
   readState,
@@ -25,8 +37,9 @@ import {
   workName,
   writeState,
 } from "./restore_state.ts";
-import { describeTarget } from "./target.ts";
-import { restoreAccount, stopServerIn, TemporaryServer } from "./temporary_server.ts";
+import { applyFilter, checkSelection } from "./table_filter.ts";
+import { allTables, describeSelection, describeTarget } from "./target.ts";
+import { restoreAccount, stopServerIn, type TemporaryServer } from "./temporary_server.ts";
 
 /** The MySQL installation of this host. */
 export interface RestoreHost {
@@ -44,6 +57,8 @@ export interface RestoreReporter {
 export interface RestoreOptions {
   readonly repository: Repository;
   readonly request: PlanRequest;
+  /** Restores exactly this set, instead of the one at the target. */
+  readonly gtids?: GtidSet;
   /** "server" leaves a temporary server running in the directory; "datadir" makes it a data directory. */
   readonly result: "server" | "datadir";
   readonly directory: string;
@@ -62,7 +77,8 @@ const limits = { deadlineMs: 600_000 };
 
 /** Returns the option file for clients of the temporary server, or null for a data directory. */
 export async function runRestore(options: RestoreOptions): Promise<string | null> {
-  const { repository, request, reporter } = options;
+  const { repository, host, reporter } = options;
+  const request = { ...options.request, serverVersion: (await versionOf(host.mysqld)).text };
   makeOpenDirectory(options.directory);
   const directory = await Deno.realPath(options.directory);
   using _lock = await lockDirectory(directory);
@@ -75,7 +91,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   let state = await resumable(run);
   if (state?.phase === "moving") return await moveIntoPlace(run);
   const plan = state === null
-    ? await planRestore(repository, request)
+    ? await planRestore(repository, request, options.gtids)
     : await planRestore(repository, { ...request, ...state }, parse(state.gtids));
   reporter.planned(plan);
   await checkHost(run, plan, state);
@@ -83,13 +99,22 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await stopServerIn(run.work);
   if (state?.phase === "replaying") reporter.report("Continuing the interrupted restore");
   else state = await download(run, plan);
-  const server = await replayInto(run, plan);
+  const server = await replayInto(run, plan, state);
   reporter.report("The GTID set of the restored data matches the plan");
   await using connection = await server.connect();
   if (run.result === "server") {
     await connection.query("SET GLOBAL super_read_only = ON", limits);
     await writeState(run.work, { ...state, phase: "done" });
     return server.clientFile;
+  }
+  await realDirectories.removeFile(`${run.work}/${dataName}/mysqld-auto.cnf`);
+  const { settings } = stagesOf(plan, host.variables).at(-1)!;
+  await restorePersisted(connection, settings, { host: host.variables, report: reporter.report });
+  if (
+    !isEmpty(request.skip ?? emptySet) || describeSelection(request.tables ?? allTables).length > 0
+  ) {
+    // No archive has this GTID, so the old backups never count as backups of this different data.
+    await commitEmpty(connection, parse(`${crypto.randomUUID()}:1`));
   }
   await connection.query(`DROP USER ${restoreAccount}@localhost`, limits);
   await server.stop();
@@ -101,11 +126,12 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
 }
 
 function describeRequest({ request, result }: Run): string {
-  const { target, history, backup } = request;
+  const { target, history, backup, tables = allTables } = request;
   return [
     describeTarget(target),
     ...history === null ? [] : [`--history ${history}`],
     ...backup === null ? [] : [`--backup ${backup}`],
+    ...describeSelection(tables),
     ...result === "datadir" ? ["--datadir"] : [],
   ].join(" ");
 }
@@ -160,8 +186,9 @@ async function checkHost(
   if (state === null) await realDirectories.removeTree(run.work);
   const free = await realDirectories.freeBytes(directory);
   const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;
+  const version = whyNotRestorable(backup, (await versionOf(host.mysqld)).text);
   const problems = [
-    whyNotRestorable(backup, (await versionOf(host.mysqld)).text),
+    version === null ? null : `${version}, in any directory, and name it with --mysqld`,
     ...result === "datadir"
       ? [
         ...fixedProblems({ of: "the backup", settings: backup.settings }, host.variables),
@@ -214,34 +241,69 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
 }
 
 /** Returns the running server. After a failure it is stopped, and its data stays for the next run. */
-async function replayInto(run: Run, plan: Plan): Promise<TemporaryServer> {
+async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<TemporaryServer> {
   const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
   const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
-  const options = [
-    ...isolation.options,
-    ...fixedOptions(plan.backup.settings, host.variables),
-    // This changes what REVOKE does, so it must be as it was on the primary.
-    `--loose-partial-revokes=${host.variables.get("partial_revokes") ?? "OFF"}`,
-  ];
-  const { mysqld } = host;
-  const server = await TemporaryServer.start({
-    mysqld,
-    directory: work,
-    owner,
-    options,
-    memoryBytes,
-    signal,
-  });
+  const options = [...isolation.options, ...fixedOptions(plan.backup.settings, host.variables)];
+  const start = { mysqld: host.mysqld, directory: work, owner, options, memoryBytes, signal };
+  const { skip = emptySet, tables = allTables } = run.request;
+  const stages = stagesOf(plan, host.variables);
+  let bytesDone = 0;
+  reporter.report(`Replaying ${plural(plan.transactions, "transaction")}`);
   try {
-    await completeGtids(server, plan);
-    reporter.report(`Replaying ${plural(plan.transactions, "transaction")}`);
-    const progress = (bytesDone: number) => reporter.progress("replay", bytesDone, plan.logBytes);
-    await replay({ repository, plan, server, signal, progress });
-    return server;
+    for (let index = 0;; index++) {
+      const { settings, gtids } = stages[index]!;
+      if (index > 0) {
+        reporter.report("Restarting the temporary server, because the primary's settings changed");
+      }
+      const server = await startWithSettings(start, settings, reporter.report);
+      await using connection = await server.connect();
+      if (index === 0) {
+        await completeGtids(server, plan);
+        await skipTransactions(run, connection, state);
+      }
+      const isLast = index === stages.length - 1;
+      if (!isLast && contains(await executedOn(connection), gtids)) continue;
+      await applyFilter(connection, tables, plan.backup.excluded ?? []);
+      const before = bytesDone;
+      const progress = (bytes: number) =>
+        reporter.progress("replay", bytesDone = before + bytes, plan.logBytes);
+      await replay({
+        repository,
+        plan: { ...plan, gtids: union(gtids, skip) },
+        server,
+        signal,
+        progress,
+      });
+      if (!isLast) continue;
+      await checkSelection(connection, tables);
+      return server;
+    }
   } catch (error) {
     await stopServerIn(work);
     throw error;
   }
+}
+
+/** A continued restore may skip more than the interrupted one, but cannot undo what that has done. */
+async function skipTransactions(
+  run: Run,
+  connection: Connection,
+  state: RestoreState,
+): Promise<void> {
+  const { skip = emptySet } = run.request;
+  const [executed, skipped] = [await executedOn(connection), parse(state.skipped ?? "")];
+  const changed = intersect(executed, union(subtract(skip, skipped), subtract(skipped, skip)));
+  if (!isEmpty(changed)) {
+    throw new Error(
+      `The interrupted restore has passed ${
+        formatLine(changed)
+      } with another --skip: repeat that one, ` +
+        `or start again after "xenon restore --stop --dir ${run.directory}"`,
+    );
+  }
+  await writeState(run.work, { ...state, skipped: formatLine(skip) });
+  await commitEmpty(connection, subtract(skip, executed));
 }
 
 /** An xtrabackup copy may hold transactions that only its binary log records, which this server does not read. */
@@ -267,7 +329,8 @@ async function prepareFirstStart(
     const stale = /^auto\.cnf$|\.index$|\.\d{6,}$/.test(name);
     if (stale && (await Deno.lstat(`${data}/${name}`)).isFile) await Deno.remove(`${data}/${name}`);
   }
-  const settings = persistedSettings(null, { version, timestampMs: Date.now() });
+  const persisted = await realDirectories.read(`${data}/mysqld-auto.cnf`);
+  const settings = persistedSettings(persisted, { version, timestampMs: Date.now() });
   if (settings !== null) await realDirectories.write(`${data}/mysqld-auto.cnf`, settings, owner);
   await syncDirectory(data, { deep: true });
 }

@@ -1,4 +1,4 @@
-/** The point to restore to, and how times are read and printed. A time always has a zone. */
+/** The point and the tables to restore, and how times are read and printed. A time always has a zone. */
 import { count, formatLine, parse } from "../../mysql/gtid.ts";
 
 export type Target =
@@ -85,4 +85,37 @@ export function parseSingleGtid(text: string): string | null {
 export function describeTarget(target: Target): string {
   if (target.kind === "latest") return "--latest";
   return target.kind === "time" ? `--time ${formatTime(target.at)}` : `--before ${target.gtid}`;
+}
+
+export interface TablePattern {
+  readonly schema: string;
+  /** Null for all tables of the schema. */
+  readonly name: string | null;
+}
+
+export interface TableSelection {
+  /** Empty selects every table. */
+  readonly only: readonly TablePattern[];
+  readonly exclude: readonly TablePattern[];
+}
+
+export const allTables: TableSelection = { only: [], exclude: [] };
+
+/** Reads SCHEMA, SCHEMA.* or SCHEMA.TABLE, with optional backticks. Null for anything else. */
+export function parseTablePattern(word: string): TablePattern | null {
+  const [, schema, name] = /^(`[^`]+`|[^`.,*]+)(?:\.(?:\*|(`[^`]+`|[^`.,*]+)))?$/.exec(word)
+    ?.map((part) => part?.replaceAll("`", "")) ?? [];
+  return schema === undefined ? null : { schema, name: name ?? null };
+}
+
+export function describePattern({ schema, name }: TablePattern): string {
+  return name === null ? schema : `${schema}.${name}`;
+}
+
+/** As it is typed on the command line. */
+export function describeSelection({ only, exclude }: TableSelection): readonly string[] {
+  return [
+    ...only.map((pattern) => `--only ${describePattern(pattern)}`),
+    ...exclude.map((pattern) => `--exclude ${describePattern(pattern)}`),
+  ];
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { formatTime, parseSingleGtid, parseZonedTime } from "./target.ts";
+import { formatTime, parseSingleGtid, parseTablePattern, parseZonedTime } from "./target.ts";
 
 Deno.test("every form of a zone gives the same time", () => {
   for (
@@ -50,4 +50,14 @@ Deno.test("--before takes exactly one GTID", () => {
   const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
   assert.equal(parseSingleGtid(`${uuid.toUpperCase()}:tag:7`), `${uuid}:tag:7`);
   for (const text of [`${uuid}:1-2`, uuid, "", "7"]) assert.equal(parseSingleGtid(text), null);
+});
+
+Deno.test("--only and --exclude take a schema or a table", () => {
+  for (const word of ["shop", "shop.*"]) {
+    assert.deepEqual(parseTablePattern(word), { schema: "shop", name: null });
+  }
+  assert.deepEqual(parseTablePattern("shop.`a.b`"), { schema: "shop", name: "a.b" });
+  for (const word of ["", "shop.", "a.b.c", "shop.a*"]) {
+    assert.equal(parseTablePattern(word), null, word);
+  }
 });

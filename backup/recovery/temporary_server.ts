@@ -2,6 +2,7 @@
  * The private MySQL server of a restore. It reads no option file, listens on its own socket only, runs no events
  * and writes no binary log, so it cannot affect a cluster member on the same host.
  */
+import { Buffer } from "node:buffer";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { startDetached } from "../../lib/process.ts";
@@ -18,6 +19,7 @@ import type { Version } from "../../mysql/version.ts";
 import { killOrphans } from "../orphan_processes.ts";
 import type { Owner } from "../ports.ts";
 import { realDirectories } from "../files/real_directories.ts";
+import { timeZoneFile } from "../system_time_zone.ts";
 
 export interface TemporaryServerOptions {
   readonly mysqld: string;
@@ -26,6 +28,8 @@ export interface TemporaryServerOptions {
   readonly owner: Owner;
   /** More options for the command line. */
   readonly options: readonly string[];
+  /** From `readSystemTimeZone`. Absent or empty keeps the zone of this process. */
+  readonly systemTimeZone?: string;
   readonly memoryBytes: number;
   readonly signal: AbortSignal;
 }
@@ -73,7 +77,7 @@ export class TemporaryServer {
   }
 
   static async start(options: TemporaryServerOptions): Promise<TemporaryServer> {
-    const { directory, owner, mysqld, signal } = options;
+    const { directory, owner, mysqld, signal, systemTimeZone } = options;
     const version = await versionOf(mysqld);
     const login = {
       socketPath: await socketFor(directory, owner),
@@ -90,7 +94,12 @@ export class TemporaryServer {
     await realDirectories.make(`${directory}/tmp`, owner);
     await realDirectories.write(`${directory}/error.log`, "", owner);
     const command = [mysqld, ...commandLine(options, version, login.socketPath)];
-    const pid = await startDetached(command, { outputFile: `${directory}/error.log` });
+    const zoneFile = `${directory}/localtime`;
+    if (systemTimeZone) await writePrivate(zoneFile, timeZoneFile(systemTimeZone), owner);
+    const pid = await startDetached(command, {
+      outputFile: `${directory}/error.log`,
+      environment: systemTimeZone ? { TZ: `:${zoneFile}` } : {},
+    });
     const server = new TemporaryServer({ ...options, version }, livingProcess(pid), login);
     try {
       await server.#untilItAnswers(signal);
@@ -119,13 +128,17 @@ export class TemporaryServer {
     throw this.failure("The temporary server crashed");
   }
 
-  /** An error that quotes the last errors in its log. */
   failure(summary: string): ServerFailure {
+    return new ServerFailure(summary, this.lastErrors());
+  }
+
+  /** Quotes the end of its log. */
+  lastErrors(): string {
     const path = `${this.directory}/error.log`;
     const lines = Deno.readTextFileSync(path).trimEnd().split("\n");
     const errors = lines.filter((line) => line.includes("[ERROR]"));
     const quoted = (errors.length > 0 ? errors : lines).slice(-3).join(" ").slice(-600);
-    return new ServerFailure(summary, `${quoted} (see ${path})`);
+    return `${quoted} (see ${path})`;
   }
 
   /** Crash recovery may take any time, so only the server's exit or the signal ends the wait. */
@@ -142,6 +155,14 @@ export class TemporaryServer {
     }
     throw this.failure("The temporary server did not start");
   }
+}
+
+/** Connects to the temporary server of a restore with the option file that it printed. */
+export async function connectToRestored(clientFile: string): Promise<Connection> {
+  const text = await Deno.readTextFile(clientFile);
+  const value = (name: string) => new RegExp(`^${name}="?([^"\\n]*)`, "m").exec(text)?.[1] ?? "";
+  const login = { user: value("user"), password: value("password"), socketPath: value("socket") };
+  return await Connection.connect({ ...login, connectMs });
 }
 
 function commandLine(
@@ -180,6 +201,8 @@ function commandLine(
     // The primary has accepted every statement, perhaps because its settings were lenient.
     "--max-allowed-packet=1G",
     "--innodb-strict-mode=OFF",
+    // The applier keeps this mode. DATA DIRECTORY would name the files of the real server.
+    "--sql-mode=NO_DIR_IN_CREATE",
     "--loose-restrict-fk-on-non-standard-key=OFF",
     ...has(version, "mysql_native_password enabled by default")
       ? []
@@ -230,8 +253,12 @@ async function socketFor(directory: string, owner: Owner): Promise<string> {
   return `${short}/mysql.sock`;
 }
 
-async function writePrivate(path: string, text: string, owner: Owner | null): Promise<void> {
+async function writePrivate(
+  path: string,
+  content: string | Uint8Array,
+  owner: Owner | null,
+): Promise<void> {
   await realDirectories.removeFile(path);
-  await Deno.writeTextFile(path, text, { mode: 0o600, createNew: true });
+  await Deno.writeFile(path, Buffer.from(content), { mode: 0o600, createNew: true });
   if (owner !== null && Deno.uid() === 0) await Deno.chown(path, owner.uid, owner.gid);
 }

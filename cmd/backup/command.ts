@@ -8,10 +8,10 @@ import {
   type Tree,
 } from "../arguments.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
-import { parseWhen, type When } from "../when.ts";
+import type { When } from "../when.ts";
 import {
   addRepositoryOptions,
-  parseTimeWithZone,
+  parseTimeOrAge,
   type RepositoryFlags,
   repositoryFlagsOf,
 } from "./repository_options.ts";
@@ -60,8 +60,8 @@ export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
       .description("Find archived transactions, and print their GTID and time")
       .option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
       .option("--text <text>", "Statements that contain this text")
-      .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseBound)
-      .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseBound)
+      .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
+      .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
       .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
       .addOption(outputOption())
       .addHelpText(
@@ -86,9 +86,4 @@ export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
       .addHelpText("after", examples("xenon backup verify"))
       .action((_options, self) => found({ ...reading(self), kind: "verify" })),
   );
-}
-
-function parseBound(word: string): When {
-  const when = parseWhen(word);
-  return when?.kind === "ago" ? when : { kind: "at", ms: parseTimeWithZone(word) };
 }

@@ -3,6 +3,7 @@ import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { parseZonedTime } from "../../backup/recovery/target.ts";
 import type { RepositoryOptions } from "../../backup/repository/settings.ts";
 import type { Tree } from "../arguments.ts";
+import { parseWhen, type When } from "../when.ts";
 
 /** What was given on the command line. It overrides [repository]. */
 export type RepositoryFlags = Partial<RepositoryOptions>;
@@ -38,11 +39,15 @@ export function repositoryFlagsOf(command: Tree): RepositoryFlags {
   );
 }
 
-export function parseTimeWithZone(word: string): number {
+export type TimeOrAge = Exclude<When, { readonly kind: "today" }>;
+
+export function parseTimeOrAge(word: string): TimeOrAge {
+  const age = parseWhen(word);
+  if (age?.kind === "ago") return age;
   const at = parseZonedTime(word);
-  if (at !== null) return at;
+  if (at !== null) return { kind: "at", ms: at };
   throw new InvalidArgumentError(
     'Expected an unambiguous time with a zone, such as "2026-07-31 15:58:33Z", ' +
-      '"2026-07-31 17:58:33+02:00" or "2026-07-31 17:58 Europe/Berlin".',
+      '"2026-07-31 17:58:33+02:00" or "2026-07-31 17:58 Europe/Berlin", or an age such as "10m".',
   );
 }

@@ -30,11 +30,15 @@ export function listFacts({ location, catalog, damage, status }: Listing): Facts
         ? []
         : [`History ${number} started at ${formatTime(createdAt)} ${describeReason(reason)}`],
       ...ranges.filter(({ history }) => history === number)
-        .map(({ from, to }) =>
-          `Recoverable: ${formatTime(from)} to ${formatTime(to)} (history ${number})`
-        ),
+        .flatMap(({ from, to, series }, index, all) => [
+          ...series === all[index - 1]?.series ? [] : [`With MySQL ${series}:`],
+          `Recoverable: ${formatTime(from)} to ${formatTime(to)} (history ${number})`,
+        ]),
       ...gaps === "" ? [] : [`Gap in history ${number}: ${gaps}`],
     ]),
+    ...backups.flatMap(({ name, excluded = [] }) =>
+      excluded.length === 0 ? [] : [`The backup ${name} lacks the rows of ${excluded.join(", ")}`]
+    ),
     ...damage.objects.map((key) => `Missing or damaged: ${key}`),
     lastDrill === null
       ? "Last drill: none"
@@ -55,15 +59,15 @@ export function listFacts({ location, catalog, damage, status }: Listing): Facts
         backup.source,
         formatBytes(backup.bytes),
         formatBytes(backup.storedBytes),
-        backup.damaged ? "DAMAGED" : "ok",
+        backup.damaged ? "DAMAGED" : backup.excluded?.length ? "PARTIAL" : "ok",
       ]),
     },
     below: lines.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join(""),
     value: {
       location,
       backups: backups.map((backup) => ({ ...backup, takenAt: formatTime(backup.takenAt) })),
-      ranges: ranges.map(({ history, from, to }) => ({
-        history,
+      ranges: ranges.map(({ from, to, ...range }) => ({
+        ...range,
         from: formatTime(from),
         to: formatTime(to),
       })),

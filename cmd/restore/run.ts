@@ -1,11 +1,13 @@
-/** Runs `xenon restore` in this process. It needs no agent and contacts no cluster member. */
+/** Runs `xenon restore` in this process. It needs no agent and changes no cluster member. */
 import { resolve } from "node:path";
 import { workDirectoryOf } from "../../agent/backup/repository_keys.ts";
 import { restoreHost, temporaryServerMemoryBytes } from "../../agent/backup/worker_tasks.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { advance, type Meter, shown } from "../../agent/jobs/job_meter.ts";
 import { readServerLocation } from "../../agent/process/server.ts";
-import { planRestore } from "../../backup/recovery/plan.ts";
+import { type PlanRequest, planRestore } from "../../backup/recovery/plan.ts";
+import { ReplayFailure } from "../../backup/recovery/replay.ts";
 import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
 import {
   type RestoreHost,
@@ -15,16 +17,21 @@ import {
 import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import { parse } from "../../mysql/gtid.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
 import { optionalConfig, settingsFor } from "../backup/open_repository.ts";
+import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { progressLine } from "../jobs/lines.ts";
 import type { CommandContext, Screen, World } from "../ports.ts";
+import { resolveWhen } from "../when.ts";
 import type { RestoreCommand } from "./command.ts";
 import { datadirLines, planLines, serverLines } from "./show.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
+/** The leader learns of a commit by polling. */
+const commitKnownMs = 3_000;
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 export async function runRestoreCommand(
@@ -32,11 +39,18 @@ export async function runRestoreCommand(
   around: CommandContext,
 ): Promise<Outcome> {
   const { world, programs } = around;
-  const { request, datadir } = command;
+  const { datadir } = command;
   const config = await optionalConfig(world, command.common);
   const usual = `${config === null ? defaultWorkDirectory : workDirectoryOf(config)}/restore`;
   const directory = resolve(world.workingDirectory, datadir ?? command.directory ?? usual);
-  if (request === null) return await stop(directory);
+  if (command.request === null) return await stop(directory);
+  const { target } = command.request;
+  const request: PlanRequest = {
+    ...command.request,
+    ..."ms" in target
+      ? await timeTarget(resolveWhen(target, world.date()), command, around)
+      : { target },
+  };
   const settings = settingsFor(command.flags, config);
   // An unreachable repository fails at once. Later requests are retried for two minutes.
   const checked = await Repository.open(settings);
@@ -64,13 +78,39 @@ export async function runRestoreCommand(
     return success(`${lines.join("\n")}\n`);
   } catch (error) {
     const state = await readState(`${directory}/${workName}`).catch(() => null);
-    const next = state?.phase === "replaying"
-      ? "repeat the command that started the restore to continue it"
+    const remove = `"xenon restore --stop --dir ${directory}"`;
+    const next = error instanceof ReplayFailure
+      ? `add --skip ${error.transaction.gtid} to continue without it; or run ${remove}, ` +
+        "and restore with --before, --only or --exclude"
+      : state?.phase === "replaying"
+      ? `repeat the command that started the restore (${state.request}) to continue it, or remove it with ${remove}`
       : error instanceof DamagedObject
       ? "choose an older backup with --backup NAME, or an earlier target"
       : "see xenon backup list and xenon restore --help";
     throw new CommandError(messageOf(signal.aborted ? signal.reason : error), { next });
   }
+}
+
+/** Only the primary can confirm that nothing was committed between the end of the archive and the target. */
+async function timeTarget(
+  at: number,
+  { common }: RestoreCommand,
+  context: CommandContext,
+): Promise<Pick<PlanRequest, "target" | "committed">> {
+  const target = { kind: "time", at } as const;
+  const ageMs = context.world.date() - at;
+  const cluster = ageMs < 0 ? null : await openCluster(common, context).catch(() => null);
+  if (cluster === null) return { target };
+  await context.world.sleep(Math.max(0, commitKnownMs - ageMs));
+  const call = { params: {}, deadlineMs: factsDeadlineMs(common) };
+  const local = await callAgent(cluster, cluster.local, { ...call, method: "node.status" });
+  if (local.kind !== "answered" || local.result.leader === "") return { target };
+  const leader = await callAgent(cluster, local.result.leader, {
+    ...call,
+    method: "backup.status",
+  });
+  const committed = leader.kind === "answered" ? leader.result.committed : null;
+  return committed === null ? { target } : { target, committed: parse(committed) };
 }
 
 async function stop(directory: string): Promise<Outcome> {

@@ -6,7 +6,7 @@ import { formatLine } from "../../mysql/gtid.ts";
 import { formatBytes } from "../jobs/lines.ts";
 
 export function planLines(
-  { backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids }: Plan,
+  { backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids, warnings }: Plan,
 ): string[] {
   const shown = ({ at, gtid, statement }: ShownTransaction) =>
     `${formatTime(at)}  ${gtid}  ${statement}`;
@@ -20,6 +20,7 @@ export function planLines(
     }`,
     `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
     `Resulting GTIDs: ${formatLine(gtids)}`,
+    ...warnings.map((warning) => `Warning: ${warning.replace(/\p{Cc}/gu, " ")}`),
   ];
 }
 

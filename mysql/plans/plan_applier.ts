@@ -108,6 +108,11 @@ function setGlobal(name: string, value: string): Statement {
   return statement(`SET GLOBAL ${name} = ${literal}`, `set ${name}`);
 }
 
+/** Takes effect at the next start of the applier. */
+export function useOneWorker(version: Version): string {
+  return `SET GLOBAL ${Object.keys(wantedValues(version, 1)).find(isWorkers)} = 1`;
+}
+
 function isWorkers(name: string): boolean {
   return name.endsWith("_parallel_workers");
 }

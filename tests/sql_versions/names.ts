@@ -37,6 +37,9 @@ export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
     enabled event_id events_statements_history events_transactions_current full localhost log_bin_index
     message_text mysql_errno setup_consumers setup_instruments sql_text type`),
+  ...list(`
+    automatic filter foreign_key_checks in_use open plugin_type replicate_ignore_table
+    replicate_wild_do_table replicate_wild_ignore_table`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
@@ -91,6 +94,7 @@ export const limited: Readonly<Record<string, Capability>> = {
   replication_applier_filters: "replication filter tables",
   replication_applier_global_filters: "replication filter tables",
   variables_info: "the table variables_info",
+  set_time: "the table variables_info",
   variable_path: "the table variables_info",
   variable_source: "the table variables_info",
   events_errors_summary_global_by_error: "error summary tables",

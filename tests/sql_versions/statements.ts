@@ -2,6 +2,7 @@
 import { remedyFor } from "../../agent/checks/setting_fixes.ts";
 import { sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
+import { settingsQueries } from "../../backup/server_settings.ts";
 import { missingGrants } from "../../backup/xtrabackup/grants.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
@@ -16,7 +17,7 @@ import { killPartialAppliers } from "../../mysql/replication/partial_transaction
 import { installSource, semiSync, sourceOff } from "../../mysql/plans/primary_settings.ts";
 import { enableSemiSync, tolerateRestarts } from "../../mysql/plans/plan_adopt.ts";
 import * as shared from "../../mysql/plans/statements.ts";
-import { applierQueries } from "../../mysql/plans/plan_applier.ts";
+import { applierQueries, useOneWorker } from "../../mysql/plans/plan_applier.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
 import { rowWaitsQuery } from "../../mysql/plans/plan_blocking_sessions.ts";
 import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
@@ -44,6 +45,9 @@ export async function saidTo(
     ...saidInRelease(version),
     "backup/clone/offer.ts": [sizeQuery(version)],
     "backup/fixed_settings.ts": [fixedQuery],
+    "backup/server_settings.ts": Object.values(settingsQueries(version)).filter((sql) =>
+      sql !== null
+    ),
     "backup/xtrabackup/grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
     "mysql/client/listen_address.ts": await heard((ask) => readListenAddress(ask), version),
     "mysql/client/sessions.ts": [plainSql],
@@ -69,7 +73,10 @@ export async function saidTo(
       ...statementsOf(tolerateRestarts(facts, 1)),
       ...enableSemiSync(whole(facts), 1),
     ].map(({ sql }) => sql),
-    "mysql/plans/plan_applier.ts": Object.values(applierQueries(version))
+    "mysql/plans/plan_applier.ts": [
+      ...Object.values(applierQueries(version)),
+      useOneWorker(version),
+    ]
       .filter((sql) => sql !== null),
     "mysql/plans/plan_follow.ts": followed(facts),
     "mysql/plans/statements.ts": [

@@ -196,6 +196,7 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
       repository: repository.id,
       history: 1,
       node: "node",
+      checksums: null,
       directory: lab.restoreDirectory(),
       mysqld,
       variables: Object.fromEntries(variables),

@@ -82,6 +82,9 @@ async function writeEveryKind(server: ArchivedServer): Promise<void> {
     "SET binlog_transaction_compression = ON",
     "DELETE FROM shop.orders LIMIT 1",
     ...inserts(1, 9_000),
+    // Large enough to be decompressed as a stream.
+    "CREATE TABLE shop.large (value LONGTEXT)",
+    "INSERT INTO shop.large SELECT REPEAT(note, 9000) FROM shop.orders LIMIT 4",
   ];
   await server.sql(
     ...inserts(5),
@@ -147,6 +150,7 @@ async function restoreEveryKind(mysqld: string): Promise<void> {
   }
   if (has(version, "variables with replica and source")) {
     assert.equal((await find("orders", "delete")).length, 1);
+    assert.equal((await find("large", "insert")).length, 1);
   }
   const [drop] = await find("shop.orders", "drop");
   await using earlier = await lab.restore(repository, { kind: "before", gtid: drop!.gtid });

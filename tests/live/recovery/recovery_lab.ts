@@ -5,9 +5,9 @@ import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { type RestoreOptions, runRestore } from "../../../backup/recovery/run_restore.ts";
 import type { Target } from "../../../backup/recovery/target.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
-import { ArchivedServer, connectToRestored, labRestoreHost } from "../../../lab/archived_server.ts";
+import { connectToRestored } from "../../../backup/recovery/temporary_server.ts";
+import { ArchivedServer, labRestoreHost } from "../../../lab/archived_server.ts";
 import { dialectOf, sourceKeyword } from "../../../mysql/sql/dialect.ts";
-import type { Server } from "../../../lab/safety.ts";
 
 export const latest: Target = { kind: "latest" };
 
@@ -70,7 +70,7 @@ export class RecoveryLab implements AsyncDisposable {
     });
   }
 
-  async restore(repository: Repository, target: Target): Promise<Server & AsyncDisposable> {
+  async restore(repository: Repository, target: Target) {
     const directory = this.restoreDirectory();
     const clientFile = await this.run({ repository, request: requestFor(target), directory });
     return {

@@ -1,0 +1,83 @@
+/**
+ * Adds tables outside InnoDB to a clone of the local server, which leaves them empty. Locking them for the whole copy
+ * would stop replication, so a table is added only if its files have not changed since before the clone began.
+ */
+import { type EngineTable, quoteTable } from "../../mysql/facts/engines.ts";
+import { type Row, text } from "../../mysql/sql/rows.ts";
+
+/** Copies into a data directory, and returns the tables whose rows it now has. */
+export type CopyIdleTables = (
+  target: string,
+  signal: AbortSignal,
+) => Promise<readonly EngineTable[]>;
+
+const extensions: Readonly<Record<string, readonly string[]>> = {
+  MYISAM: ["MYD", "MYI"],
+  MRG_MYISAM: ["MRG"],
+  ARCHIVE: ["ARZ"],
+  CSV: ["CSV", "CSM"],
+};
+
+/** Call this before the clone starts, and its result after the first start on the clone, which empties the tables. */
+export async function watchTables(
+  query: (sql: string) => Promise<readonly Row[]>,
+  tables: readonly EngineTable[],
+): Promise<CopyIdleTables> {
+  const data = text((await query("SELECT @@datadir AS path"))[0] ?? {}, "path");
+  const watched = new Map<EngineTable, string>();
+  for (const table of tables.filter((one) => filesOf(one).length > 0)) {
+    if (!await flush(query, table)) continue;
+    const state = await stateOf(data, table);
+    if (state !== null) watched.set(table, state);
+  }
+  return async (target, signal) => {
+    const copied: EngineTable[] = [];
+    for (const [table, state] of watched) {
+      signal.throwIfAborted();
+      const isUnchanged = async () => await stateOf(data, table) === state;
+      if (!await isUnchanged()) continue;
+      const files = filesOf(table).map((file) => [file, `${target}/${file}.new`] as const);
+      for (const [file, copy] of files) {
+        await Deno.copyFile(`${data}/${file}`, copy);
+      }
+      const valid = await flush(query, table) && await isUnchanged();
+      for (const [file, copy] of files) {
+        await (valid ? Deno.rename(copy, `${target}/${file}`) : Deno.remove(copy));
+      }
+      if (valid) copied.push(table);
+    }
+    return copied;
+  };
+}
+
+/** Writes the table's buffers. False if it is in use: FLUSH would then make other queries wait. */
+async function flush(
+  query: (sql: string) => Promise<readonly Row[]>,
+  table: EngineTable,
+): Promise<boolean> {
+  const used = await query("SHOW OPEN TABLES WHERE In_use > 0");
+  if (
+    used.some((row) => text(row, "Database") === table.schema && text(row, "Table") === table.name)
+  ) return false;
+  await query(`FLUSH LOCAL TABLES ${quoteTable(table)}`);
+  return true;
+}
+
+/** MySQL encodes some accented letters differently. Such a table's files are not found, so it is not added. */
+function filesOf({ schema, name, engine }: EngineTable): readonly string[] {
+  const encode = (word: string) =>
+    word.replace(/\W/g, (character) => `@${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return (extensions[engine.toUpperCase()] ?? []).map((end) =>
+    `${encode(schema)}/${encode(name)}.${end}`
+  );
+}
+
+/** Null if the agent cannot read a file. */
+async function stateOf(data: string, table: EngineTable): Promise<string | null> {
+  const states = filesOf(table).map(async (path) => {
+    using file = await Deno.open(`${data}/${path}`);
+    const { ino, size, ctime } = await file.stat();
+    return [ino, size, ctime];
+  });
+  return await Promise.all(states).then((all) => JSON.stringify(all), () => null);
+}

@@ -1,0 +1,126 @@
+/** Gives the temporary server of a restore the settings with which each transaction originally ran. */
+import { isDeepStrictEqual } from "node:util";
+import type { Connection } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { type GtidSet, intersect, isEmpty, subtract, union } from "../../mysql/gtid.ts";
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { quoteString } from "../../mysql/sql/quote.ts";
+import {
+  type ServerSettings,
+  setAfterStart,
+  settingsOfHost,
+  startOptions,
+} from "../server_settings.ts";
+import { readSystemTimeZone } from "../system_time_zone.ts";
+import type { Plan } from "./plan.ts";
+import { stopServerIn, TemporaryServer, type TemporaryServerOptions } from "./temporary_server.ts";
+
+/** A part of the replay that needs no restart of the server. */
+export interface Stage {
+  readonly settings: ServerSettings;
+  /** The set at its end. */
+  readonly gtids: GtidSet;
+}
+
+type Report = (line: string) => void;
+
+const limits = { deadlineMs: 600_000 };
+
+/** At least one stage. A segment without settings keeps those before it, and a backup gets those of this host. */
+export function stagesOf(
+  { backup, segments, gtids }: Pick<Plan, "backup" | "segments" | "gtids">,
+  host: ServerVariables,
+): readonly Stage[] {
+  const stages: Stage[] = [];
+  let stage: Stage = { settings: backup.server ?? settingsOfHost(host), gtids: backup.gtids };
+  const forReplay = (settings: ServerSettings) => ({ ...settings, persisted: {} });
+  for (const segment of segments) {
+    const added = subtract(intersect(segment.gtids, gtids), stage.gtids);
+    if (isEmpty(added)) continue;
+    const settings = segment.server ?? stage.settings;
+    const changed = !isDeepStrictEqual(forReplay(settings), forReplay(stage.settings));
+    if (changed && stage.gtids !== backup.gtids) stages.push(stage);
+    stage = { settings, gtids: union(stage.gtids, added) };
+  }
+  return [...stages, { ...stage, gtids }];
+}
+
+/** The caller stops the server, also if this throws. */
+export async function startWithSettings(
+  start: TemporaryServerOptions,
+  settings: ServerSettings,
+  report: Report,
+): Promise<TemporaryServer> {
+  const options = [...start.options, ...startOptions(settings)];
+  const wanted = settings.systemTimeZone;
+  // A mysqld with file capabilities ignores a private time zone file. The host's own zone may still match.
+  for (const systemTimeZone of [wanted, ""]) {
+    await stopServerIn(start.directory);
+    const server = await TemporaryServer.start({ ...start, options, systemTimeZone });
+    await using connection = await server.connect();
+    if (
+      wanted !== "" && await readSystemTimeZone((sql) => connection.query(sql, limits)) !== wanted
+    ) continue;
+    for (const [name, value] of Object.entries(settings.variables)) {
+      if (!setAfterStart.includes(name) || await trySet(connection, `GLOBAL ${name}`, value)) {
+        continue;
+      }
+      report(`Warning: the replay cannot use the primary's ${name} = ${value}`);
+    }
+    return server;
+  }
+  throw new Error(
+    "The temporary server does not accept the primary's system time zone: " +
+      "run the restore as root, or set TZ to that zone",
+  );
+}
+
+/** The agent sets these according to the server's role. */
+const roleVariable = /read_only$|^offline_mode$|^rpl_semi_sync_|^skip_(replica|slave)_start$/;
+/** These could prevent a start on another host, or let a copy act as the original. */
+const hostVariable =
+  /^server_id$|port$|^innodb_(buffer_pool_|redo_log_capacity|log_file)|^event_scheduler$|^group_replication_|^require_secure_transport$/;
+
+/** Repeats the primary's SET PERSIST statements, and names the settings that the operator must add. */
+export async function restorePersisted(
+  connection: Connection,
+  { variables, persisted }: ServerSettings,
+  { host, report }: { readonly host: ServerVariables; readonly report: Report },
+): Promise<void> {
+  const [restored, left]: [string[], string[]] = [[], []];
+  for (const [name, value] of Object.entries(persisted)) {
+    if (roleVariable.test(name)) continue;
+    const done = value !== null && !hostVariable.test(name) &&
+      await trySet(connection, `PERSIST_ONLY ${name}`, value);
+    if (done) restored.push(name);
+    else left.push(value === null ? name : `${name} = ${value}`);
+  }
+  const here = settingsOfHost(host).variables;
+  const different = Object.entries(variables)
+    .filter(([name, value]) =>
+      !restored.includes(name) && value.toUpperCase() !== (here[name] ?? value).toUpperCase()
+    )
+    .map(([name, value]) => `${name === "time_zone" ? "default_time_zone" : name} = ${value}`);
+  if (restored.length > 0) report(`Restored the persisted variables ${restored.join(", ")}`);
+  if (left.length > 0) {
+    report(`Warning: these persisted variables are not restored: ${left.join(", ")}`);
+  }
+  if (different.length === 0) return;
+  report(
+    `Warning: the primary had other settings than this host. Add to the option file: ${
+      different.join(", ")
+    }`,
+  );
+}
+
+/** False if the server rejects the variable or the value. */
+async function trySet(connection: Connection, variable: string, value: string): Promise<boolean> {
+  const literal = /^\d+(\.\d+)?$/.test(value) ? value : quoteString(value);
+  try {
+    await connection.query(`SET ${variable} = ${literal}`, limits);
+    return true;
+  } catch (error) {
+    if (error instanceof DatabaseError && error.kind === "sql") return false;
+    throw error;
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Restores only some schemas or tables, with MySQL's replication filters. The other tables are dropped first, so
+ * that neither the operator nor a RENAME TABLE can take their outdated rows for restored ones.
+ */
+import type { Connection } from "../../mysql/client/client.ts";
+import { quoteTable, type TableName } from "../../mysql/facts/engines.ts";
+import { quoteString } from "../../mysql/sql/quote.ts";
+import { text } from "../../mysql/sql/rows.ts";
+import { systemSchemas } from "../../mysql/verify/table_reader.ts";
+import {
+  describePattern,
+  describeSelection,
+  type TablePattern,
+  type TableSelection,
+} from "./target.ts";
+
+const limits = { deadlineMs: 600_000 };
+
+/**
+ * Lasts until the server stops.
+ *
+ * @param empty tables whose rows the backup lacks. They keep their definition, and their changes are ignored.
+ */
+export async function applyFilter(
+  connection: Connection,
+  selection: TableSelection,
+  empty: readonly TableName[],
+): Promise<void> {
+  if (describeSelection(selection).length + empty.length === 0) return;
+  const schema = await readSchema(connection);
+  const { only, exclude } = withParents(schema, selection);
+  await connection.query("SET SESSION foreign_key_checks = OFF", limits);
+  for (const table of schema.tables.filter((one) => !isSelected(schema, { only, exclude }, one))) {
+    await connection.query(`DROP TABLE ${quoteTable(table)}`, limits);
+  }
+  const like = (name: string) => name.replace(/[\\%_]/g, "\\$&");
+  const wild = ({ schema, name }: TablePattern) =>
+    `${like(schema)}.${name === null ? "_%" : like(name)}`;
+  const exact = empty.map(quoteTable);
+  // "%." matches CREATE and DROP DATABASE, and no table. Accounts are in the schema mysql.
+  const wanted = only.length === 0 ? [] : ["%.", "mysql.%", ...only.map(wild)];
+  await connection.query(
+    `CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (${exact.join()}), ` +
+      `REPLICATE_WILD_DO_TABLE = (${wanted.map(quoteString).join()}), ` +
+      `REPLICATE_WILD_IGNORE_TABLE = (${exclude.map(wild).map(quoteString).join()})`,
+    limits,
+  );
+}
+
+/** Throws if the replay has not produced what was selected. */
+export async function checkSelection(
+  connection: Connection,
+  selection: TableSelection,
+): Promise<void> {
+  if (describeSelection(selection).length === 0) return;
+  const schema = await readSchema(connection);
+  const absent = withParents(schema, selection).only.find((pattern) =>
+    !schema.tables.some((table) => schema.matches(pattern, table))
+  );
+  if (absent === undefined) return;
+  const name = describePattern(absent);
+  throw new Error(
+    selection.only.includes(absent)
+      ? `--only ${name} matches no table at this point: check the name and the target`
+      : `A restored table has a foreign key to ${name}: add --only ${name}`,
+  );
+}
+
+interface Schema {
+  readonly tables: readonly TableName[];
+  readonly foreignKeys: readonly { readonly child: TableName; readonly parent: TableName }[];
+  readonly matches: (pattern: TablePattern, table: TableName) => boolean;
+}
+
+async function readSchema(connection: Connection): Promise<Schema> {
+  const select = (rest: string) => connection.query(`SELECT ${rest}`, limits);
+  const [server = {}] = await select("@@lower_case_table_names AS mode");
+  const tables = await select(
+    "TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES " +
+      `WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN (${
+        systemSchemas.map(quoteString).join()
+      })`,
+  );
+  const keys = await select(
+    "CONSTRAINT_SCHEMA AS db, TABLE_NAME AS name, UNIQUE_CONSTRAINT_SCHEMA AS parent_db, " +
+      "REFERENCED_TABLE_NAME AS parent FROM information_schema.REFERENTIAL_CONSTRAINTS",
+  );
+  const same = (a: string, b: string) =>
+    text(server, "mode") === "0" ? a === b : a.toLowerCase() === b.toLowerCase();
+  return {
+    tables: tables.map((row) => ({ schema: text(row, "db"), name: text(row, "name") })),
+    foreignKeys: keys.map((row) => ({
+      child: { schema: text(row, "db"), name: text(row, "name") },
+      parent: { schema: text(row, "parent_db"), name: text(row, "parent") },
+    })),
+    matches: ({ schema, name }, table) =>
+      same(schema, table.schema) && same(name ?? table.name, table.name),
+  };
+}
+
+function isSelected(
+  { matches }: Schema,
+  { only, exclude }: TableSelection,
+  table: TableName,
+): boolean {
+  const isIn = (patterns: readonly TablePattern[]) => patterns.some((one) => matches(one, table));
+  return (only.length === 0 || isIn(only)) && !isIn(exclude);
+}
+
+/** Cascading changes are not in the binary log, so a table needs the replay of the tables that it references. */
+function withParents(schema: Schema, selection: TableSelection): TableSelection {
+  const key = schema.foreignKeys.find(({ child, parent }) =>
+    isSelected(schema, selection, child) && !isSelected(schema, selection, parent)
+  );
+  if (key === undefined) return selection;
+  if (!selection.exclude.some((pattern) => schema.matches(pattern, key.parent))) {
+    return withParents(schema, { ...selection, only: [...selection.only, key.parent] });
+  }
+  const [child, parent] = [key.child, key.parent].map(describePattern);
+  throw new Error(`${child} has a foreign key to the excluded ${parent}: add --exclude ${child}`);
+}
