@@ -9,6 +9,7 @@
  * server. Removing the old data directory counts only towards the total time.
  */
 import { parseArgs } from "node:util";
+import { withNameResolution } from "../lab/sandbox_options.ts";
 import { loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
@@ -45,7 +46,8 @@ const cluster = loopbackCluster({
   mysqld: await findMysqld(undefined, world),
   cacheDirectory: templateDirectory(world),
   program: [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`],
-  timing: "fast",
+  // The manual clone logs in as root.
+  editServer: withNameResolution,
   report: tell,
 });
 const ledger = new Ledger();

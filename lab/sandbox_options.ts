@@ -60,6 +60,11 @@ export function memberLines(version: Version): readonly string[] {
   ];
 }
 
+/** Lets root@localhost log in over TCP. A later line with OFF does not have that effect. */
+export function withNameResolution(optionFile: string): string {
+  return optionFile.replace("skip_name_resolve=ON\n", "");
+}
+
 /** Removes the applier settings, as on a server that was installed with MySQL's defaults. */
 export function withDefaultApplier(optionFile: string): string {
   return optionFile.replaceAll(/^\w+_(parallel_workers|parallel_type|commit_order)=.*\n/gm, "");

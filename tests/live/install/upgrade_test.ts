@@ -3,6 +3,7 @@
  * between old and new agents, and the leader last.
  */
 import assert from "node:assert/strict";
+import { withNameResolution } from "../../../lab/sandbox_options.ts";
 import { program } from "../../../lab/checkout.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -45,7 +46,7 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
     timing: "guide",
     // Configs from radondb/xenon log in over TCP. All other tests use the socket, as init does.
     edit: (config) => config.replace(/^socket = .*\n/m, ""),
-    editServer: (options) => options.replace("skip_name_resolve=ON\n", ""),
+    editServer: withNameResolution,
   });
   await using workload = cluster.startWorkload({ writers: 4, everyMs: 50 });
   const before = await listOf(cluster);

@@ -52,8 +52,7 @@ Deno.test("a cluster fails over although its logins were changed", async (test) 
     await using _ = await Connection.connect({
       user: "root",
       password,
-      host: "127.0.0.1",
-      port: follower.sandbox.port,
+      socketPath: follower.socket,
       connectMs: patienceMs,
     });
   });
