@@ -41,7 +41,7 @@ MIXED ?=
 
 .PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
 	proof soak downloads packages servers bench-throughput bench-crashes \
-	bench-settings bench-faults bench-beside bench-rate bench-downtime bench-rest \
+	bench-settings bench-faults bench-beside bench-rate bench-downtime bench-disturbances bench-rest \
 	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
 
 help: ## List the targets.
@@ -120,6 +120,10 @@ bench-faults: $(DENO) ## Measure failover times; BENCH='--fault NAME --runs 5'.
 bench-beside: $(DENO) ## Compare failover times with Group Replication; BENCH='--writers 8 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/beside.ts $(BENCH)
+
+bench-disturbances: dist/xenon ## Compare short outages with Group Replication; needs root; BENCH='--minutes 20'.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$(CURDIR)/dist/xenon
+	$(DENO) run -A bench/disturbances/main.ts $(BENCH)
 
 bench-recovery: $(DENO) ## Measure replay, transfer and archiving; BENCH='--gigabytes 1,10 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -3,6 +3,7 @@
  * speed: an unreachable member is expelled as soon as it is detected, after five seconds.
  */
 import { waitFor } from "../lab/wait.ts";
+import type { Host } from "../lab/hosts/network.ts";
 import { Locator, type Target } from "../lab/locator.ts";
 import { type Account, workloadSchema } from "../lab/workload.ts";
 import type { Connection } from "../mysql/client/client.ts";
@@ -30,6 +31,8 @@ export interface GroupOptions {
   readonly cacheDirectory: string;
   /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
+  /** One for each member. Default: all run on the loopback interface. */
+  readonly hosts?: readonly Host[];
 }
 
 /** A single-primary group with a test table. */
@@ -96,19 +99,22 @@ export class GroupLab implements AsyncDisposable {
     Deno.removeSync(this.#directory, { recursive: true });
   }
 
-  async #open({ mysqld, cacheDirectory, serverLines = [] }: GroupOptions): Promise<void> {
+  async #open({ mysqld, cacheDirectory, serverLines = [], hosts }: GroupOptions): Promise<void> {
     const ports = findFreePorts(2 * memberCount);
-    const seeds = ports.slice(memberCount).map((port) => `127.0.0.1:${port}`);
+    const addressOf = (index: number) => hosts?.[index]?.address ?? "127.0.0.1";
+    const seeds = ports.slice(memberCount).map((port, index) => `${addressOf(index)}:${port}`);
     const group = crypto.randomUUID();
     for (const [index, address] of seeds.entries()) {
-      const member = await createSandbox({
+      const sandbox = await createSandbox({
         mysqld,
         directory: `${this.#directory}/${index + 1}`,
         cacheDirectory,
         serverId: index + 1,
         port: ports[index] ?? 0,
+        bindAddress: addressOf(index),
         extraLines: [...groupLines(group, address, seeds), ...serverLines],
       });
+      const member = hosts?.[index]?.server(sandbox, `${sandbox.directory}-bin`) ?? sandbox;
       this.#members.push(member);
       await startSandbox(member, { deadlineMs: startMs });
       await openForWrites(member);
@@ -184,14 +190,15 @@ export class GroupLocator extends Locator {
 }
 
 function groupLines(group: string, address: string, seeds: readonly string[]): readonly string[] {
+  const hostOf = (endpoint: string) => endpoint.replace(/:\d+$/, "");
   return [
     "plugin_load_add=group_replication.so",
-    "report_host=127.0.0.1",
+    `report_host=${hostOf(address)}`,
     `group_replication_group_name=${group}`,
     `group_replication_local_address=${address}`,
     `group_replication_group_seeds=${seeds.join(",")}`,
     "group_replication_start_on_boot=OFF",
-    "group_replication_ip_allowlist=127.0.0.1",
+    `group_replication_ip_allowlist=${seeds.map(hostOf).join(",")}`,
     "group_replication_recovery_get_public_key=ON",
     "group_replication_member_expel_timeout=0",
     "group_replication_consistency=BEFORE_ON_PRIMARY_FAILOVER",

@@ -4,6 +4,9 @@
  */
 import { connect, type Socket } from "node:net";
 import { createPool, type Pool } from "mysql2/promise";
+import type { ClusterNode } from "../../lab/cluster_node.ts";
+import { assertSafe } from "../../lab/safety.ts";
+import { Connection } from "../../mysql/client/client.ts";
 import { type Account, tableName } from "../../lab/workload.ts";
 import { within } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -33,6 +36,18 @@ export class Results {
   }
 }
 
+/** The failed requests whose row exists. Throws a SafetyError if the row of a success is missing. */
+export async function ambiguousCommits(
+  primary: ClusterNode,
+  results: Results,
+): Promise<Results["failed"]> {
+  const rows = await primary.sql(`SELECT number FROM ${tableName}`);
+  const present = new Set(rows.map((row) => Number(row["number"])));
+  const lost = results.succeeded.filter(({ number }) => !present.has(number));
+  assertSafe(lost.length === 0, `${lost.length} acknowledged writes are lost`);
+  return results.failed.filter(({ number }) => present.has(number));
+}
+
 export interface Load extends AsyncDisposable {
   readonly results: Results;
 }
@@ -44,9 +59,8 @@ const directory = new URL(".", import.meta.url).pathname;
 const jars = ["HikariCP", "mariadb-java-client", "slf4j-api", "slf4j-nop"]
   .map((name) => `/usr/share/java/${name}.jar`);
 
-/** A pool of 16 connections. By default it gets 50 requests a second. */
-export function mysql2Load(target: Target, everyMs = 20): Load {
-  const results = new Results();
+/** By default, a pool of 16 connections that gets 50 requests a second. */
+export function mysql2Load(target: Target, everyMs = 20, connectionLimit = 16): Load {
   const sockets = new Set<Socket>();
   function stream(): Socket {
     const socket = connect(target.port, target.host).setNoDelay(true);
@@ -60,12 +74,34 @@ export function mysql2Load(target: Target, everyMs = 20): Load {
       sockets.delete(socket);
     });
   }
-  const pool = createPool({ ...target, stream, connectionLimit: 16, connectTimeout: 0 });
+  const pool = createPool({ ...target, stream, connectionLimit, connectTimeout: 0 });
+  const load = periodicLoad(everyMs, (number) => request(pool, number));
+  return {
+    results: load.results,
+    async [Symbol.asyncDispose]() {
+      await load[Symbol.asyncDispose]();
+      await pool.end();
+      // mysql2 leaves the closing to the server. If that is gone, the socket keeps this process alive.
+      for (const socket of sockets) socket.destroy();
+    },
+  };
+}
+
+/** An application without a pool: five new connections a second, each for one autocommit insert. */
+export function connectingLoad(target: Target): Load {
+  return periodicLoad(200, async (number) => {
+    await using connection = await Connection.connect({ ...target, connectMs: 30_000 });
+    await connection.query(`INSERT INTO ${tableName} VALUES (${number})`, { deadlineMs: 30_000 });
+  });
+}
+
+function periodicLoad(everyMs: number, send: (number: number) => Promise<void>): Load {
+  const results = new Results();
   const running = new Set<Promise<unknown>>();
   let next = ++loadCount * numbersPerLoad;
   const timer = setInterval(() => {
     const number = next++;
-    const done: Promise<unknown> = request(pool, number).then(() => null, messageOf)
+    const done: Promise<unknown> = send(number).then(() => null, messageOf)
       .then((error) => results.add(number, error)).finally(() => running.delete(done));
     running.add(done);
   }, everyMs);
@@ -74,9 +110,6 @@ export function mysql2Load(target: Target, everyMs = 20): Load {
     async [Symbol.asyncDispose]() {
       clearInterval(timer);
       await Promise.all(running);
-      await pool.end();
-      // mysql2 leaves the closing to the server. If that is gone, the socket keeps this process alive.
-      for (const socket of sockets) socket.destroy();
     },
   };
 }

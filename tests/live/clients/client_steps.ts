@@ -4,8 +4,12 @@ import { outputOf } from "../../../lab/cluster_node.ts";
 import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { type Load, mysql2Load, type Results, type Target } from "../../../bench/clients/loads.ts";
-import { tableName } from "../../../lab/workload.ts";
+import {
+  ambiguousCommits,
+  type Load,
+  mysql2Load,
+  type Target,
+} from "../../../bench/clients/loads.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import type { Host } from "../../../lab/hosts/network.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -20,7 +24,12 @@ function haproxyUserFlags(): readonly string[] {
   return installed && Deno.uid() === 0 && Deno.statSync("/").uid === 0 ? [] : ["--user", ""];
 }
 
-function startHaproxy(config: string, host: Host): AsyncDisposable {
+export interface Haproxy extends AsyncDisposable {
+  /** Starts a new process. The old one keeps its sessions. */
+  reload(): void;
+}
+
+function startHaproxy(config: string, host: Host): Haproxy {
   const directory = new TemporaryDirectory();
   const path = `${directory.path}/haproxy.cfg`;
   Deno.writeTextFileSync(path, config);
@@ -30,11 +39,14 @@ function startHaproxy(config: string, host: Host): AsyncDisposable {
   const checked = new Deno.Command("haproxy", { args: ["-c", "-f", path] }).outputSync();
   const warnings = new TextDecoder().decode(checked.stderr);
   assert.ok(checked.success && warnings === "", `HAProxy rejects ${config}${warnings}`);
-  const child = new Deno.Command(program, { args, ...silent }).spawn();
+  const children = [new Deno.Command(program, { args, ...silent }).spawn()];
   return {
+    reload() {
+      const replacing = [...args, "-sf", String(children.at(-1)?.pid)];
+      children.push(new Deno.Command(program, { args: replacing, ...silent }).spawn());
+    },
     async [Symbol.asyncDispose]() {
-      child.kill("SIGKILL");
-      await child.status;
+      for (const child of children) await child[Symbol.asyncDispose]();
       directory[Symbol.dispose]();
     },
   };
@@ -44,7 +56,7 @@ function startHaproxy(config: string, host: Host): AsyncDisposable {
 export async function haproxyOnClient(
   cluster: NamespaceCluster,
   config?: string,
-): Promise<AsyncDisposable & { readonly target: Target }> {
+): Promise<Haproxy & { readonly target: Target }> {
   const { client } = cluster.network;
   const leader = await cluster.waitForPrimary();
   const words = ["config", "haproxy", ...haproxyUserFlags()];
@@ -118,17 +130,4 @@ export async function written({ results }: Load, count = 25): Promise<void> {
     () => results.succeeded.length >= wanted,
     () => `the application does not write: ${results.failed.at(-1)?.error}`,
   );
-}
-
-/** The failed requests whose row exists. Throws a SafetyError if the row of a success is missing. */
-export async function ambiguousCommits(
-  primary: Pick<NamespaceNode, "root">,
-  results: Results,
-): Promise<Results["failed"]> {
-  await using connection = await primary.root();
-  const rows = await connection.query(`SELECT number FROM ${tableName}`, limit);
-  const present = new Set(rows.map((row) => Number(row["number"])));
-  const lost = results.succeeded.filter(({ number }) => !present.has(number));
-  assertSafe(lost.length === 0, `${lost.length} acknowledged writes are lost`);
-  return results.failed.filter(({ number }) => present.has(number));
 }

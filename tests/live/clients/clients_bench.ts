@@ -12,6 +12,7 @@ import { outputOf } from "../../../lab/cluster_node.ts";
 import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
 import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
 import {
+  ambiguousCommits,
   hikariLoad,
   type Load,
   mysql2Load,
@@ -21,7 +22,7 @@ import {
 import { print } from "../../../cmd/real/print.ts";
 import { median } from "../../../lab/ledger.ts";
 import { run, succeeded } from "../../../lib/process.ts";
-import { ambiguousCommits, haproxyOnClient, patienceMs, written } from "./client_steps.ts";
+import { haproxyOnClient, patienceMs, written } from "./client_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 

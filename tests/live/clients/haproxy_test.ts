@@ -5,12 +5,12 @@ import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
-import { mysql2Load, type Target } from "../../../bench/clients/loads.ts";
+import { ambiguousCommits, mysql2Load, type Target } from "../../../bench/clients/loads.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { whyMissing } from "../../programs.ts";
 import {
-  ambiguousCommits,
   connect,
+  type Haproxy,
   haproxyOnClient,
   limit,
   reaches,
@@ -38,6 +38,7 @@ await testWithHosts("applications connect through HAProxy", async (test) => {
   await test.step("a switchover drains the primary", () => drains(stage));
   await test.step("no committed write gets an error", () => switchesUnderLoad(cluster, write, 1));
   await test.step("restarting an agent ends no session", () => restartsAgents(stage));
+  await test.step("a reload sends no writer to a replica", () => reloads(stage, proxy));
   await test.step("a pool writes again after a crash", () => survivesCrash(stage));
 }, whyMissing("haproxy"));
 
@@ -118,6 +119,25 @@ async function restartsAgents({ cluster, write, read }: Stage): Promise<void> {
   await writer.query(`INSERT INTO ${tableName} VALUES (4)`, limit);
   assert.equal(await serverBehind(reader), readerId);
   await primary.xenonOk("cluster", "resume");
+}
+
+async function reloads({ cluster, write }: Stage, proxy: Haproxy): Promise<void> {
+  const { primary, replica } = await cluster.roles();
+  const primaryId = await serverIdOf(primary);
+  await using established = await connect(write);
+  // The first check of this replica now lasts until its timeout.
+  replica.signalAgent("SIGSTOP");
+  try {
+    proxy.reload();
+    for (const endsAt = performance.now() + 3_000; performance.now() < endsAt;) {
+      // The kernel resets connections in the backlog of the old process.
+      await using connection = await connect(write).catch(() => connect(write));
+      assert.equal(await serverBehind(connection), primaryId);
+    }
+  } finally {
+    replica.signalAgent("SIGCONT");
+  }
+  assert.equal(await serverBehind(established), primaryId);
 }
 
 async function survivesCrash({ cluster, write }: Stage): Promise<void> {
