@@ -51,8 +51,12 @@ unset RUST_BACKTRACE
 
 # shellcheck disable=SC2086,SC2154 # The options are meant to be split; the build inserts both paths above.
 case " $* " in
-  # Deno's first analysis of a program takes 30 MB, which a long-running agent would never release.
-  *" agent "*) "$runtime" cache $options "$program" >/dev/null 2>&1 || : ;;
+  *" agent "*)
+    # A leader must restart within seconds on a busy host too; see agent/host/priority.ts.
+    renice -10 -p $$ >/dev/null 2>&1 || :
+    # Deno's first analysis of a program takes 30 MB, which a long-running agent would never release.
+    "$runtime" cache $options "$program" >/dev/null 2>&1 || :
+    ;;
 esac
 # shellcheck disable=SC2086
 exec "$runtime" run $options --cached-only --v8-flags=$v8_flags -A "$program" "$@"
