@@ -168,8 +168,11 @@ bench-rebuild-ssh: $(DENO) ## Measure a rebuild over ssh with the XtraBackup sta
 bench-start: dist/xenon ## Measure the start time of short commands.
 	$(DENO) run -A tests/start_bench.ts
 
-check tidy: $(DENO)
-	$(RUN_TESTS) tidy
+check: $(DENO)
+	@$(RUN_TESTS) tidy
+
+tidy: $(DENO)
+	@$(RUN_TESTS) tests/tidy_test.ts
 
 # What `make test` needs. All of it goes into .cache.
 downloads: $(DENO)

@@ -22,7 +22,7 @@ export const suites = ["test", "test-integration", "test-all"] as const;
 export type Suite = typeof suites[number];
 
 /** The live files of `make test`. They need only MySQL and the built executable. */
-export const essential: readonly string[] = ["failover/lifecycle", "install/single_file"].map(
+export const essential: readonly string[] = ["failover/lifecycle"].map(
   livePath,
 );
 
@@ -47,6 +47,7 @@ export const integration: readonly string[] = [
   "membership/witness",
   "clients/address",
   "mysql/database",
+  "install/single_file",
   "commands/completion",
   "clients/dns_recipe",
   "monitoring/alert_rules",

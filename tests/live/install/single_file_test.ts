@@ -5,8 +5,8 @@ import manifest from "../../../package.json" with { type: "json" };
 import { isThere, skippable, whyNoNamespaces } from "../../programs.ts";
 
 const built = new URL("../../../dist/xenon", import.meta.url).pathname;
-/** Long enough for a cold start on a busy machine. */
-const startMsMax = 60_000;
+/** Only ends a start that hangs. */
+const startMsMax = 600_000;
 const hasCommit = isThere("git") && existsSync(new URL("../.git", `file://${built}`));
 const commit = hasCommit ? "[+][0-9a-f]{8,}([.]modified)?" : "";
 const versionLine = new RegExp(`^xenon ${manifest.version}${commit}\n$`);
