@@ -188,7 +188,7 @@ packages: dist/xenon
 servers:
 	@packaging/fetch_mysql.sh
 	for series in 8.0 $(if $(filter 1,$(THOROUGH)),8.4 5.7); do packaging/fetch_series.sh $$series || true; done
-	packaging/fetch_seaweedfs.sh || true
+	packaging/fetch_s3_server.sh seaweedfs || true
 
 dist/xenon: $(SOURCES) | $(DENO)
 	packaging/build.sh

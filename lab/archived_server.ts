@@ -98,6 +98,7 @@ export class ArchivedServer implements AsyncDisposable {
     this.#archivers.set(repository, archiver);
     const log = await this.localLog();
     const round = {
+      leaseMs: 0,
       cluster: labCluster,
       forcedTerm: 0,
       committed: log.executed,

@@ -1,7 +1,6 @@
 /** The S3 client against the rules that AWS documents. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { setTimeout as delay } from "node:timers/promises";
 import { createAuthority, issueCertificate } from "../agent/tls/authority.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { bucketUrl, settingsOf } from "../backup/repository/settings.ts";
@@ -18,6 +17,21 @@ function interceptOnce(s3: S3Mock, answer: S3Mock["intercept"]): void {
   s3.intercept = (request, serve) => {
     s3.intercept = usual;
     return answer(request, serve);
+  };
+}
+
+/** On the client's side, because the server cannot tell when the first bytes have arrived. */
+function breakNextResponse(onBreak: () => void): void {
+  const usual = fetch;
+  async function* broken(response: Response) {
+    yield (await response.bytes()).subarray(0, 1_000);
+    onBreak();
+    throw new Error("connection reset");
+  }
+  globalThis.fetch = async (...request: Parameters<typeof fetch>) => {
+    globalThis.fetch = usual;
+    const response = await usual(...request);
+    return new Response(ReadableStream.from(broken(response)), response);
   };
 }
 
@@ -50,16 +64,9 @@ Deno.test("a broken download continues where it stopped, unless the object has c
       statuses.push(response.status);
       return response;
     };
-    const broken = async function* () {
-      yield data.subarray(0, 1_000);
-      // Lets the server flush the chunk.
-      await delay(50);
-      s3.objects.set("x", { content, modifiedAt: 0 });
-      throw new Error("The test breaks this connection");
-    };
-    interceptOnce(s3, (_, serve) => new Response(ReadableStream.from(broken()), serve()));
+    breakNextResponse(() => s3.objects.set("x", { content, modifiedAt: 0 }));
     assert.ok(content.equals((await store.get("x"))!));
-    assert.deepEqual(statuses, content === data ? [206] : [206, 200]);
+    assert.deepEqual(statuses, content === data ? [200, 206] : [200, 206, 200]);
   }
 });
 
@@ -91,4 +98,15 @@ Deno.test("s3-virtual-hosted puts the bucket in the host name", async () => {
     location.kind === "s3" && bucketUrl(location),
     "https://backups.s3.example.com:9000",
   );
+});
+
+Deno.test("storage without conditional writes is recognized, and keeps the first record", async () => {
+  for (const support of ["honored", "ignored", "refused"] as const) {
+    await using s3 = new S3Mock();
+    s3.conditionalWrites = support;
+    const repository = await Repository.open(settingsOf(s3.options()), { create: true });
+    assert.equal(await repository.hasConditionalWrites(), support === "honored");
+    assert.ok(await repository.writeOnce("x.json", { writer: 1 }));
+    assert.ok(!await repository.writeOnce("x.json", { writer: 2 }));
+  }
 });

@@ -94,14 +94,17 @@ export class Follower {
   }
 
   /** A member that cannot use the repository would stop archiving when it becomes the primary. */
-  async #probe(settings: RepositorySettings, { id }: Overview): Promise<void> {
+  async #probe(
+    settings: RepositorySettings,
+    { id, history, missingKeys }: Overview,
+  ): Promise<void> {
     const { clock } = this.#options;
-    const key = JSON.stringify([settings, id]);
+    const key = JSON.stringify([settings, id, missingKeys]);
     if (key === this.#access.key && clock.now() < this.#access.nextAt) return;
     const options = { signal: this.#options.signal, silenceMs: 4 * probeAgainMs };
     const error = await runInWorker(
       settings,
-      { task: "probe", params: { repository: id } },
+      { task: "probe", params: { repository: id, history: history.number } },
       options,
     )
       .then(() => null, messageOf);

@@ -1,12 +1,13 @@
 /** The leader's part of archiving for one term: it drives the worker, measures the lag and applies retention. */
 import type { LocalLog } from "../../backup/archive/archiver.ts";
 import { type Damage, noDamage } from "../../backup/repository/catalog.ts";
+import { leaseMsMin } from "../../backup/repository/ownership.ts";
 import type { RetentionPolicy } from "../../backup/repository/retention.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { contains, parse, union } from "../../mysql/gtid.ts";
 import type { Log } from "../ports.ts";
-import type { Overview } from "./wire_backup.ts";
+import type { Overview, RepositoryStatus } from "./wire_backup.ts";
 import { runInWorker, WorkerProcess } from "./worker_process.ts";
 
 /** What the leader has committed. */
@@ -23,6 +24,7 @@ export interface LeaderArchiveOptions {
   readonly localLog: () => Promise<LocalLog>;
   /** False once this host has seen a repository at the location. */
   readonly mayCreate: () => Promise<boolean>;
+  readonly intervalMs: () => number;
   readonly policy: () => RetentionPolicy;
   /** The state that the previous leader reported. */
   readonly inherited: { readonly overview: Overview | null; readonly lagSeconds: number };
@@ -31,7 +33,8 @@ export interface LeaderArchiveOptions {
 const restartHint =
   ". To start an empty repository there, delete repository-location in meta-datadir";
 const refreshEveryMs = 60_000;
-const maintainEveryMs = 3_600_000;
+const maintainEveryMs = 1_800_000;
+const maintainRetryMs = 300_000;
 /** One round may upload a transaction of several gigabytes. */
 const roundSilenceMs = 1_800_000;
 const maintainSilenceMs = 6 * 3_600_000;
@@ -43,6 +46,7 @@ export class LeaderArchive implements AsyncDisposable {
   #damage: Damage = noDamage;
   #refreshedAt = -Infinity;
   #maintainAt = 0;
+  #keepFormat = true;
   #maintaining: Promise<void> | null = null;
   /** When the newest committed set that is completely archived was read. */
   #caughtUpAt: number;
@@ -53,6 +57,7 @@ export class LeaderArchive implements AsyncDisposable {
   error: string | null = null;
   /** Why the binary log cannot be read. */
   logError: string | null = null;
+  maintenance: RepositoryStatus["maintenance"];
 
   constructor(options: LeaderArchiveOptions) {
     this.#options = options;
@@ -80,6 +85,12 @@ export class LeaderArchive implements AsyncDisposable {
     this.#maintainAt = 0;
   }
 
+  /** Every member reads the current format. */
+  allowUpgrade(): void {
+    if (this.#keepFormat) this.#maintainAt = 0;
+    this.#keepFormat = false;
+  }
+
   /** True if the next round should start soon. */
   async round(position: LeaderPosition): Promise<boolean> {
     const startedAt = performance.now();
@@ -93,6 +104,7 @@ export class LeaderArchive implements AsyncDisposable {
       const round = {
         ...position,
         log,
+        leaseMs: Math.max(leaseMsMin, 3 * this.#options.intervalMs()),
         damage: this.#damage,
         refresh,
         create: await this.#options.mayCreate(),
@@ -121,8 +133,8 @@ export class LeaderArchive implements AsyncDisposable {
     await Promise.all([this.#worker?.[Symbol.asyncDispose](), this.#maintaining]);
   }
 
-  #maintainSoon(): void {
-    this.#maintainAt = Math.min(this.#maintainAt, performance.now() + refreshEveryMs);
+  #maintainSoon(delayMs = refreshEveryMs): void {
+    this.#maintainAt = Math.min(this.#maintainAt, performance.now() + delayMs);
   }
 
   #usableWorker(): WorkerProcess {
@@ -138,12 +150,20 @@ export class LeaderArchive implements AsyncDisposable {
     const { settings, policy, log } = this.#options;
     const { signal } = this.#abort;
     this.#maintainAt = performance.now() + maintainEveryMs;
-    const params = { repository: id, history: history.number, policy: policy() };
+    const params = {
+      repository: id,
+      history: history.number,
+      policy: policy(),
+      keepFormat: this.#keepFormat,
+    };
     this.#maintaining = runInWorker(settings, { task: "maintain", params }, {
       signal,
       silenceMs: maintainSilenceMs,
     })
-      .then(({ damage, expired }) => {
+      .then(({ damage, expired, behind, ...outcome }) => {
+        this.maintenance = outcome;
+        if (outcome.error !== null) this.#maintainSoon(maintainRetryMs);
+        if (behind) this.#maintainSoon();
         // The archiver may replace lost binary logs, and the next run then removes the damaged segments.
         if (damage.names.some((name) => !this.#damage.names.includes(name))) this.#maintainSoon();
         this.#damage = damage;
@@ -153,9 +173,7 @@ export class LeaderArchive implements AsyncDisposable {
         }
       }, (error) => {
         this.#maintainSoon();
-        if (!signal.aborted) {
-          log.write("warning", `Cannot apply the backup retention: ${messageOf(error)}`, {});
-        }
+        this.maintenance = { ...this.maintenance, error: messageOf(error) };
       }).finally(() => this.#maintaining = null);
   }
 }

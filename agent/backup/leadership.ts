@@ -1,4 +1,5 @@
 /** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
+import { formatVersion } from "../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
@@ -44,6 +45,7 @@ export class Leadership {
       log,
       localLog,
       mayCreate,
+      intervalMs: () => config.repository.archiveIntervalMs,
       policy: () => config.repository,
       inherited: { overview: inherited.overview, lagSeconds: inherited.lagSeconds ?? 0 },
     });
@@ -87,30 +89,29 @@ export class Leadership {
   /** Starts the jobs that are due. */
   async runDuties(): Promise<void> {
     if (this.archive.current !== null) await this.scheduler.round(this.archive.current);
-    await this.#findUnconfigured();
+    await this.#checkMembers();
   }
 
-  /** A member without [repository] cannot report that itself. */
-  async #findUnconfigured(): Promise<void> {
+  /** Finds members without [repository], which cannot report that themselves, and members with an older format. */
+  async #checkMembers(): Promise<void> {
     const { clock, members, peers } = this.#options;
     if (clock.now() < this.#unconfigured.nextAt) return;
     this.#unconfigured.nextAt = clock.now() + checkMembersEveryMs;
-    const servers = (await members()).filter(({ seen }) =>
-      seen !== null && seen.role !== "WITNESS"
-    );
-    const lacking = await Promise.all(servers.map(async ({ id }) => {
+    const servers = (await members()).filter(({ seen }) => seen?.role !== "WITNESS");
+    const states = await Promise.all(servers.map(async ({ id }) => {
       const answer = await callPeer(peers, id, {
         method: "backup.status",
         params: {},
         deadlineMs: callMs,
       });
-      return ("ok" in answer
-          ? answer.ok.repository === null
-          : answer.failed.name === "methodNotFound")
-        ? [id]
-        : [];
+      return "ok" in answer
+        ? { id, format: answer.ok.format ?? 1, unconfigured: answer.ok.repository === null }
+        : { id, format: 1, unconfigured: answer.failed.name === "methodNotFound" };
     }));
-    const nodes = lacking.flat().join(", ");
+    if (states.length > 0 && states.every(({ format }) => format >= formatVersion)) {
+      this.archive.allowUpgrade();
+    }
+    const nodes = states.filter(({ unconfigured }) => unconfigured).map(({ id }) => id).join(", ");
     this.#unconfigured.error = nodes === ""
       ? null
       : `archiving would stop after a failover to ${nodes}: ` +

@@ -20,6 +20,11 @@ export function backupMetrics({ repository, accessError }: BackupStatus): readon
       overview === null ? null : overview.gap === "" && overview.missingObjects.length === 0,
     ),
     gauge(
+      "xenon_repository_maintenance_success",
+      "1 if the last run of retention and merging succeeded.",
+      repository?.maintenance === undefined ? null : repository.maintenance.error === null,
+    ),
+    gauge(
       "xenon_archive_lag_seconds",
       "Age of the oldest committed transaction that is not archived.",
       repository?.lagSeconds ?? null,

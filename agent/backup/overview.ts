@@ -1,9 +1,15 @@
 /** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
 import type { RoundResult } from "../../backup/archive/archiver.ts";
 import { isUnreadable, listedRanges } from "../../backup/recovery/ranges.ts";
-import { type Catalog, type Damage, lineageOf } from "../../backup/repository/catalog.ts";
+import {
+  type Catalog,
+  type Damage,
+  keysNeeded,
+  lineageOf,
+} from "../../backup/repository/catalog.ts";
+import { leaseOf, rivalOf } from "../../backup/repository/ownership.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
-import { emptySet, formatLine, isEmpty, subtract } from "../../mysql/gtid.ts";
+import { contains, emptySet, formatLine, isEmpty, subtract } from "../../mysql/gtid.ts";
 import type { Overview } from "./wire_backup.ts";
 
 const listedMax = 50;
@@ -44,7 +50,11 @@ export function overviewOf(
   damage: Damage,
 ): Overview {
   const { ranges, backups, lastDrill } = contentsOf(catalog);
-  const newest = lineageOf(catalog, history).backups.at(-1);
+  const lineage = lineageOf(catalog, history);
+  const newest = lineage.backups.at(-1);
+  const replayed = lineage.segments.filter(({ gtids }) => newest && !contains(newest.gtids, gtids));
+  const held = leaseOf(catalog, history.cluster)?.recipients;
+  const rival = rivalOf(catalog, history);
   const { number, reason, createdAt } = history;
   return {
     id,
@@ -54,6 +64,9 @@ export function overviewOf(
     lastDrill,
     gap: formatLine(subtract(unavailable, newest?.gtids ?? emptySet)),
     missingObjects: [...new Set([...catalog.unreadable, ...damage.objects])].slice(0, listedMax),
+    missingKeys: held && keysNeeded([...lineage.backups, ...lineage.segments], held),
+    keyReplaced: held && newest && keysNeeded([newest, ...replayed], held).length > 0,
+    shared: rival && { own: history.cluster, other: rival.cluster },
     covered: formatLine(covered),
     wanted: formatLine(unavailable),
     purged: isEmpty(unavailable) ? "" : purged,

@@ -20,6 +20,8 @@ Deno.test("an S3 repository needs an endpoint and explicit credentials", () => {
     endpoint: "https://s3.example.com",
     region: "us-east-1",
     bucket: "backups",
+    virtualHosted: false,
+    caFile: null,
     prefix: "a/b/",
     credentials: { file: "/etc/xenon/s3" },
   });

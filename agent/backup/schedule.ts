@@ -45,8 +45,3 @@ export function dueRun(schedule: Schedule, last: number, now: number): number | 
     if (due !== null) return due;
   }
 }
-
-/** The time encoded in a backup's name. */
-export function timeOfName(name: string): number {
-  return Date.parse(name.replace(/T(\d\d)-(\d\d)-/, "T$1:$2:"));
-}

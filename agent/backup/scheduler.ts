@@ -3,11 +3,11 @@
  * scheduled time and the repository accepts each name once, so a failover cannot duplicate it.
  */
 import { chooseDonor, type DonorCandidate } from "../../backup/donor.ts";
-import { backupName } from "../../backup/local/directory.ts";
+import { backupName, timeOfName } from "../../backup/local/directory.ts";
 import { seriesOf } from "../../backup/recovery/ranges.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { JobSummary } from "../rpc/wire_jobs.ts";
-import { dueRun, nextRun, type Schedule, timeOfName } from "./schedule.ts";
+import { dueRun, nextRun, type Schedule } from "./schedule.ts";
 import {
   jobNames,
   type JobParams,
@@ -148,7 +148,7 @@ export class Scheduler {
     }
     const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs &&
       now - this.#gapClosedAt >= retryMsMax;
-    if (newest === undefined || newest.damaged || gap) return now;
+    if (newest === undefined || newest.damaged || overview.keyReplaced || gap) return now;
     const failedAt = overview.lastDrill?.ok === false ? overview.lastDrill.endedAt : 0;
     if (Math.max(done, newest.takenAt) < failedAt && failedAt <= now) return now;
     if (this.#seriesChanged(newest.serverVersion) && now - this.#seriesTriedAt >= retryMsMax) {

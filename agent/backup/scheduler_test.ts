@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { DonorCandidate } from "../../backup/donor.ts";
 import type { JobSummary } from "../rpc/wire_jobs.ts";
-import { timeOfName } from "./schedule.ts";
+import { timeOfName } from "../../backup/local/directory.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Overview } from "./wire_backup.ts";
 

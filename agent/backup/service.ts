@@ -3,6 +3,7 @@
  * Without a repository it does nothing.
  */
 import type { ArchiveHold } from "../../backup/archive/purge_hold.ts";
+import { formatVersion } from "../../backup/repository/records.ts";
 import { describeLocation, type RepositorySettings } from "../../backup/repository/settings.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { Periodic } from "../../lib/periodic.ts";
@@ -77,6 +78,7 @@ export class BackupService implements AsyncDisposable {
       location,
       lagSeconds,
       error: archive.error ?? archive.logError,
+      maintenance: archive.maintenance,
       ...scheduler.status(archive.overview),
     };
     return { repository, committed: position.committed, accessError: leadership.accessError };
@@ -126,7 +128,7 @@ export class BackupService implements AsyncDisposable {
 
   methods(): RpcMethods {
     return serve({
-      "backup.status": () => this.status(),
+      "backup.status": () => ({ ...this.status(), format: formatVersion }),
       "backup.start": ({ kind }) => refusing(() => this.#startJob(kind)),
     });
   }

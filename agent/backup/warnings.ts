@@ -8,6 +8,10 @@ import type { BackupStatus, Overview, RepositoryStatus } from "./wire_backup.ts"
 export const backupCheckNames = [
   "repository_unusable",
   "repository_damaged",
+  "repository_shared",
+  "repository_key_missing",
+  "repository_maintenance_failed",
+  "repository_no_conditional_writes",
   "archive_lagging",
   "archive_gap",
   "archive_new_history",
@@ -51,11 +55,41 @@ export function backupWarnings(
         `check the connection to ${location} and repository.bandwidth-mb`,
     ],
     ["backup_overdue", overdue(repository, now)],
+    ...ofStorage(repository),
     ...overview === null ? [] : ofContents(overview, now),
   ];
   return found.flatMap(([name, sentence]) =>
     sentence ? [{ name, sentence, countsAt: Infinity }] : []
   );
+}
+
+function ofStorage({ location, maintenance, overview }: RepositoryStatus) {
+  const { shared, missingKeys = [] } = overview ?? {};
+  return [
+    [
+      "repository_shared",
+      shared !== undefined &&
+      `the cluster ${shared.other} has also archived into ${location}, so a restore needs --history: ` +
+        `give the copy its own location. If this cluster stays, run: xenon backup claim ${shared.own}`,
+    ],
+    [
+      "repository_key_missing",
+      missingKeys.length > 0 &&
+      `repository.key-file lacks ${missingKeys.join(", and ")}, which earlier points need: ` +
+        "keep old keys in the file while xenon backup list names them",
+    ],
+    [
+      "repository_maintenance_failed",
+      Boolean(maintenance?.error) &&
+      `retention or merging failed, so ${location} keeps growing: ${maintenance?.error}`,
+    ],
+    [
+      "repository_no_conditional_writes",
+      maintenance?.conditionalWrites === false &&
+      `${location} does not support If-None-Match, so two members that write a record at once ` +
+        "can overwrite each other: use storage with conditional writes",
+    ],
+  ] as const;
 }
 
 function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number): string | null {

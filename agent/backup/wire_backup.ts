@@ -12,7 +12,13 @@ export const overviewSchema = v.object({
   id: v.string(),
   history: v.object({ number: v.number(), reason: v.string(), createdAt: time }),
   ranges: list(
-    v.object({ history: v.number(), from: time, to: time, series: v.optional(v.string()) }),
+    v.object({
+      history: v.number(),
+      from: time,
+      to: time,
+      series: v.optional(v.string()),
+      keys: v.optional(list(v.string())),
+    }),
   ),
   /** Oldest first. */
   backups: list(v.object({
@@ -37,6 +43,12 @@ export const overviewSchema = v.object({
   /** Transactions after the newest backup that are not archived and that the primary's binary log lacks. */
   gap: v.string(),
   missingObjects: list(v.string()),
+  /** The public keys that some data needs and the primary's key file lacks. */
+  missingKeys: v.optional(list(v.string())),
+  /** The newest point needs one of them. */
+  keyReplaced: v.optional(v.boolean()),
+  /** Set if another cluster has archived here at the same time. */
+  shared: v.optional(v.object({ own: v.string(), other: v.string() })),
   /** The transactions that need no archiving any more, for the purge of binary logs. */
   covered: v.string(),
   /** Like `gap`, including older transactions. Other members archive them if their logs have them. */
@@ -55,6 +67,10 @@ export const repositoryStatusSchema = v.object({
   lagSeconds: v.nullable(v.number()),
   /** Why archiving fails. */
   error: v.nullable(v.string()),
+  /** The last run of retention and merging. */
+  maintenance: v.optional(
+    v.object({ error: v.nullable(v.string()), conditionalWrites: v.optional(v.boolean()) }),
+  ),
   /** Why the last attempt at a backup failed. */
   lastBackupError: v.nullable(v.string()),
   nextBackupAt: v.nullable(time),
@@ -72,6 +88,8 @@ export const backupStatusSchema = v.object({
   committed: v.nullable(v.string()),
   /** Why this node cannot use the repository. The leader names the members that have none configured. */
   accessError: v.nullable(v.string()),
+  /** The newest repository format that this agent reads. Absent for format 1. */
+  format: v.optional(v.number()),
 });
 
 export type BackupStatus = Readonly<v.InferOutput<typeof backupStatusSchema>>;

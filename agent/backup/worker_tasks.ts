@@ -3,11 +3,10 @@ import { Archiver, type ArchiveRound, type LocalLog } from "../../backup/archive
 import { removeRestore } from "../../backup/recovery/restore_state.ts";
 import { runDrill } from "../../backup/recovery/drill.ts";
 import type { RestoreHost } from "../../backup/recovery/run_restore.ts";
-import { uploadBackup } from "../../backup/repository/backups.ts";
-import { maintain } from "../../backup/repository/expire.ts";
-import { type Drill, keys } from "../../backup/repository/records.ts";
+import { freeBackupName, uploadBackup } from "../../backup/repository/backups.ts";
+import { maintain, type MaintenanceOptions } from "../../backup/archive/maintenance.ts";
+import { type Drill, historySchema, keys, leaseSchema } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
-import type { RetentionPolicy } from "../../backup/repository/retention.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import type { ServerSettings } from "../../backup/server_settings.ts";
 import { formatLine } from "../../mysql/gtid.ts";
@@ -39,7 +38,7 @@ export class WorkerTasks {
   readonly #settings: RepositorySettings;
   readonly #signal: AbortSignal;
   readonly #emit: (event: WorkerEvent) => void;
-  #archiver: { readonly id: string; readonly archiver: Archiver } | null = null;
+  #archiver: { readonly repository: Repository; readonly archiver: Archiver } | null = null;
 
   constructor(
     settings: RepositorySettings,
@@ -53,14 +52,14 @@ export class WorkerTasks {
 
   /** `create` allows initialising an empty location. */
   async archive(round: ArchiveRound & { readonly create: boolean }) {
-    if (this.#archiver === null) {
+    if (this.#archiver === null || await this.#archiver.repository.keyFile?.hasChanged()) {
       const repository = await Repository.open(this.#settings, {
         create: round.create,
         signal: this.#signal,
       });
-      this.#archiver = { id: repository.id, archiver: new Archiver(repository) };
+      this.#archiver = { repository, archiver: new Archiver(repository) };
     }
-    const { id, archiver } = this.#archiver;
+    const { repository: { id }, archiver } = this.#archiver;
     const result = await archiver.round(round).catch((error) => {
       // The repository may have been replaced or unmounted, so the next round opens it again.
       this.#archiver = null;
@@ -83,14 +82,24 @@ export class WorkerTasks {
     return formatLine(await new Archiver(await this.#open(task.repository)).fill(task, task.log));
   }
 
-  async maintain(task: Omit<JobParams, "name"> & { readonly policy: RetentionPolicy }) {
-    return await maintain(await this.#open(task.repository), { ...task, now: Date.now() });
+  async maintain(task: Omit<MaintenanceOptions, "now"> & { readonly repository: string }) {
+    const repository = await this.#open(task.repository);
+    const result = await maintain(repository, { ...task, now: Date.now() });
+    // The archiver reports a repository that refuses writes.
+    return {
+      ...result,
+      conditionalWrites: await repository.hasConditionalWrites().catch(() => undefined),
+    };
   }
 
-  /** Proves that this host reaches the repository and has its key. True if the named backup exists. */
-  async probe(task: { readonly repository: string; readonly name?: string }): Promise<boolean> {
-    const { store } = await this.#open(task.repository);
-    return task.name !== undefined && await store.get(keys.backup(task.name)) !== null;
+  /** Proves that this host reaches the repository and has the primary's key. True if the named backup exists. */
+  async probe(task: Omit<JobParams, "name"> & { readonly name?: string }): Promise<boolean> {
+    const repository = await this.#open(task.repository);
+    const { cluster } = await repository.require(historySchema, keys.history(task.history));
+    const lease = await repository.read(leaseSchema, keys.lease(cluster));
+    repository.assertKeysFor([{ recipients: lease?.recipients ?? repository.firstRecipients }]);
+    return task.name !== undefined &&
+      await freeBackupName(repository, task.name, task.history) === null;
   }
 
   /** Returns the stored bytes, or null if another member has stored this backup. */

@@ -14,6 +14,8 @@ import type { JobParts } from "./jobs.ts";
 type Ask = (sql: string) => Promise<readonly Row[]>;
 
 const queryMs = 5_000;
+/** A poll reads the GTID set some time before it completes. */
+const pollMarginMs = 2_000;
 
 export function openRepository(
   parts: JobParts,
@@ -80,6 +82,7 @@ function localLogReader(parts: JobParts, ask: Ask): () => Promise<LocalLog> {
     const own = parts.node();
     const { state: alive, executed = "" } = own?.status().mysql ?? {};
     if (own === null || alive !== "ALIVE") throw new Error("MySQL does not respond");
+    const executedAt = Date.now() - own.status().ageMs - pollMarginMs;
     const { purged, incarnation } = own.state.server;
     if (known?.incarnation !== JSON.stringify(incarnation)) {
       const [row = {}] = await ask("SELECT @@log_bin_basename AS base, @@log_bin_index AS list");
@@ -95,6 +98,7 @@ function localLogReader(parts: JobParts, ask: Ask): () => Promise<LocalLog> {
       return {
         paths: entries.map((entry) => `${directory}${entry.split("/").at(-1)}`),
         executed,
+        executedAt,
         purged,
         server,
       };

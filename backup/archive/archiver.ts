@@ -5,7 +5,6 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   compare,
-  count,
   emptySet,
   formatLine,
   type GtidSet,
@@ -21,11 +20,13 @@ import {
   type Damage,
   lineageOf,
   originOf,
+  piecesPerSegment,
   segmentOf,
   withDamage,
 } from "../repository/catalog.ts";
 import { CatalogReader } from "../repository/catalog_reader.ts";
-import { type History, keys, padded, type SegmentRecord } from "../repository/records.ts";
+import { admissionOf, lastSeen, leaseOf } from "../repository/ownership.ts";
+import { type History, keys, type Lease, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import {
@@ -37,11 +38,15 @@ import {
 import { chooseHistory } from "./choose_history.ts";
 import { LogFile } from "./log_file.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
+import { newSegmentName } from "./pieces.ts";
+import { StatementIndex } from "./statement_index.ts";
 
 /** The local server, read after the committed set. */
 export interface LocalLog {
   readonly paths: readonly string[];
   readonly executed: string;
+  /** `executed` has every commit up to this time. */
+  readonly executedAt?: number | undefined;
   readonly purged: string;
   /** Absent until the server has answered. */
   readonly server?: ObservedSettings | undefined;
@@ -55,6 +60,8 @@ export interface ArchiveRound {
   /** What the leader has committed. Nothing outside this set is archived, so a rewound transaction never is. */
   readonly committed: string;
   readonly log: LocalLog;
+  /** How long other clusters regard this one as running without another round. */
+  readonly leaseMs: number;
   readonly damage: Damage;
   /** Reads the catalog again, because another process has changed it. */
   readonly refresh: boolean;
@@ -87,7 +94,6 @@ interface Progress {
   readonly logError?: string;
 }
 
-const piecesPerSegment = 200;
 const roundMs = 2_000;
 
 export class Archiver {
@@ -96,6 +102,9 @@ export class Archiver {
   readonly #cutter = new LogCutter();
   #catalog: Catalog | null = null;
   #open: SegmentRecord | null = null;
+  /** Of the open segment. */
+  #statements = new StatementIndex();
+  #renewedAt = -Infinity;
   #proposed: string | null = null;
 
   constructor(repository: Repository) {
@@ -108,12 +117,9 @@ export class Archiver {
     const stale = round.refresh || this.#catalog === null;
     const listed = stale ? await this.#refresh() : this.#catalog!;
     const committed = parse(round.committed);
-    const history = await this.#history(listed, {
-      ...round,
-      committed,
-      executed: parse(round.log.executed),
-    });
+    const history = await this.#history(listed, round);
     if (history === null) return null;
+    await this.#renewLease(history, round);
     if (round.damage.names.includes(this.#open?.name ?? "")) this.#open = null;
     const catalog = () => withDamage(this.#catalog!, round.damage);
     const covered = coveredBy(lineageOf(catalog(), history));
@@ -160,12 +166,17 @@ export class Archiver {
 
   async #history(
     catalog: Catalog,
-    position: Parameters<typeof chooseHistory>[1],
+    round: ArchiveRound,
   ): Promise<History | null> {
     const unreadable = catalog.unreadable.find((key) => key.includes("/histories/"));
     if (unreadable !== undefined) {
       throw new Error(`The repository object ${unreadable} is damaged: use a new location`);
     }
+    const position = {
+      ...round,
+      committed: parse(round.committed),
+      executed: parse(round.log.executed),
+    };
     const choice = chooseHistory(catalog, position, Date.now());
     if (choice.kind === "foreign") {
       throw new Error(
@@ -173,6 +184,7 @@ export class Archiver {
           "give each cluster its own directory or prefix",
       );
     }
+    await this.#assertAdmitted(catalog, round);
     const { history } = choice;
     const proposal = choice.kind === "start" ? `${history.number} ${history.reason}` : null;
     // A leader that was just replaced also lacks archived transactions. Only the real leader still has a
@@ -184,6 +196,45 @@ export class Archiver {
     const created = await this.#repository.writeOnce(keys.history(history.number), history);
     await this.#refresh();
     return created ? history : null;
+  }
+
+  async #assertAdmitted(catalog: Catalog, { cluster, leaseMs }: ArchiveRound): Promise<void> {
+    const admission = admissionOf(catalog, cluster, Date.now());
+    if (admission.kind === "admitted") return;
+    const { kind, owner } = admission;
+    // The next round must see whether the owner has renewed its lease.
+    this.#catalog = null;
+    if (leaseOf(catalog, cluster) === undefined) {
+      const ownerSeenAt = lastSeen(catalog, owner);
+      const lease: Lease = { cluster, renewedAt: Date.now(), durationMs: leaseMs, ownerSeenAt };
+      await this.#repository.write(keys.lease(cluster), lease);
+    }
+    throw new Error(
+      `${this.#repository.location} belongs to the cluster ${owner}: ` +
+        (kind === "waiting"
+          ? "archiving starts shortly, unless that cluster is still running"
+          : "give each cluster its own directory or prefix. If this one replaces that cluster, " +
+            `run: xenon backup claim ${cluster}`),
+    );
+  }
+
+  async #renewLease(history: History, { cluster, leaseMs, log }: ArchiveRound): Promise<void> {
+    if (performance.now() - this.#renewedAt < leaseMs / 4) return;
+    const catalog = this.#catalog!;
+    const gtids = formatLine(subtract(parse(log.executed), originOf(catalog, history)));
+    const lease: Lease = {
+      cluster,
+      renewedAt: Date.now(),
+      durationMs: leaseMs,
+      recipients: this.#repository.recipients,
+      position: log.executedAt === undefined
+        ? undefined
+        : { at: log.executedAt, history: history.number, gtids },
+    };
+    await this.#repository.write(keys.lease(cluster), lease);
+    this.#renewedAt = performance.now();
+    const others = catalog.leases.filter((one) => one.cluster !== cluster);
+    this.#catalog = { ...catalog, leases: [...others, lease] };
   }
 
   /** An older file that is deleted or encrypted becomes a gap, and does not hold up the later ones. */
@@ -240,7 +291,15 @@ export class Archiver {
       bytes: cut.end - cut.start,
       parts,
     };
-    const record = { ...segment, pieces: [...segment.pieces, piece] };
+    if (segment.pieces.length === 0) this.#statements = new StatementIndex();
+    using file = new LogFile(cut.path);
+    await this.#statements.addLog(file, cut.start, cut.end);
+    const pieces = [...segment.pieces, piece];
+    const { recipients } = this.#repository;
+    const statements = pieces.length < piecesPerSegment
+      ? undefined
+      : this.#statements.encode(this.#repository, recipients);
+    const record = { ...segment, recipients, statements, pieces };
     await this.#repository.write(keys.segment(record), record);
     this.#open = record;
     const others = this.#catalog!.segments.filter(({ name }) => name !== record.name);
@@ -253,9 +312,7 @@ export class Archiver {
       const summary = segmentOf(open);
       if (compare(before, union(summary.before, summary.gtids)) === "equal") return open;
     }
-    // The number of earlier transactions sorts the segments for a restore with stock tools.
-    const name = `${padded(count(before), 15)}-${crypto.randomUUID().slice(0, 8)}`;
-    return { name, history, before: formatLine(before), pieces: [] };
+    return { name: newSegmentName(before), history, before: formatLine(before), pieces: [] };
   }
 }
 

@@ -1,10 +1,11 @@
 /** Searches the archived binary logs for transactions by table, text and time. */
 import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
-import type { Segment } from "../repository/catalog.ts";
+import { isReadable, keysNeeded, type Segment, totalBytes } from "../repository/catalog.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { gtidOf, holds, type LogFile } from "./log_file.ts";
-import { openPieces, piecesOf, type StoredPiece } from "./pieces.ts";
+import { gtidOf, holds } from "./log_file.ts";
+import { type OpenPiece, openPieces, piecesOf } from "./pieces.ts";
+import { indexedStatements } from "./statement_index.ts";
 import { type Statement, statementsOf, summarize, touchesTable } from "./statements.ts";
 
 export interface Search {
@@ -14,6 +15,7 @@ export interface Search {
   readonly since: number;
   readonly until: number;
   readonly limit: number;
+  readonly progress?: (bytesDone: number, bytesTotal: number) => void;
 }
 
 export interface Match {
@@ -43,7 +45,20 @@ export async function findTransactions(
   let seen: GtidSet = emptySet;
   // An intact duplicate makes a damaged segment unnecessary.
   const intact = segments.reduce((all, one) => one.damaged ? all : union(all, one.gtids), emptySet);
-  for (const segment of segments.filter(inTime).toReversed()) {
+  const { recipients } = repository;
+  if (!segments.some((one) => isReadable(one, recipients))) repository.assertKeysFor(segments);
+  const candidates = segments.filter(inTime).filter((segment) => {
+    const statements = indexedStatements(repository, segment);
+    return statements === null || matching(statements, search) !== null;
+  });
+  const bytesTotal = totalBytes(candidates);
+  let bytesDone = 0;
+  for (const segment of candidates.toReversed()) {
+    if (!isReadable(segment, recipients)) {
+      const problem = `the key file lacks ${keysNeeded([segment])[0]}`;
+      if (!damage.includes(problem)) damage.push(problem);
+      continue;
+    }
     if (segment.damaged && contains(intact, segment.gtids)) continue;
     try {
       const unseen = subtract(segment.gtids, seen);
@@ -54,6 +69,7 @@ export async function findTransactions(
           return { matches: matches.slice(-search.limit), damage };
         }
         seen = union(seen, opened.piece.gtids);
+        search.progress?.(bytesDone += opened.piece.bytes, bytesTotal);
       }
     } catch (error) {
       if (!(error instanceof DamagedObject)) throw error;
@@ -64,7 +80,7 @@ export async function findTransactions(
 }
 
 async function matchesIn(
-  { piece, file }: { readonly piece: StoredPiece; readonly file: LogFile },
+  { piece, file }: OpenPiece,
   history: number,
   search: Search,
 ): Promise<readonly Match[]> {

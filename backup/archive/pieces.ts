@@ -1,13 +1,24 @@
 /** Reads archived pieces back: their records, and their content as temporary files. */
-import { type GtidSet, intersect, isEmpty, parse, subtract, union } from "../../mysql/gtid.ts";
-import type { Segment } from "../repository/catalog.ts";
-import { keys, type Piece, segmentSchema } from "../repository/records.ts";
+import {
+  contains,
+  count,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  parse,
+  subtract,
+  union,
+} from "../../mysql/gtid.ts";
+import type { Encrypted, Segment } from "../repository/catalog.ts";
+import { CatalogReader, directoryOf, readCatalog } from "../repository/catalog_reader.ts";
+import { DamagedObject, keys, padded, type Piece, segmentSchema } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { mapAhead } from "../repository/streams.ts";
 import { LogFile } from "./log_file.ts";
 
-export interface StoredPiece extends Omit<Piece, "gtids"> {
+export interface StoredPiece extends Encrypted, Omit<Piece, "gtids"> {
   readonly key: string;
+  readonly history: number;
   /** The transactions to use. The piece may hold others too. */
   readonly gtids: GtidSet;
   /** The transactions that precede the piece, except those of `originOf`. */
@@ -16,7 +27,17 @@ export interface StoredPiece extends Omit<Piece, "gtids"> {
   readonly whole: boolean;
 }
 
+export interface OpenPiece {
+  readonly piece: StoredPiece;
+  readonly file: LogFile;
+}
+
 const downloadsInFlight = 4;
+
+/** The number of earlier transactions sorts the segments for a restore with stock tools. */
+export function newSegmentName(before: GtidSet): string {
+  return `${padded(count(before), 15)}-${crypto.randomUUID().slice(0, 8)}`;
+}
 
 /** The pieces of these segments that hold any of `wanted`, or all of them. No transaction appears twice. */
 export async function* piecesOf(
@@ -25,31 +46,98 @@ export async function* piecesOf(
   wanted: GtidSet = segments.reduce((all, { gtids }) => union(all, gtids), parse("")),
 ): AsyncGenerator<StoredPiece> {
   const relevant = segments.filter(({ gtids }) => !isEmpty(intersect(gtids, wanted)));
-  const records = mapAhead(relevant, downloadsInFlight, async (segment) => ({
-    segment,
-    record: await repository.require(segmentSchema, keys.segment(segment)),
-  }));
-  for await (const { segment, record } of records) {
-    let before = segment.before;
-    for (const [index, piece] of record.pieces.entries()) {
-      const held = parse(piece.gtids);
-      const gtids = intersect(intersect(held, segment.gtids), wanted);
-      const whole = isEmpty(subtract(held, gtids));
-      if (!isEmpty(gtids)) {
-        yield { ...piece, key: keys.piece(segment, index), gtids, before, whole };
-      }
-      wanted = subtract(wanted, gtids);
-      before = union(before, held);
-    }
+  const reader = new CatalogReader(repository);
+  const lists = mapAhead(relevant, downloadsInFlight, async (segment) => {
+    const key = keys.segment(segment);
+    const pieceList = segment.pieceList ?? (await repository.read(segmentSchema, key))?.pieces;
+    const source = pieceList
+      ? { ...segment, pieceList }
+      : mergedWith((await reader.read()).segments, segment);
+    if (source === undefined) throw new DamagedObject(key, "is missing");
+    return { source, usable: segment.gtids };
+  });
+  for await (const { source, usable } of lists) {
+    yield* selectPieces(source, intersect(usable, wanted));
+    wanted = subtract(wanted, usable);
   }
 }
 
-/** Downloads pieces ahead of their use. Each file is deleted when the next one is requested. */
+function* selectPieces(segment: Segment, wanted: GtidSet): Generator<StoredPiece> {
+  const { history, recipients, pieceList } = segment;
+  let { before } = segment;
+  for (const [index, piece] of (pieceList ?? []).entries()) {
+    const held = parse(piece.gtids);
+    const gtids = intersect(held, wanted);
+    const whole = contains(gtids, held);
+    if (!isEmpty(gtids)) {
+      yield {
+        ...piece,
+        key: keys.piece(segment, index),
+        history,
+        recipients,
+        gtids,
+        before,
+        whole,
+      };
+    }
+    before = union(before, held);
+  }
+}
+
+/** The merged segment that holds these transactions. */
+function mergedWith(
+  segments: readonly Segment[],
+  { history, gtids }: Pick<Segment, "history" | "gtids">,
+): Segment | undefined {
+  return segments.find((one) =>
+    one.merged && one.history === history && contains(one.gtids, gtids)
+  );
+}
+
+/** Like `downloadPieces`, and continues in the merged pieces if these have been merged and deleted meanwhile. */
 export async function* openPieces(
   repository: Repository,
   pieces: Iterable<StoredPiece> | AsyncIterable<StoredPiece>,
   parentDirectory?: string,
-): AsyncGenerator<{ readonly piece: StoredPiece; readonly file: LogFile }> {
+): AsyncGenerator<OpenPiece> {
+  const pending = joinRepeated(await Array.fromAsync(pieces));
+  let done = 0;
+  try {
+    for await (const opened of downloadPieces(repository, pending, parentDirectory)) {
+      yield opened;
+      done++;
+    }
+  } catch (error) {
+    if (!(error instanceof DamagedObject)) throw error;
+    const { segments } = await readCatalog(repository);
+    const current = new Set(segments.map(directoryOf));
+    const moved = pending.slice(done).flatMap((piece) => {
+      const merged = current.has(piece.key.replace(/\d+$/, ""))
+        ? undefined
+        : mergedWith(segments, piece);
+      return merged === undefined ? [piece] : [...selectPieces(merged, piece.gtids)];
+    });
+    if (moved[0] === pending[done]) throw error;
+    yield* openPieces(repository, moved, parentDirectory);
+  }
+}
+
+/** Neighbors that are now in one merged piece need only one download. */
+function joinRepeated(pieces: readonly StoredPiece[]): readonly StoredPiece[] {
+  const joined: StoredPiece[] = [];
+  for (const piece of pieces) {
+    const earlier = joined.at(-1)?.key === piece.key ? joined.pop() : undefined;
+    joined.push(earlier ? { ...piece, gtids: union(earlier.gtids, piece.gtids) } : piece);
+  }
+  return joined;
+}
+
+/** Downloads pieces ahead of their use. Each file is deleted when the next one is requested. */
+export async function* downloadPieces(
+  repository: Repository,
+  pieces: Iterable<StoredPiece> | AsyncIterable<StoredPiece>,
+  parentDirectory?: string,
+): AsyncGenerator<OpenPiece> {
   // Mode 0700: the files are decrypted.
   const directory = await Deno.makeTempDir({
     prefix: "xenon-binlog-",
@@ -57,6 +145,7 @@ export async function* openPieces(
   });
   try {
     const downloads = mapAhead(pieces, downloadsInFlight, async (piece, index) => {
+      repository.assertKeysFor([piece]);
       const path = `${directory}/${index}`;
       await Deno.writeFile(path, ReadableStream.from(repository.download(piece.key, piece.parts)));
       return { piece, path };

@@ -59,11 +59,11 @@ export function expiredBackups(
 ): readonly string[] {
   const older = backupsIn(names).filter((name) => name !== made);
   const tooMany = keepCount === 0 ? 0 : Math.max(0, older.length - (keepCount - 1));
-  const isOld = (name: string) => keepDays > 0 && nowMs - timeOf(name) >= keepDays * dayMs;
+  const isOld = (name: string) => keepDays > 0 && nowMs - timeOfName(name) >= keepDays * dayMs;
   return older.filter((name, index) => index < tooMany || isOld(name));
 }
 
-function timeOf(name: string): number {
+export function timeOfName(name: string): number {
   const [date = "", time = ""] = name.split("T");
   return Date.parse(`${date}T${time.replaceAll("-", ":")}`);
 }

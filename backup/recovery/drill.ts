@@ -41,6 +41,7 @@ export async function runDrill(options: DrillOptions): Promise<Drill> {
     request: { target: { kind: "latest" }, history, backup: null },
     ...checksums !== null && { gtids: parse(checksums.executed) },
     result: "server",
+    singleAttempt: true,
     reporter: { ...options.reporter, planned: (planned) => plan = planned },
   }).then((clientFile) => compareData(options, plan!, clientFile!))
     .catch((error) => messageOf(failure = error).slice(0, 1_000));

@@ -21,16 +21,17 @@ import {
   beginningOf,
   type Catalog,
   chainFrom,
+  isReadable,
   type Lineage,
   lineageOf,
   originOf,
   parentOf,
   rangesOf,
-  runsBeside,
   type Segment,
   withDamage,
 } from "../repository/catalog.ts";
 import { directoryOf, findDamage, readCatalog } from "../repository/catalog_reader.ts";
+import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { failedDrills, isUnreadable } from "./ranges.ts";
@@ -101,6 +102,8 @@ export async function planRestore(
   const route = routeTo(gtids, lineage, { ...request, catalog });
   if (typeof route === "string") throw explain(route);
   const wanted = subtract(gtids, route.backup.gtids);
+  const replayed = route.segments.filter((one) => !isEmpty(intersect(one.gtids, wanted)));
+  repository.assertKeysFor([route.backup, ...replayed]);
   const logBytes = await measure(repository, route.segments, wanted).catch((error) => {
     throw error instanceof DamagedObject ? explain(`${error.key} is missing or damaged`) : error;
   });
@@ -178,14 +181,14 @@ function historyFor(catalog: Catalog, { target, history: number }: PlanRequest):
     const segment = catalog.segments.findLast(({ gtids }) => contains(gtids, parse(target.gtid)));
     return histories.find((history) => history.number === segment?.history) ?? newest;
   }
-  const rival = histories.findLast((other) => runsBeside(catalog, other, newest));
+  let history = latestHistory(catalog) ?? newest;
+  const rival = rivalOf(catalog, history);
   if (rival !== undefined) {
     throw new Error(
       `Cannot restore: two clusters have archived into this repository at the same time. ` +
-        `Choose --history ${rival.number} or --history ${newest.number}`,
+        `Choose --history ${rival.number} or --history ${history.number}`,
     );
   }
-  let history = newest;
   while (target.kind === "time" && target.at < beginningOf(history, catalog.segments)) {
     const parent = parentOf(catalog, history);
     if (parent === undefined) break;
@@ -347,8 +350,9 @@ async function show(
   piece: StoredPiece | undefined,
   which: "first" | "last",
 ): Promise<ShownTransaction | null> {
+  if (piece === undefined || !isReadable(piece, repository.recipients)) return null;
   try {
-    for await (const { piece: { gtids }, file } of openPieces(repository, piece ? [piece] : [])) {
+    for await (const { piece: { gtids }, file } of openPieces(repository, [piece])) {
       let found: Transaction | null = null;
       for (const transaction of file.transactions()) {
         if (holds(gtids, transaction)) found = transaction;

@@ -12,6 +12,8 @@ import { type PlanRequest, planRestore } from "./plan.ts";
 import { listedRanges } from "./ranges.ts";
 import { stagesOf } from "./replay_settings.ts";
 
+const firstTerm = { forcedTerm: 0, leaseMs: 0 };
+
 /** Transactions 2 to 12, a backup by MySQL 8.0 after 2 and one by 8.4 after 8. The time zone is set before 5. */
 async function archived({ purged = "" } = {}) {
   const path = await Deno.makeTempDir();
@@ -40,7 +42,7 @@ async function archived({ purged = "" } = {}) {
     const log = { paths: [`${path}/log`], executed: upTo(last), purged, server };
     const round = {
       cluster: "c",
-      forcedTerm: 0,
+      ...firstTerm,
       committed: upTo(last),
       log,
       damage: noDamage,

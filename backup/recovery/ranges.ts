@@ -3,6 +3,7 @@ import { contains, type GtidSet, intersect, isEmpty, parse } from "../../mysql/g
 import {
   type Backup,
   type Catalog,
+  keysNeeded,
   type Lineage,
   lineageOf,
   type Range,
@@ -13,6 +14,8 @@ import type { Drill } from "../repository/records.ts";
 export interface ListedRange extends Omit<Range, "gtids"> {
   /** The MySQL series that restores it, such as "8.4". */
   readonly series: string;
+  /** From `keysNeeded`. */
+  readonly keys: readonly string[];
 }
 
 export function seriesOf(version: string): string {
@@ -24,10 +27,12 @@ export function listedRanges(catalog: Catalog): readonly ListedRange[] {
 }
 
 function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
-  // Consecutive backups of one series that the same drills affect share their ranges.
+  // Consecutive backups of one series and key that the same drills affect share their ranges.
   const groups: { key: string; backups: [Backup, ...Backup[]] }[] = [];
   for (const backup of lineage.backups.filter((one) => !isUnreadable(catalog, one))) {
-    const key = `${seriesOf(backup.serverVersion)} ${failedDrills(catalog, backup).length}`;
+    const key = `${seriesOf(backup.serverVersion)} ${
+      failedDrills(catalog, backup).length
+    } ${backup.recipients}`;
     if (groups.at(-1)?.key === key) groups.at(-1)?.backups.push(backup);
     else groups.push({ key, backups: [backup] });
   }
@@ -35,13 +40,21 @@ function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
     rangesOf({ ...lineage, backups }).flatMap(({ gtids, ...range }) => {
       const limits = failedDrills(catalog, backups[0], gtids).map(({ limit }) => limit?.at ?? 0);
       const to = Math.min(range.to, ...limits);
-      return to < range.from ? [] : [{ ...range, to, series: seriesOf(backups[0].serverVersion) }];
+      return to < range.from
+        ? []
+        : [{ ...range, to, gtids, backups, series: seriesOf(backups[0].serverVersion) }];
     })
   );
-  return ranges.map((range, index) => {
+  return ranges.map(({ gtids, backups, ...range }, index) => {
     const next = ranges[index + 1];
     const replaced = next !== undefined && next.from >= range.from && next.to >= range.to;
-    return replaced ? { ...range, to: Math.min(range.to, next.from) } : range;
+    const to = replaced ? Math.min(range.to, next.from) : range.to;
+    const base = backups.findLast(({ takenAt }) => takenAt <= range.from) ?? backups[0];
+    const replayed = lineage.segments.filter((segment) =>
+      segment.firstAt <= to && contains(gtids, segment.gtids) &&
+      !contains(base.gtids, segment.gtids)
+    );
+    return { ...range, to, keys: keysNeeded([base, ...replayed]) };
   });
 }
 

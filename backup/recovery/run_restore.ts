@@ -64,6 +64,8 @@ export interface RestoreOptions {
   readonly directory: string;
   readonly host: RestoreHost;
   readonly memoryBytes: number;
+  /** Saves the space that makes the download resumable. */
+  readonly singleAttempt?: boolean;
   readonly signal: AbortSignal;
   readonly reporter: RestoreReporter;
 }
@@ -73,6 +75,8 @@ interface Run extends RestoreOptions {
   readonly owner: Owner;
 }
 
+/** In the working directory: the downloaded parts of the backup, until all are unpacked. */
+const cacheName = "download";
 const limits = { deadlineMs: 600_000 };
 
 /** Returns the option file for clients of the temporary server, or null for a data directory. */
@@ -140,7 +144,7 @@ function describeRequest({ request, result }: Run): string {
 async function resumable(run: Run): Promise<RestoreState | null> {
   const { directory, repository } = run;
   const found = await readState(run.work);
-  // A restore that failed during its download has nothing worth keeping.
+  // A restore that failed during its download is planned again, and reuses the parts that still match.
   const state = found?.phase === "downloading" ? null : found;
   const same = state?.repository === repository.id && state.request === describeRequest(run);
   if (state !== null && (!same || state.phase === "done")) {
@@ -183,7 +187,7 @@ async function checkHost(
 ): Promise<void> {
   const { host, directory, result } = run;
   const needed = backup.bytes + logBytes + Math.min(logBytes, 2 * batchBytesMax) + reservedBytes;
-  if (state === null) await realDirectories.removeTree(run.work);
+  if (state === null) await clearWork(run, needed - logBytes);
   const free = await realDirectories.freeBytes(directory);
   const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;
   const version = whyNotRestorable(backup, (await versionOf(host.mysqld)).text);
@@ -201,6 +205,35 @@ async function checkHost(
       : null,
   ].filter((problem) => problem !== null);
   if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
+}
+
+/** Keeps the parts of an interrupted download, unless the restore needs their space. */
+async function clearWork({ work, directory }: Run, neededBytes: number): Promise<void> {
+  for (const name of await realDirectories.list(work) ?? []) {
+    if (name !== cacheName) await realDirectories.removeTree(`${work}/${name}`);
+  }
+  if (await realDirectories.freeBytes(directory) < neededBytes) {
+    await realDirectories.removeTree(work);
+  }
+}
+
+/** The directory for the downloaded parts; undefined if they do not fit beside the unpacked backup. */
+async function prepareCache(
+  { work, reporter }: Run,
+  { backup }: Plan,
+): Promise<string | undefined> {
+  const cache = `${work}/${cacheName}`;
+  const kept = (await realDirectories.list(cache) ?? []).length;
+  const remaining = backup.storedBytes * Math.max(0, 1 - kept / backup.objects);
+  if (await realDirectories.freeBytes(work) < backup.bytes + remaining + reservedBytes) {
+    reporter.report(
+      "There is no space to keep the download, so it starts again if it is interrupted",
+    );
+    return undefined;
+  }
+  if (kept > 0) reporter.report("Continuing the interrupted download");
+  await Deno.mkdir(cache, { recursive: true, mode: 0o700 });
+  return cache;
 }
 
 /** At its first start, mysqld would add the GTIDs of these logs to its set, without having their data. */
@@ -229,11 +262,13 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
   await downloadBackup(repository, {
     name: backup.name,
     into: work,
+    cache: run.singleAttempt ? undefined : await prepareCache(run, plan),
     onPart: (bytes) => {
       signal.throwIfAborted();
       reporter.progress("download", bytesDone += bytes, backup.storedBytes);
     },
   });
+  await realDirectories.removeTree(`${work}/${cacheName}`);
   await realDirectories.removeFile(`${work}/${manifestName}`);
   await realDirectories.give(`${work}/${dataName}`, owner);
   await syncDirectory(`${work}/${dataName}`, { deep: true });

@@ -1,4 +1,5 @@
 /** Moves full backups into and out of a repository. The stored tar file holds an ordinary backup directory. */
+import { backupName, timeOfName } from "../local/directory.ts";
 import { dataName, decodeManifest, manifestName } from "../local/manifest.ts";
 import { removeDirectory } from "./expire.ts";
 import { type BackupRecord, backupSchema, keys } from "./records.ts";
@@ -13,7 +14,7 @@ export interface Upload {
   readonly onPart: (storedBytes: number) => void;
 }
 
-/** Null if the repository already has a backup of this name, which makes a scheduled backup unique. */
+/** Null if the history already has a backup of this name, which makes a scheduled backup unique. */
 export async function uploadBackup(
   repository: Repository,
   { path, name, history, server, onPart }: Upload,
@@ -41,18 +42,36 @@ export async function uploadBackup(
   const { gtids, source, method, serverVersion, bytes, settings = null, excluded } = manifest;
   const takenAt = Date.parse(manifest.endedAt);
   const origin = { source, method, serverVersion, settings, server, excluded };
-  const record = { name, history, directory, gtids, takenAt, ...origin, bytes, parts };
-  if (await repository.writeOnce(keys.backup(name), record)) return record;
+  const { recipients } = repository;
+  const record = { name, history, directory, gtids, takenAt, ...origin, recipients, bytes, parts };
+  for (let free; (free = await freeBackupName(repository, name, history)) !== null;) {
+    const named = { ...record, name: free };
+    if (await repository.writeOnce(keys.backup(free), named)) return named;
+  }
   await discard();
   return null;
+}
+
+/** Null if the history has this backup. A name that another history has taken moves on by a second. */
+export async function freeBackupName(
+  repository: Repository,
+  name: string,
+  history: number,
+): Promise<string | null> {
+  const existing = await repository.read(backupSchema, keys.backup(name));
+  if (existing === null) return name;
+  if (existing.history === history) return null;
+  return await freeBackupName(repository, backupName(new Date(timeOfName(name) + 1_000)), history);
 }
 
 /** Unpacks a backup into an existing directory, as `manifest.json` and `data/`. */
 export async function downloadBackup(
   repository: Repository,
-  { name, into, onPart }: {
+  { name, into, cache, onPart }: {
     readonly name: string;
     readonly into: string;
+    /** An existing directory that keeps the downloaded parts for another attempt. */
+    readonly cache?: string | undefined;
     readonly onPart: (storedBytes: number) => void;
   },
 ): Promise<void> {
@@ -64,6 +83,6 @@ export async function downloadBackup(
     "--blocking-factor=128",
     "--read-full-records",
   ];
-  const data = { name: keys.backupData(backup), parts: backup.parts };
+  const data = { name: keys.backupData(backup), parts: backup.parts, cache };
   await repository.downloadInto([...command, "--file=-", "--directory", into], data, onPart);
 }

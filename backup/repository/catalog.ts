@@ -10,10 +10,26 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import type { BackupRecord, Drill, History, SegmentRecord } from "./records.ts";
+import type {
+  BackupRecord,
+  Claim,
+  Drill,
+  History,
+  Lease,
+  Piece,
+  SegmentRecord,
+} from "./records.ts";
 
-/** A segment without its list of pieces, which is read only when needed. */
-export interface Segment {
+/** The archiver rewrites the record for each piece, and a versioned bucket keeps every copy. */
+export const piecesPerSegment = 16;
+const smallPieceBytes = 4 * 2 ** 20;
+
+export interface Encrypted {
+  /** Any one of these keys decrypts it. Empty without encryption. */
+  readonly recipients: readonly string[];
+}
+
+export interface Segment extends Encrypted, Pick<SegmentRecord, "merged" | "statements"> {
   readonly name: string;
   readonly history: number;
   readonly before: GtidSet;
@@ -22,12 +38,16 @@ export interface Segment {
   readonly lastAt: number;
   readonly server?: SegmentRecord["server"];
   readonly pieces: number;
+  /** Null for the long lists of small pieces that xenon 0.3.0 wrote, which are read only when needed. */
+  readonly pieceList: readonly Piece[] | null;
+  /** Uncompressed. */
+  readonly bytes: number;
   readonly objects: number;
   readonly storedBytes: number;
   readonly damaged: boolean;
 }
 
-export interface Backup extends Omit<BackupRecord, "gtids" | "parts"> {
+export interface Backup extends Encrypted, Omit<BackupRecord, "gtids" | "parts" | "recipients"> {
   readonly gtids: GtidSet;
   readonly objects: number;
   readonly storedBytes: number;
@@ -38,6 +58,10 @@ export interface Catalog {
   readonly histories: readonly History[];
   readonly backups: readonly Backup[];
   readonly segments: readonly Segment[];
+  /** Segments that an intact merged one replaces, and that are not deleted yet. */
+  readonly superseded: readonly Segment[];
+  readonly leases: readonly Lease[];
+  readonly claim: Claim | null;
   readonly drills: readonly (Drill & { readonly name: string })[];
   /** The keys of records that cannot be decoded. */
   readonly unreadable: readonly string[];
@@ -53,7 +77,10 @@ export interface Damage {
 
 export const noDamage: Damage = { names: [], objects: [] };
 
-export function segmentOf({ name, history, before, server, pieces }: SegmentRecord): Segment {
+export function segmentOf(record: SegmentRecord): Segment {
+  const { name, history, before, server, recipients = [], merged, statements, pieces } = record;
+  const size = { pieces: pieces.length, bytes: totalBytes(pieces) };
+  const long = merged === undefined && size.pieces > piecesPerSegment && hasSmallPieces(size);
   const parts = pieces.flatMap((piece) => piece.parts);
   return {
     name,
@@ -63,16 +90,24 @@ export function segmentOf({ name, history, before, server, pieces }: SegmentReco
     firstAt: Math.min(...pieces.map((piece) => piece.firstAt)),
     lastAt: Math.max(...pieces.map((piece) => piece.lastAt)),
     server,
-    pieces: pieces.length,
+    recipients,
+    merged,
+    statements,
+    ...size,
+    pieceList: long ? null : pieces,
     objects: parts.length,
     storedBytes: totalBytes(parts),
     damaged: false,
   };
 }
 
-export function backupOf({ parts, gtids, ...rest }: BackupRecord): Backup {
+export function hasSmallPieces({ bytes, pieces }: Pick<Segment, "bytes" | "pieces">): boolean {
+  return bytes < pieces * smallPieceBytes;
+}
+
+export function backupOf({ parts, gtids, recipients = [], ...rest }: BackupRecord): Backup {
   const stored = { objects: parts.length, storedBytes: totalBytes(parts) };
-  return { ...rest, ...stored, gtids: parse(gtids), damaged: false };
+  return { ...rest, ...stored, recipients, gtids: parse(gtids), damaged: false };
 }
 
 export function totalBytes(items: readonly { readonly bytes: number }[]): number {
@@ -83,7 +118,48 @@ export function withDamage(catalog: Catalog, damage: Damage): Catalog {
   const names = new Set(damage.names);
   const mark = <Item extends Backup | Segment>(item: Item): Item =>
     names.has(item.name) ? { ...item, damaged: true } : item;
-  return { ...catalog, backups: catalog.backups.map(mark), segments: catalog.segments.map(mark) };
+  const segments = [...catalog.segments, ...catalog.superseded].map(mark);
+  return { ...catalog, backups: catalog.backups.map(mark), ...splitSuperseded(segments) };
+}
+
+export function splitSuperseded(all: readonly Segment[]): Pick<Catalog, "segments" | "superseded"> {
+  const successors = successorsIn(all);
+  const { segments = [], superseded = [] } = Object.groupBy(all, ({ name, gtids }) => {
+    const successor = successors.get(name);
+    // A segment may have grown after it was merged.
+    return successor && contains(successor.gtids, gtids) ? "superseded" : "segments";
+  });
+  return { segments, superseded };
+}
+
+/** The intact merged segments, by the names of their sources. */
+export function successorsIn(segments: readonly Segment[]): ReadonlyMap<string, Segment> {
+  const names = new Set(segments.map(({ name }) => name));
+  return new Map(
+    intactOf(segments).flatMap((segment) =>
+      (segment.merged?.from ?? []).filter((name) => names.has(name)).map((name) =>
+        [name, segment] as const
+      )
+    ),
+  );
+}
+
+export function isReadable({ recipients }: Encrypted, held: readonly string[]): boolean {
+  return recipients.length === 0 || recipients.some((recipient) => held.includes(recipient));
+}
+
+/** The keys that these items need in addition to `held`. An entry is one key, or a choice: "KEY or KEY". */
+export function keysNeeded(
+  items: readonly Encrypted[],
+  held: readonly string[] = [],
+): readonly string[] {
+  const choices = new Map(
+    items.filter((item) => !isReadable(item, held))
+      .map(({ recipients }) => [recipients.toSorted().join(" or "), new Set(recipients)]),
+  );
+  return [...choices].filter(([, choice]) =>
+    !choices.values().some((other) => other.size < choice.size && other.isSubsetOf(choice))
+  ).map(([text]) => text);
 }
 
 /** The backups and segments that belong to one history, including what it shares with its ancestors. */
@@ -93,6 +169,8 @@ export interface Lineage {
   readonly backups: readonly Backup[];
   /** In the order of the binary log. `gtids` excludes the transactions that this history discarded. */
   readonly segments: readonly Segment[];
+  /** The last one that the primary reported. */
+  readonly position?: Lease["position"];
 }
 
 export function lineageOf(catalog: Catalog, history: History): Lineage {
@@ -117,6 +195,7 @@ export function lineageOf(catalog: Catalog, history: History): Lineage {
   }
   return {
     history,
+    position: catalog.leases.find(({ position }) => position?.history === history.number)?.position,
     backups: backups.sort((a, b) =>
       Number(count(a.gtids) - count(b.gtids)) || a.takenAt - b.takenAt
     ),
@@ -179,7 +258,7 @@ export interface Range {
   readonly gtids: GtidSet;
 }
 
-export function rangesOf({ history, backups, segments }: Lineage): readonly Range[] {
+export function rangesOf({ history, backups, segments, position }: Lineage): readonly Range[] {
   const ranges: Range[] = [];
   for (const backup of backups) {
     const inherited = backup.history !== history.number;
@@ -190,7 +269,9 @@ export function rangesOf({ history, backups, segments }: Lineage): readonly Rang
     const chain = chainFrom(backup.gtids, intactOf(segments));
     if (inherited && !contains(chain.gtids, parse(history.start))) continue;
     const own = chain.segments.filter((segment) => segment.history === history.number);
-    const to = own.reduce((last, { lastAt }) => Math.max(last, lastAt), from);
+    // An idle cluster is recoverable beyond its last transaction.
+    const idleAt = position && contains(chain.gtids, parse(position.gtids)) ? position.at : from;
+    const to = own.reduce((last, { lastAt }) => Math.max(last, lastAt), Math.max(from, idleAt));
     ranges.push({ history: history.number, from, to, gtids: chain.gtids });
   }
   return ranges;
@@ -204,12 +285,4 @@ export function beginningOf(history: History, segments: readonly Segment[]): num
 
 export function intactOf(segments: readonly Segment[]): readonly Segment[] {
   return segments.filter(({ damaged }) => !damaged);
-}
-
-/** True if another cluster still archives into `other`, which happens when a restored copy shares the repository. */
-export function runsBeside(catalog: Catalog, other: History, history: History): boolean {
-  if (other.cluster === history.cluster) return false;
-  const first = catalog.histories.find(({ cluster }) => cluster === history.cluster) ?? history;
-  return other.number > first.number ||
-    catalog.segments.some((one) => one.history === other.number && one.lastAt > first.createdAt);
 }

@@ -1,22 +1,31 @@
 /** Reads the catalog of a repository, and compares it with the objects that exist. */
+import { Buffer } from "node:buffer";
+import type * as v from "valibot";
 import {
   type Backup,
   backupOf,
   type Catalog,
   type Damage,
+  isReadable,
   type Segment,
   segmentOf,
+  splitSuperseded,
 } from "./catalog.ts";
+import { extendIndex, readIndex } from "./catalog_index.ts";
 import {
   backupSchema,
+  claimSchema,
   DamagedObject,
+  decodeRecord,
   drillSchema,
   historySchema,
   keys,
+  leaseSchema,
   type Part,
   segmentSchema,
 } from "./records.ts";
 import type { Repository } from "./repository.ts";
+import type { StoredObject } from "./store.ts";
 import { mapAhead } from "./streams.ts";
 
 const requestsInFlight = 8;
@@ -24,7 +33,7 @@ const namedObjectsMax = 20;
 
 type Entry = Partial<Catalog>;
 
-/** Records only ever grow, so one whose size is unchanged is not read again. */
+/** Remembers the records, and reads only those that have changed since. */
 export class CatalogReader {
   readonly #repository: Repository;
   #cache = new Map<string, Entry>();
@@ -33,41 +42,75 @@ export class CatalogReader {
     this.#repository = repository;
   }
 
-  async read(): Promise<Catalog> {
-    const objects = (await Array.fromAsync(this.#repository.store.list("catalog/")))
-      .filter(({ key }) => key.endsWith(".json")).sort((a, b) => a.key < b.key ? -1 : 1);
-    const read = mapAhead(objects, requestsInFlight, async ({ key, bytes }) => {
-      const version = `${key} ${bytes}`;
-      return [version, this.#cache.get(version) ?? await this.#entry(key)] as const;
+  async read({ useIndex = true } = {}): Promise<Catalog> {
+    const { store } = this.#repository;
+    const objects = await this.#list();
+    const index = useIndex && this.#cache.size === 0 ? await readIndex(store, objects) : [];
+    const copies = new Map(index.flatMap(({ records }) => [...records]));
+    const read = mapAhead(objects, requestsInFlight, async (object) => {
+      const [version, copy] = [versionOf(object), copies.get(object.key)];
+      const cached = isRewritten(object) ? undefined : this.#cache.get(version);
+      const entry = cached ??
+        this.#decode(
+          object.key,
+          copy === undefined ? await store.get(object.key) : Buffer.from(copy),
+        );
+      return [version, entry] as const;
     });
     this.#cache = new Map(await Array.fromAsync(read));
     const entries = [...this.#cache.values()];
     return {
       histories: entries.flatMap((entry) => entry.histories ?? []),
       backups: entries.flatMap((entry) => entry.backups ?? []),
-      segments: entries.flatMap((entry) => entry.segments ?? []),
+      ...splitSuperseded(entries.flatMap((entry) => entry.segments ?? [])),
+      leases: entries.flatMap((entry) => entry.leases ?? []),
+      claim: entries.find((entry) => entry.claim)?.claim ?? null,
       drills: entries.flatMap((entry) => entry.drills ?? []),
       unreadable: entries.flatMap((entry) => entry.unreadable ?? []),
     };
   }
 
+  /** Adds the records that the index lacks. */
+  async updateIndex(): Promise<void> {
+    const { store } = this.#repository;
+    const objects = await this.#list();
+    const index = await readIndex(store, objects);
+    const missing = objects.filter((object) =>
+      !isRewritten(object) && !index.some(({ records }) => records.has(object.key)) &&
+      this.#cache.get(versionOf(object))?.segments?.[0]?.pieceList !== null
+    );
+    const added = new Map<string, string>();
+    await Array.fromAsync(mapAhead(missing, requestsInFlight, async ({ key }) => {
+      const content = await store.get(key);
+      if (content === null || this.#decode(key, content).unreadable) return;
+      added.set(key, new TextDecoder().decode(content));
+    }));
+    await extendIndex(store, index, added);
+  }
+
+  async #list(): Promise<readonly StoredObject[]> {
+    return (await Array.fromAsync(this.#repository.store.list("catalog/")))
+      .filter(({ key }) => key.endsWith(".json")).sort((a, b) => a.key < b.key ? -1 : 1);
+  }
+
   /** Empty for a record that was deleted after the listing. */
-  async #entry(key: string): Promise<Entry> {
-    const repository = this.#repository;
-    const [, kind, name = ""] = key.split("/");
+  #decode(key: string, content: Uint8Array | null): Entry {
+    if (content === null) return {};
+    const [, kind, name = ""] = key.replace(/\.json$/, "").split("/");
+    const decode = <Schema extends v.GenericSchema>(schema: Schema) =>
+      decodeRecord(schema, key, content);
+    const recipients = this.#repository.firstRecipients;
     try {
-      if (kind === "histories") {
-        return { histories: present(await repository.read(historySchema, key)) };
-      }
+      if (kind === "histories") return { histories: [decode(historySchema)] };
       if (kind === "backups") {
-        return { backups: present(await repository.read(backupSchema, key)).map(backupOf) };
+        return { backups: [backupOf({ recipients, ...decode(backupSchema) })] };
       }
       if (kind === "binlog") {
-        return { segments: present(await repository.read(segmentSchema, key)).map(segmentOf) };
+        return { segments: [segmentOf({ recipients, ...decode(segmentSchema) })] };
       }
-      if (kind !== "drills") return {};
-      const drills = present(await repository.read(drillSchema, key));
-      return { drills: drills.map((drill) => ({ ...drill, name: name.replace(/\.json$/, "") })) };
+      if (kind === "leases") return { leases: [decode(leaseSchema)] };
+      if (kind === "claim") return { claim: decode(claimSchema) };
+      return kind === "drills" ? { drills: [{ ...decode(drillSchema), name }] } : {};
     } catch (error) {
       if (error instanceof DamagedObject) return { unreadable: [key] };
       throw error;
@@ -75,8 +118,13 @@ export class CatalogReader {
   }
 }
 
-function present<T>(value: T | null): readonly T[] {
-  return value === null ? [] : [value];
+function versionOf({ key, bytes, modifiedAt }: StoredObject): string {
+  return `${key} ${bytes} ${modifiedAt}`;
+}
+
+/** These records change without growing, which a listing may not show. */
+function isRewritten({ key }: StoredObject): boolean {
+  return key === keys.claim || key.startsWith("catalog/leases/");
 }
 
 export function readCatalog(repository: Repository): Promise<Catalog> {
@@ -109,21 +157,28 @@ export async function objectsOf(
 
 /** Finds missing and truncated objects by listing, without downloading any data. */
 export async function findDamage(repository: Repository, catalog: Catalog): Promise<Damage> {
-  const checked = mapAhead(
-    [...catalog.backups, ...catalog.segments],
-    requestsInFlight,
-    async (item) => {
-      const sizes = new Map<string, number>();
-      for await (const { key, bytes } of repository.store.list(directoryOf(item))) {
-        sizes.set(key, bytes);
-      }
-      const total = sizes.values().reduce((sum, bytes) => sum + bytes, 0);
-      const whole = sizes.size === item.objects && total === item.storedBytes;
-      const expected = whole ? [] : await objectsOf(repository, item);
-      const missing = expected.filter(([key, part]) => sizes.get(key) !== part.bytes);
-      return { name: item.name, objects: missing.slice(0, namedObjectsMax).map(([key]) => key) };
+  const totals = new Map<string, { objects: number; bytes: number }>();
+  for (const prefix of ["backups/", "binlog/"]) {
+    for await (const { key, bytes } of repository.store.list(prefix)) {
+      const directory = key.slice(0, key.lastIndexOf("/") + 1);
+      const total = totals.get(directory) ?? { objects: 0, bytes: 0 };
+      totals.set(directory, { objects: total.objects + 1, bytes: total.bytes + bytes });
+    }
+  }
+  const doubtful = [...catalog.backups, ...catalog.segments, ...catalog.superseded].filter(
+    (item) => {
+      const total = totals.get(directoryOf(item));
+      return total?.objects !== item.objects || total.bytes !== item.storedBytes;
     },
   );
+  const checked = mapAhead(doubtful, requestsInFlight, async (item) => {
+    const stored = await Array.fromAsync(repository.store.list(directoryOf(item)));
+    const sizes = new Map(stored.map(({ key, bytes }) => [key, bytes]));
+    const missing = (await objectsOf(repository, item)).filter(([key, part]) =>
+      sizes.get(key) !== part.bytes
+    );
+    return { name: item.name, objects: missing.slice(0, namedObjectsMax).map(([key]) => key) };
+  });
   const damaged = (await Array.fromAsync(checked)).filter(({ objects }) => objects.length > 0);
   return {
     names: damaged.map(({ name }) => name),
@@ -132,7 +187,7 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
   };
 }
 
-/** Downloads every object and yields the result of comparing it with its checksum. */
+/** Downloads every object and yields the result of comparing it with its checksum, and with the key file if any. */
 export async function* verifyObjects(
   repository: Repository,
   catalog: Catalog,
@@ -143,7 +198,11 @@ export async function* verifyObjects(
   for (const item of [...catalog.backups, ...catalog.segments]) {
     yield* mapAhead(await objectsOf(repository, item), 4, async ([key, part]) => {
       try {
-        await repository.readPart(key, part);
+        const content = await repository.readPart(key, part);
+        // After a change of the key file, xenon 0.3.0 used keys that the catalog does not name.
+        if (key.endsWith(".000000") && isReadable(item, repository.recipients)) {
+          await repository.assertDecrypts(key, content);
+        }
         return { bytes: part.bytes, problem: null };
       } catch (error) {
         if (!(error instanceof DamagedObject)) throw error;

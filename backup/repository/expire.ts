@@ -1,9 +1,8 @@
 /** Deletes expired backups and binary logs, old drill results, and the remains of interrupted uploads. */
-import { type Catalog, type Damage, withDamage } from "./catalog.ts";
-import { directoryOf, findDamage, readCatalog, recordKeyOf } from "./catalog_reader.ts";
+import type { Backup, Catalog, Segment } from "./catalog.ts";
+import { directoryOf, recordKeyOf } from "./catalog_reader.ts";
 import { keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
-import { expiredIn, replacedIn, type RetentionPolicy } from "./retention.ts";
 import { markerKey } from "./store.ts";
 import { mapAhead } from "./streams.ts";
 
@@ -13,46 +12,35 @@ const abandonedMs = 86_400_000;
 const renewMs = 6 * 3_600_000;
 const requestsInFlight = 8;
 
-export interface Maintained {
-  readonly damage: Damage;
-  /** The names of the deleted backups. */
-  readonly expired: readonly string[];
-}
-
-export async function maintain(
+export async function removeItems(
   repository: Repository,
-  options: { readonly history: number; readonly policy: RetentionPolicy; readonly now: number },
-): Promise<Maintained> {
-  const listed = await readCatalog(repository);
-  const damage = await findDamage(repository, listed);
-  const catalog = withDamage(listed, damage);
-  const history = catalog.histories.find(({ number }) => number === options.history);
-  const expired = [
-    ...new Set([
-      ...history === undefined ? [] : expiredIn(catalog, { ...options, history }),
-      ...replacedIn(catalog),
-    ]),
-  ];
-  for (const item of expired) {
+  items: Iterable<Backup | Segment>,
+): Promise<void> {
+  for (const item of items) {
     // The record goes first, so that a half-deleted backup is not listed.
     await repository.store.remove(recordKeyOf(item));
     await removeDirectory(repository, directoryOf(item));
   }
-  for (const { name } of catalog.drills.slice(0, -drillsKept)) {
+}
+
+/** In a `shared` repository the drill results stay, because they do not name their cluster. */
+export async function removeLeftovers(
+  repository: Repository,
+  catalog: Catalog,
+  { now, shared }: { readonly now: number; readonly shared: boolean },
+): Promise<void> {
+  const failed = new Set(catalog.drills.filter(({ ok }) => !ok).map(({ backup }) => backup));
+  for (const { name, backup } of shared ? [] : catalog.drills.slice(0, -drillsKept)) {
+    // These results decide which ranges of the backup are listed.
+    if (failed.has(backup) && catalog.backups.some((one) => one.name === backup)) continue;
     await repository.store.remove(keys.drill(name));
   }
   // The data of an unreadable record would look abandoned.
-  if (catalog.unreadable.length === 0) await removeAbandoned(repository, catalog, options.now);
-  await renew(repository, options.now);
-  const gone = expired.some(({ damaged }) => damaged);
-  return {
-    damage: gone ? await findDamage(repository, await readCatalog(repository)) : damage,
-    expired: expired.filter((item) => "directory" in item).map(({ name }) => name),
-  };
+  if (catalog.unreadable.length === 0) await removeAbandoned(repository, catalog, now);
 }
 
 /** Writes the oldest records again. A lifecycle rule would delete them first, and every restore needs them. */
-async function renew({ store }: Repository, now: number): Promise<void> {
+export async function renew({ store }: Repository, now: number): Promise<void> {
   const histories = await Array.fromAsync(store.list("catalog/histories/"));
   if (histories.every(({ modifiedAt }) => now - modifiedAt < renewMs)) return;
   for (const key of [markerKey, ...histories.map(({ key }) => key)]) {
@@ -74,7 +62,9 @@ async function removeAbandoned(
   catalog: Catalog,
   now: number,
 ): Promise<void> {
-  const listed = new Set([...catalog.backups, ...catalog.segments].map(directoryOf));
+  const listed = new Set(
+    [...catalog.backups, ...catalog.segments, ...catalog.superseded].map(directoryOf),
+  );
   const lastWrites = new Map<string, number>();
   for (const prefix of ["backups/", "binlog/"]) {
     for await (const { key, modifiedAt } of repository.store.list(prefix)) {

@@ -33,7 +33,7 @@ export function backup(last: number, more: Partial<Backup> = {}): Backup {
     method: "clone",
     serverVersion: "8.4.0",
     settings: null,
-    ...{ bytes: 1, objects: 1, storedBytes: 1, damaged: false },
+    ...{ recipients: [], bytes: 1, objects: 1, storedBytes: 1, damaged: false },
     ...more,
   };
 }
@@ -46,7 +46,15 @@ export function segment(first: number, last: number, more: Partial<Segment> = {}
     gtids: parse(`${uuid}:${first}-${last}`),
     firstAt: first * day,
     lastAt: last * day,
-    ...{ pieces: 1, objects: 1, storedBytes: 1, damaged: false },
+    ...{
+      recipients: [],
+      pieceList: null,
+      bytes: 1,
+      pieces: 1,
+      objects: 1,
+      storedBytes: 1,
+      damaged: false,
+    },
     ...more,
   };
 }
@@ -56,6 +64,9 @@ export function catalog(parts: Partial<Catalog>): Catalog {
     histories: [history(1)],
     backups: [],
     segments: [],
+    superseded: [],
+    leases: [],
+    claim: null,
     drills: [],
     unreadable: [],
     ...parts,

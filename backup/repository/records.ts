@@ -2,11 +2,14 @@
  * The JSON records of a repository, and the keys of all objects. Data counts only once a record lists it, so
  * an interrupted upload is never mistaken for a backup. Times are milliseconds since 1970.
  *
- *     repository.json                           format version, encryption key
+ *     repository.json                           format version, first encryption keys
  *     catalog/histories/000001.json
  *     catalog/backups/NAME.json                 backups/NAME.RANDOM/data.tar.zst[.age].000000 ...
  *     catalog/binlog/000001/SEGMENT.json        binlog/000001/SEGMENT/000.zst[.age].000000 ...
  *     catalog/drills/NAME.json
+ *     catalog/leases/CLUSTER.json
+ *     catalog/claim.json
+ *     index/RANDOM.json.zst                     copies of the records
  */
 import { createHash } from "node:crypto";
 import * as v from "valibot";
@@ -16,17 +19,20 @@ import { excludedSchema } from "../local/manifest.ts";
 import { serverSettingsSchema } from "../server_settings.ts";
 import type { Bytes } from "./store.ts";
 
-export const formatVersion = 1;
+/** Format 2 has the same layout. It locks out xenon 0.3.0, which knows no owner, key rotation or merging. */
+export const formatVersion = 2;
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const time = v.pipe(v.number(), v.finite());
 const name = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
 const parts = v.array(v.object({ bytes: count, sha256: v.string() }));
+/** The public keys that data is encrypted for. Without this field, they are those of the marker. */
+const recipients = v.optional(v.pipe(v.array(v.string()), v.readonly()));
 
 export const markerSchema = v.object({
   format: count,
   id: v.string(),
-  /** The public key of the age identity; null without encryption. */
+  /** The public keys at the creation, one per line; null without encryption. */
   recipient: v.nullable(v.string()),
 });
 
@@ -62,6 +68,11 @@ export const segmentSchema = v.object({
   before: v.string(),
   /** The settings with which all its transactions ran. Absent in older records. */
   server: v.optional(serverSettingsSchema),
+  recipients,
+  /** The segments that it replaces. */
+  merged: v.optional(v.object({ at: time, from: v.array(name) })),
+  /** Its statement index in base64, encrypted once for each key. Absent while it grows. */
+  statements: v.optional(v.array(v.string())),
   pieces: v.array(pieceSchema),
 });
 
@@ -80,6 +91,7 @@ export const backupSchema = v.object({
   /** Absent in older records. */
   server: v.optional(serverSettingsSchema),
   excluded: v.optional(excludedSchema),
+  recipients,
   /** Uncompressed. */
   bytes: count,
   parts,
@@ -99,6 +111,23 @@ export const drillSchema = v.object({
   limit: v.optional(v.object({ gtids: v.string(), at: time })),
 });
 
+/** The primary's agent rewrites this while it archives. */
+export const leaseSchema = v.object({
+  cluster: name,
+  renewedAt: time,
+  durationMs: count,
+  recipients,
+  /** At this time the primary had only these transactions, and those of `originOf`. */
+  position: v.optional(v.object({ at: time, history: count, gtids: v.string() })),
+  /** For a cluster that waits for admission: when the owner had last been seen at its arrival. */
+  ownerSeenAt: v.optional(time),
+});
+
+/** An operator's choice of the owner. */
+export const claimSchema = v.object({ cluster: name, at: time, dismissed: v.array(v.string()) });
+
+export type Lease = Readonly<v.InferOutput<typeof leaseSchema>>;
+export type Claim = Readonly<v.InferOutput<typeof claimSchema>>;
 export type Marker = Readonly<v.InferOutput<typeof markerSchema>>;
 export type History = Readonly<v.InferOutput<typeof historySchema>>;
 export type Piece = Readonly<v.InferOutput<typeof pieceSchema>>;
@@ -114,6 +143,8 @@ export const keys = {
   backup: (name: string) => `catalog/backups/${name}.json`,
   segment: ({ history, name }: SegmentName) => `catalog/binlog/${padded(history)}/${name}.json`,
   drill: (name: string) => `catalog/drills/${name}.json`,
+  lease: (cluster: string) => `catalog/leases/${cluster}.json`,
+  claim: "catalog/claim.json",
   backupDirectory: ({ directory }: Pick<BackupRecord, "directory">) => `backups/${directory}/`,
   segmentDirectory: ({ history, name }: SegmentName) => `binlog/${padded(history)}/${name}/`,
   backupData: (backup: Pick<BackupRecord, "directory">): string =>

@@ -2,7 +2,9 @@
 import { Buffer } from "node:buffer";
 import type * as v from "valibot";
 import { pause } from "../../lib/real_clock.ts";
-import { DirectoryStore } from "./directory_store.ts";
+import { type Encrypted, keysNeeded } from "./catalog.ts";
+import { DirectoryStore, unlessMissing } from "./directory_store.ts";
+import { KeyFile } from "./key_file.ts";
 import {
   DamagedObject,
   decodeRecord,
@@ -44,48 +46,103 @@ export class NoRepository extends Error {
 
 const partBytesMax = 16 * 2 ** 20;
 const partsInFlight = 3;
+/** More than the header and the first block of an age file. */
+const ageStartBytes = 2 ** 17;
+const probeKey = "conditional-write-test";
+
+interface Download {
+  readonly name: string;
+  readonly parts: readonly Part[];
+  /** An existing directory that keeps the parts, so that another attempt does not download them again. */
+  readonly cache?: string | undefined;
+}
 
 export class Repository {
   readonly store: Store;
   readonly id: string;
   readonly location: string;
+  readonly keyFile: KeyFile | null;
+  /** The public keys of the key file. */
+  readonly recipients: readonly string[];
+  /** The public keys of data whose record names none. */
+  readonly firstRecipients: readonly string[];
   readonly #settings: RepositorySettings;
-  readonly #encrypted: boolean;
   readonly #signal: AbortSignal | undefined;
+  #marker: Marker;
   #nextTransferAt = 0;
 
   private constructor(
     settings: RepositorySettings,
-    { store, marker }: { readonly store: Store; readonly marker: Marker },
+    { store, marker, keyFile }: Pick<Repository, "store" | "keyFile"> & { readonly marker: Marker },
     signal?: AbortSignal,
   ) {
     this.store = store;
     this.id = marker.id;
     this.location = describeLocation(settings.location);
     this.#settings = settings;
-    this.#encrypted = marker.recipient !== null;
+    this.#marker = marker;
+    this.keyFile = keyFile;
+    this.recipients = keyFile?.recipients ?? [];
+    this.firstRecipients = marker.recipient?.split("\n") ?? [];
     this.#signal = signal;
   }
 
   static async open(settings: RepositorySettings, options: OpenOptions = {}): Promise<Repository> {
-    const { location, keyFile } = settings;
+    const { location, keyFile: path } = settings;
     const store = location.kind === "s3"
       ? new S3Store(location, options.patient ? 10 : 3)
       : new DirectoryStore(location.path);
     const name = describeLocation(location);
-    const recipient = keyFile === null || options.catalogOnly ? null : await recipientOf(keyFile);
+    const keyFile = path === null || options.catalogOnly ? null : await KeyFile.read(path);
+    const recipient = keyFile?.recipients.join("\n") ?? null;
     let content = await store.get(markerKey);
     if (content === null && options.create) content = await create(store, recipient);
     if (content === null) throw noRepository(name);
     const marker = decodeMarker(content, name);
-    if (!options.catalogOnly && marker.recipient !== recipient) {
+    if (!options.catalogOnly && (marker.recipient === null) !== (keyFile === null)) {
       throw new Error(
         marker.recipient === null
           ? `${name} is not encrypted: remove key-file, or use a new location`
-          : `${name} is encrypted for ${marker.recipient}: set key-file to the file with that key`,
+          : `${name} is encrypted: set key-file to a file with the keys that xenon backup list names`,
       );
     }
-    return new Repository(settings, { store, marker }, options.signal);
+    return new Repository(settings, { store, marker, keyFile }, options.signal);
+  }
+
+  get format(): number {
+    return this.#marker.format;
+  }
+
+  async upgradeFormat(): Promise<void> {
+    if (this.format === formatVersion) return;
+    const marker = { ...this.#marker, format: formatVersion };
+    await this.write(markerKey, marker);
+    this.#marker = marker;
+  }
+
+  /** False if the storage overwrites an object in spite of `ifAbsent`. */
+  async hasConditionalWrites(): Promise<boolean> {
+    const put = () => this.store.put(probeKey, new Uint8Array(1), { ifAbsent: true });
+    return !await put() || !await put();
+  }
+
+  /** Throws unless the key file decrypts all of these. */
+  assertKeysFor(items: readonly Encrypted[]): void {
+    const missing = keysNeeded(items, this.recipients);
+    if (missing.length === 0) return;
+    throw new Error(
+      `Data in ${this.location} is encrypted for ${missing.join(", and for ")}: ` +
+        `append the missing keys to ${this.keyFile?.path ?? "the key file"}`,
+    );
+  }
+
+  async assertDecrypts(key: string, firstPart: Bytes): Promise<void> {
+    const start = ReadableStream.from([firstPart.subarray(0, ageStartBytes)]);
+    try {
+      for await (const _ of throughPrograms(this.#decrypt(), start)) return;
+    } catch {
+      throw new DamagedObject(key, `needs a key that ${this.keyFile?.path} lacks`);
+    }
   }
 
   /** Null if the record does not exist. */
@@ -113,18 +170,20 @@ export class Repository {
   /** False if another writer has created the record first. */
   async writeOnce(key: string, record: object): Promise<boolean> {
     const content = encodeRecord(record);
-    if (await this.store.put(key, content, { ifAbsent: true })) return true;
+    // Without conditional writes, the first read still protects a record from a later writer.
+    const absent = await this.store.get(key) === null;
+    if (absent && await this.store.put(key, content, { ifAbsent: true })) return true;
     // A retried request also finds the object if only the first response was lost.
     return Buffer.from(content).equals(await this.store.get(key) ?? new Uint8Array());
   }
 
   partKey(name: string, index: number): string {
-    return `${name}.zst${this.#encrypted ? ".age" : ""}.${padded(index)}`;
+    return `${name}.zst${this.firstRecipients.length > 0 ? ".age" : ""}.${padded(index)}`;
   }
 
   /** Stores a stream. Concatenating the parts gives an ordinary zstd or age file. */
-  upload(name: string, input: Chunks): Promise<Part[]> {
-    return this.#putParts(name, throughPrograms(this.#age("--encrypt"), compress(input)));
+  upload(name: string, input: Chunks, recipients = this.recipients): Promise<Part[]> {
+    return this.#putParts(name, throughPrograms(encryptFor(recipients), compress(input)));
   }
 
   /** Stores the output of a program. With the zstd program installed, only compressed data passes through xenon. */
@@ -133,7 +192,7 @@ export class Repository {
     command: Command,
     onPart: (bytes: number) => void,
   ): Promise<Part[]> {
-    const encrypt = this.#age("--encrypt");
+    const encrypt = encryptFor(this.recipients);
     const stored = await isInstalled("zstd")
       ? throughPrograms([command, ["zstd", "--quiet"], ...encrypt])
       : throughPrograms(encrypt, compress(throughPrograms([command])));
@@ -142,16 +201,16 @@ export class Repository {
 
   /** The stream that `upload` stored. */
   download(name: string, parts: readonly Part[]): Chunks {
-    return decompress(throughPrograms(this.#age("--decrypt"), this.#getParts(name, parts)));
+    return decompress(throughPrograms(this.#decrypt(), this.#getParts({ name, parts })));
   }
 
   /** Feeds stored data to a program. `onPart` receives the size of each part that was read. */
   async downloadInto(
     command: Command,
-    { name, parts }: { readonly name: string; readonly parts: readonly Part[] },
+    download: Download,
     onPart: (bytes: number) => void,
   ): Promise<void> {
-    const [stored, decrypt] = [this.#getParts(name, parts, onPart), this.#age("--decrypt")];
+    const [stored, decrypt] = [this.#getParts(download, onPart), this.#decrypt()];
     await Array.fromAsync(
       await isInstalled("zstd")
         ? throughPrograms([...decrypt, ["zstd", "--decompress"], command], stored)
@@ -164,9 +223,8 @@ export class Repository {
     if (await this.store.get(markerKey) === null) throw noRepository(this.location);
   }
 
-  #age(mode: "--encrypt" | "--decrypt"): readonly Command[] {
-    const { keyFile } = this.#settings;
-    return keyFile === null ? [] : [["age", mode, "--identity", keyFile]];
+  #decrypt(): readonly Command[] {
+    return this.keyFile === null ? [] : [["age", "--decrypt", "--identity", this.keyFile.path]];
   }
 
   async #putParts(name: string, stored: Chunks, onPart?: (bytes: number) => void): Promise<Part[]> {
@@ -192,9 +250,14 @@ export class Repository {
     return parts;
   }
 
-  #getParts(name: string, parts: readonly Part[], onPart?: (bytes: number) => void): Chunks {
+  #getParts({ name, parts, cache }: Download, onPart?: (bytes: number) => void): Chunks {
     return mapAhead(parts, partsInFlight, async (part, index) => {
-      const content = await this.readPart(this.partKey(name, index), part);
+      const path = cache === undefined ? null : `${cache}/${padded(index)}`;
+      let content = path === null ? null : await unlessMissing(Deno.readFile(path));
+      if (content === null || sha256Of(content) !== part.sha256) {
+        content = await this.readPart(this.partKey(name, index), part);
+        if (path !== null) await Deno.writeFile(path, content, { mode: 0o600 });
+      }
       onPart?.(part.bytes);
       return content;
     });
@@ -229,7 +292,8 @@ async function create(store: Store, recipient: string | null): Promise<Bytes | n
   for await (const { key } of store.list("catalog/")) {
     throw new DamagedObject(markerKey, `is missing although ${key} exists: use a new location`);
   }
-  const marker: Marker = { format: formatVersion, id: crypto.randomUUID(), recipient };
+  // Other members may still run xenon 0.3.0. Maintenance upgrades the format once none does.
+  const marker: Marker = { format: 1, id: crypto.randomUUID(), recipient };
   await store.put(markerKey, encodeRecord(marker), { ifAbsent: true });
   return await store.get(markerKey);
 }
@@ -245,11 +309,9 @@ function decodeMarker(content: Bytes, location: string): Marker {
   return decodeRecord(markerSchema, markerKey, content);
 }
 
-async function recipientOf(keyFile: string): Promise<string> {
-  const output = await Array.fromAsync(throughPrograms([["age-keygen", "-y", keyFile]])).catch(
-    (error: Error) => {
-      throw new Error(`Cannot use the key file ${keyFile}: ${error.message}`);
-    },
-  );
-  return Buffer.concat(output).toString().trim();
+/** Names the keys and not their file, which may be replaced at any time. */
+function encryptFor(recipients: readonly string[]): readonly Command[] {
+  return recipients.length === 0
+    ? []
+    : [["age", ...recipients.flatMap((key) => ["--recipient", key])]];
 }

@@ -5,9 +5,10 @@ import {
   type Catalog,
   intactOf,
   lineageOf,
-  runsBeside,
   type Segment,
+  successorsIn,
 } from "./catalog.ts";
+import { ownHistories } from "./ownership.ts";
 import type { History } from "./records.ts";
 
 /** A backup stays if either rule keeps it. 0 disables a rule, and with both disabled everything stays. */
@@ -18,6 +19,8 @@ export interface RetentionPolicy {
 }
 
 const dayMs = 86_400_000;
+/** A listing that began before a merge may lack its result, so the sources stay this long. */
+const supersededMs = 5 * 60_000;
 
 /** `history` is the one that this cluster writes. Backups come first in the result. */
 export function expiredIn(
@@ -31,11 +34,11 @@ export function expiredIn(
   if (policy.keepCount === 0 && policy.keepDays === 0) return [];
   const newest = lineageOf(catalog, history).backups.at(-1);
   if (newest === undefined) return [];
-  const own = new Set(
-    catalog.histories.filter((one) => !runsBeside(catalog, one, history)).map((one) => one.number),
-  );
+  const own = ownHistories(catalog, history, now);
+  const isForeign = (backup: Backup) =>
+    catalog.histories.find(({ number }) => number === backup.history)?.cluster !== history.cluster;
   const candidates = catalog.backups.filter((backup) => own.has(backup.history))
-    .sort((a, b) => b.takenAt - a.takenAt);
+    .sort((a, b) => Number(isForeign(a)) - Number(isForeign(b)) || b.takenAt - a.takenAt);
   const intact = candidates.filter(({ damaged }) => !damaged);
   const kept = new Set([newest, ...intact.slice(0, policy.keepCount)]);
   const cutoff = now - policy.keepDays * dayMs;
@@ -73,10 +76,15 @@ export function expiredIn(
   ];
 }
 
-/** Damaged segments whose transactions have all been archived again. */
-export function replacedIn({ segments }: Catalog): readonly Segment[] {
-  return segments.filter(({ damaged, history, gtids }) => {
+/** The sources of merged segments, and damaged segments whose transactions have all been archived again. */
+export function replacedIn({ segments, superseded }: Catalog, now: number): readonly Segment[] {
+  const successors = successorsIn([...segments, ...superseded]);
+  const merged = superseded.filter(({ name }) =>
+    now - (successors.get(name)?.merged?.at ?? now) > supersededMs
+  );
+  const repaired = segments.filter(({ damaged, history, gtids }) => {
     const others = damaged ? intactOf(segments).filter((one) => one.history === history) : [];
     return damaged && contains(others.reduce((all, one) => union(all, one.gtids), emptySet), gtids);
   });
+  return [...merged, ...repaired];
 }

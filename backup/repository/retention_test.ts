@@ -40,7 +40,7 @@ Deno.test("a damaged backup does not count, and nothing expires without a usable
 });
 
 Deno.test("a new history keeps its parent's backup until it has its own", () => {
-  const fork = history(2, { cluster: "new", parent: 1, start: upTo(25), createdAt: 41 * day });
+  const fork = history(2, { parent: 1, start: upTo(25), createdAt: 41 * day });
   const all = { ...steady, histories: [history(1), fork] };
   assert.deepEqual(expired(all, [1, 0]), ["b10", "s2-9", "s10-19"]);
 });
@@ -80,6 +80,6 @@ Deno.test("every point of the last keep-days stays recoverable", () => {
 
 Deno.test("a damaged segment is removed only once it is completely replaced", () => {
   const damaged = [segment(2, 5, { damaged: true }), segment(6, 9, { damaged: true })];
-  const replaced = replacedIn(catalog({ segments: [...damaged, segment(2, 8)] }));
+  const replaced = replacedIn(catalog({ segments: [...damaged, segment(2, 8)] }), 0);
   assert.deepEqual(replaced.map(({ name }) => name), ["s2-5"]);
 });

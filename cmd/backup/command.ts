@@ -35,6 +35,7 @@ export type BackupCommand =
   & (
     | Reading & { readonly kind: "list" | "verify" }
     | FindRequest
+    | Reading & { readonly kind: "claim"; readonly cluster: string }
     | { readonly kind: "now" | "drill" }
   );
 
@@ -85,5 +86,12 @@ export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
       .description("Download every object and compare it with its checksum")
       .addHelpText("after", examples("xenon backup verify"))
       .action((_options, self) => found({ ...reading(self), kind: "verify" })),
+  );
+  addRepositoryOptions(
+    group.command("claim")
+      .description("Make a cluster the only owner of the repository")
+      .argument("<cluster>", "The cluster's UUID, from its status warning")
+      .addHelpText("after", examples("xenon backup claim 3e11fa47-71ca-41e1-9e33-c80aa9429562"))
+      .action((cluster, _options, self) => found({ ...reading(self), kind: "claim", cluster })),
   );
 }

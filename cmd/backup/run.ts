@@ -3,8 +3,17 @@ import type { RepositoryStatus } from "../../agent/backup/wire_backup.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { withDamage } from "../../backup/repository/catalog.ts";
-import { findDamage, readCatalog, verifyObjects } from "../../backup/repository/catalog_reader.ts";
+import {
+  CatalogReader,
+  findDamage,
+  readCatalog,
+  verifyObjects,
+} from "../../backup/repository/catalog_reader.ts";
+import { claimFor } from "../../backup/repository/ownership.ts";
+import { keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
+import type { RepositorySettings } from "../../backup/repository/settings.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { plural } from "../../lib/plural.ts";
 import { refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
@@ -19,13 +28,16 @@ import type { BackupCommand, FindRequest } from "./command.ts";
 import { optionalConfig, settingsFor } from "./open_repository.ts";
 import { findFacts, listFacts } from "./show.ts";
 
+const progressEveryMs = 5_000;
+
 export async function runBackup(command: BackupCommand, around: CommandContext): Promise<Outcome> {
   if (!("flags" in command)) return await startJob(command, around);
   const { world } = around;
   const config = await optionalConfig(world, command.common);
   const settings = settingsFor(command.flags, config);
+  if (command.kind === "verify") return await verify(settings, around);
   const repository = await Repository.open(settings, { catalogOnly: command.kind !== "find" });
-  if (command.kind === "verify") return await verify(repository, around);
+  if (command.kind === "claim") return await claim(repository, command.cluster, world.date());
   const listed = await readCatalog(repository);
   const damage = await findDamage(repository, listed);
   const catalog = withDamage(listed, damage);
@@ -34,7 +46,7 @@ export async function runBackup(command: BackupCommand, around: CommandContext):
     const segments = catalog.segments.toSorted((a, b) =>
       a.history - b.history || (a.name < b.name ? -1 : 1)
     );
-    const found = await findTransactions(repository, segments, searchOf(command, world.date()));
+    const found = await findTransactions(repository, segments, searchOf(command, around));
     return printFacts(findFacts(found, command.limit), look);
   }
   const { location } = repository;
@@ -49,8 +61,16 @@ export async function runBackup(command: BackupCommand, around: CommandContext):
   return printFacts(facts, { ...look, form: look.form === "usual" ? "table" : look.form });
 }
 
-function searchOf({ table, text, since, until, limit }: FindRequest, now: number) {
+function searchOf({ table, text, since, until, limit }: FindRequest, { world }: CommandContext) {
+  const now = world.date();
+  let reportedAt = now;
+  const progress = (bytesDone: number, bytesTotal: number) => {
+    if (world.date() - reportedAt < progressEveryMs) return;
+    reportedAt = world.date();
+    world.report(`Searched ${formatBytes(bytesDone)} of up to ${formatBytes(bytesTotal)}`);
+  };
   return {
+    progress,
     table,
     text,
     limit,
@@ -95,10 +115,32 @@ async function startJob({ kind, common }: BackupCommand, around: CommandContext)
   });
 }
 
-async function verify(repository: Repository, { programs }: CommandContext): Promise<Outcome> {
+async function claim(repository: Repository, cluster: string, now: number): Promise<Outcome> {
+  const record = claimFor(await readCatalog(repository), cluster, now);
+  if ("problem" in record) {
+    throw new CommandError(`Cannot claim ${repository.location}: ${record.problem}`, {
+      next: record.fix,
+    });
+  }
+  await repository.write(keys.claim, record);
+  return success(
+    `The cluster ${cluster} owns ${repository.location}. Its retention now applies to all backups there\n`,
+  );
+}
+
+async function verify(
+  settings: RepositorySettings,
+  { programs }: CommandContext,
+): Promise<Outcome> {
   using screen = await programs.openScreen();
-  const catalog = await readCatalog(repository);
-  const total = [...catalog.backups, ...catalog.segments].reduce(
+  const repository = await Repository.open(settings).catch(async (error) => {
+    const opened = await Repository.open(settings, { catalogOnly: true });
+    screen.line(`The keys are not checked. ${messageOf(error)}`);
+    return opened;
+  });
+  const catalog = await new CatalogReader(repository).read({ useIndex: false });
+  const items = [...catalog.backups, ...catalog.segments];
+  const total = items.reduce(
     (sum, one) => sum + one.storedBytes,
     0,
   );
@@ -113,6 +155,7 @@ async function verify(repository: Repository, { programs }: CommandContext): Pro
     screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
   }
   if (damaged === 0) {
+    if (repository.keyFile !== null) repository.assertKeysFor(items);
     return success(
       `Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`,
     );

@@ -30,9 +30,10 @@ export function listFacts({ location, catalog, damage, status }: Listing): Facts
         ? []
         : [`History ${number} started at ${formatTime(createdAt)} ${describeReason(reason)}`],
       ...ranges.filter(({ history }) => history === number)
-        .flatMap(({ from, to, series }, index, all) => [
+        .flatMap(({ from, to, series, keys = [] }, index, all) => [
           ...series === all[index - 1]?.series ? [] : [`With MySQL ${series}:`],
           `Recoverable: ${formatTime(from)} to ${formatTime(to)} (history ${number})`,
+          ...keys.map((key) => `  needs the key ${key}`),
         ]),
       ...gaps === "" ? [] : [`Gap in history ${number}: ${gaps}`],
     ]),

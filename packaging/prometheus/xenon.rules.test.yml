@@ -318,6 +318,8 @@ tests:
     input_series:
       - series: 'xenon_archive_lag_seconds{cluster="orders", instance="a:8801"}'
         values: "120+0x8"
+      - series: 'xenon_repository_maintenance_success{cluster="orders", instance="a:8801"}'
+        values: "0+0x20"
       - series: 'xenon_repository_intact{cluster="orders", instance="a:8801"}'
         values: "0+0x8"
       - series: 'xenon_backup_due_timestamp_seconds{cluster="orders", instance="a:8801"}'
@@ -342,6 +344,15 @@ tests:
             exp_annotations:
               summary: "The binary log archive is 2m 0s behind"
               description: "Run xenon backup list"
+      - eval_time: 16m
+        alertname: XenonRetentionFailing
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              cluster: orders
+            exp_annotations:
+              summary: "Retention or merging fails, so the backup repository keeps growing"
+              description: "Run xenon cluster status"
       - eval_time: 6m
         alertname: XenonRepositoryDamaged
         exp_alerts:

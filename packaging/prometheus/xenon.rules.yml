@@ -205,6 +205,15 @@ groups:
           summary: "The backup repository has a gap or lacks objects"
           description: "Run xenon backup list"
 
+      - alert: XenonRetentionFailing
+        expr: max by (cluster) (xenon_repository_maintenance_success) == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Retention or merging fails, so the backup repository keeps growing"
+          description: "Run xenon cluster status"
+
       - alert: XenonBackupOverdue
         expr: time() - max by (cluster) (xenon_backup_due_timestamp_seconds) > 6 * 3600
         labels:

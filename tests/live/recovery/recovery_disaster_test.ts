@@ -7,7 +7,7 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { Ledger } from "../../../lab/ledger.ts";
-import { findSeaweedfs, S3Server } from "../../../lab/s3_server.ts";
+import { findS3Server, S3Server } from "../../../lab/s3_server.ts";
 import { tableName, Workload } from "../../../lab/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
@@ -18,7 +18,7 @@ import { restoredAt } from "./recovery_lab.ts";
 import { clientFileIn, copyBack, patienceMs, shell, untilRepository } from "./repository_steps.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
-const weed = await findSeaweedfs();
+const weed = await findS3Server("seaweedfs");
 const limits = { deadlineMs: patienceMs };
 const fastInterval = "archive-interval = 300\n";
 const rewoundNumber = -1;

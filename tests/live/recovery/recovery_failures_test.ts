@@ -371,7 +371,7 @@ Deno.test("an unreadable binary log is an error of its own, and not a gap", asyn
   const paths = [`${lab.directory}/binlog.000001`];
   await Deno.writeFile(paths[0]!, Uint8Array.of(0xfd, 0x62, 0x69, 0x6e));
   const log = { ...await server.localLog(), paths };
-  const round = { cluster: labCluster, forcedTerm: 0, damage: noDamage, refresh: true };
+  const round = { cluster: labCluster, forcedTerm: 0, leaseMs: 0, damage: noDamage, refresh: true };
   const result = await new Archiver(repository).round({ ...round, committed: log.executed, log });
   assert.match(result?.logError ?? "", /is encrypted .* binlog_encryption = OFF/);
   assert.ok(isEmpty(result!.unavailable));

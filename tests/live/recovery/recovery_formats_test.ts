@@ -10,6 +10,7 @@ import { has } from "../../../mysql/capabilities.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { createTable, inserts, latest, RecoveryLab } from "./recovery_lab.ts";
 import { shell } from "./repository_steps.ts";
+import { mergeAll } from "./synthetic_archive.ts";
 import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 
@@ -43,6 +44,11 @@ Deno.test({
       await server.sql(...statements);
       await server.archive(repository);
     }
+    // Another archiver starts a new segment, so that the first one is merged.
+    await server.sql(...inserts(2));
+    await server.archive(await Repository.open(settings));
+    await mergeAll(repository);
+    assert.ok((await readCatalog(repository)).segments[0]?.merged);
     const section = manual.split("## Restore without xenon")[1] ?? "";
     const [unpack = "", replay = ""] = [...section.matchAll(/```sh\n(.*?)```/gs)].map((
       [, script],

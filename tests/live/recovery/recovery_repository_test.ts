@@ -3,16 +3,18 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
-import { maintain } from "../../../backup/repository/expire.ts";
+import { maintain } from "../../../backup/archive/maintenance.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { type RepositoryOptions, settingsOf } from "../../../backup/repository/settings.ts";
 import { mapAhead } from "../../../backup/repository/streams.ts";
-import { findSeaweedfs, S3Server } from "../../../lab/s3_server.ts";
+import { findS3Server, S3Server } from "../../../lab/s3_server.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { shell } from "./repository_steps.ts";
+import { mergeAll, SyntheticArchive } from "./synthetic_archive.ts";
 
-const weed = await findSeaweedfs();
+const weed = await findS3Server("seaweedfs");
+const minio = await findS3Server("minio");
 const data = randomBytes(3.5 * 2 ** 20);
 const stream = () => ReadableStream.from([data]);
 const keysIn = async ({ store }: Repository, prefix: string) =>
@@ -20,7 +22,7 @@ const keysIn = async ({ store }: Repository, prefix: string) =>
 
 async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<void> {
   using keys = new TemporaryDirectory();
-  await shell(`age-keygen -o ${keys.path}/right; age-keygen -o ${keys.path}/wrong`, "");
+  await shell(`age-keygen -o ${keys.path}/right`, "");
   const options = { ...plain, keyFile: `${keys.path}/right`, bandwidthMegabytes: 2 };
   const open = (more = {}, create = false) =>
     Repository.open(settingsOf({ ...options, ...more }), { create });
@@ -63,6 +65,8 @@ async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<
     },
   );
 
+  await t.step("an archive is merged, and reads back unchanged", () => mergeAndRead(repository));
+
   await t.step("one of several simultaneous writers creates a record", async () => {
     const won = await Promise.all(
       [1, 2, 3, 4].map((writer) => repository.writeOnce("y/once.json", { writer })),
@@ -77,13 +81,11 @@ async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<
     assert.equal(new Set(await keysIn(repository, "many/")).size, 1_010);
   });
 
-  await t.step("a wrong or missing key and a newer format are refused", async () => {
-    for (const keyFile of [`${keys.path}/wrong`, ""]) {
-      await assert.rejects(open({ keyFile }), /is encrypted for age1/);
-    }
+  await t.step("a missing key and a newer format are refused", async () => {
+    await assert.rejects(open({ keyFile: "" }), /is encrypted: set key-file/);
     await assert.rejects(open({ keyFile: `${keys.path}/none` }), /Cannot use the key file/);
-    await repository.write("repository.json", { format: 2 });
-    await assert.rejects(open(), /has format 2 .* upgrade xenon/);
+    await repository.write("repository.json", { format: 3 });
+    await assert.rejects(open(), /has format 3 .* upgrade xenon/);
   });
 }
 
@@ -147,6 +149,17 @@ Deno.test({
   },
 });
 
+Deno.test({
+  ...skippable(
+    "a repository on MinIO with versioning and Object Lock",
+    minio.missing ?? whyMissing("age"),
+  ),
+  fn: async (t) => {
+    await using s3 = await S3Server.start(minio.program, "minio");
+    await exercise(t, s3.options("a/b"));
+  },
+});
+
 async function withoutZstd(options: RepositoryOptions): Promise<void> {
   using directory = new TemporaryDirectory();
   const { path } = directory;
@@ -171,4 +184,14 @@ async function withoutZstd(options: RepositoryOptions): Promise<void> {
   } finally {
     Deno.env.set("PATH", usual);
   }
+}
+
+async function mergeAndRead(repository: Repository): Promise<void> {
+  await using archive = new SyntheticArchive();
+  await archive.primary.addPieces(repository, 1);
+  await archive.primary.backUp(repository);
+  await archive.primary.addPieces(repository, 17);
+  await mergeAll(repository);
+  assert.equal((await keysIn(repository, "binlog/")).length, 2);
+  await archive.assertRestores(repository);
 }

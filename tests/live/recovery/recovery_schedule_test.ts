@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { timeOfName } from "../../../agent/backup/schedule.ts";
+import { timeOfName } from "../../../backup/local/directory.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { patienceMs, untilRepository } from "./repository_steps.ts";
 

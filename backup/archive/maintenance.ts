@@ -1,0 +1,145 @@
+/** The periodic work on a repository: the search for damage, retention, merging and indexing. */
+import { messageOf } from "../../lib/message_of.ts";
+import { type Catalog, type Damage, isReadable, withDamage } from "../repository/catalog.ts";
+import { CatalogReader, directoryOf, findDamage } from "../repository/catalog_reader.ts";
+import { removeItems, removeLeftovers, renew } from "../repository/expire.ts";
+import { leaseOf, ownHistories } from "../repository/ownership.ts";
+import { DamagedObject, formatVersion } from "../repository/records.ts";
+import type { Repository } from "../repository/repository.ts";
+import { expiredIn, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
+import { mergeSegments } from "./merge.ts";
+import { mergeGroups } from "./merge_plan.ts";
+
+/** A long backlog of merging must not hold up retention. */
+const mergingMs = 10 * 60_000;
+
+export interface MaintenanceOptions {
+  /** The one that this cluster writes. */
+  readonly history: number;
+  readonly policy: RetentionPolicy;
+  readonly now: number;
+  /** Set while a member may be unable to read the current format. */
+  readonly keepFormat?: boolean;
+}
+
+export interface Maintained {
+  readonly damage: Damage;
+  /** The names of the deleted backups. */
+  readonly expired: readonly string[];
+  /** The first failure. The steps after it still ran. */
+  readonly error: string | null;
+  /** More is left to merge. */
+  readonly behind: boolean;
+}
+
+export function maintain(repository: Repository, options: MaintenanceOptions): Promise<Maintained> {
+  return new Maintenance(repository, options).run();
+}
+
+class Maintenance {
+  readonly #repository: Repository;
+  readonly #options: MaintenanceOptions;
+  readonly #reader: CatalogReader;
+  readonly #startedAt = performance.now();
+  /** Objects with wrong content, which a listing does not reveal, by the name of their segment. */
+  readonly #corrupt = new Map<string, string>();
+  #error: string | null = null;
+  #behind = false;
+
+  constructor(repository: Repository, options: MaintenanceOptions) {
+    this.#repository = repository;
+    this.#options = options;
+    this.#reader = new CatalogReader(repository);
+  }
+
+  async run(): Promise<Maintained> {
+    const [repository, options] = [this.#repository, this.#options];
+    const { now } = options;
+    const { catalog } = await this.#inspect();
+    const history = catalog.histories.find(({ number }) => number === options.history);
+    const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
+    const isOwn = (item: { readonly history: number }) => own.has(item.history);
+    const expired = history === undefined ? [] : expiredIn(catalog, { ...options, history });
+    const obsolete = new Set([...replacedIn(catalog, now).filter(isOwn), ...expired]);
+    const deleted = await this.#step("delete expired objects", async () => {
+      await removeItems(repository, obsolete);
+      await removeLeftovers(repository, catalog, {
+        now,
+        shared: own.size < catalog.histories.length,
+      });
+    });
+    // A cluster without a lease runs 0.3.0, and a newer format would lock it out.
+    const upgradable = !options.keepFormat &&
+      catalog.histories.every(({ number, cluster }) =>
+        own.has(number) || leaseOf(catalog, cluster)
+      );
+    if (upgradable) await this.#step("upgrade the format", () => repository.upgradeFormat());
+    // Without deletions, merging would only add objects.
+    if (deleted && repository.format === formatVersion) {
+      const segments = catalog.segments.filter((one) => isOwn(one) && !obsolete.has(one));
+      await this.#merge({ ...catalog, segments });
+    }
+    await this.#step("renew the oldest records", () => renew(repository, now));
+    await this.#step("update the index", () => this.#reader.updateIndex());
+    return {
+      damage: (await this.#inspect()).damage,
+      expired: expired.filter((item) => deleted && "directory" in item).map(({ name }) => name),
+      error: this.#error,
+      behind: this.#behind,
+    };
+  }
+
+  async #inspect(): Promise<{ readonly catalog: Catalog; readonly damage: Damage }> {
+    const listed = await this.#reader.read();
+    const { names, objects } = await findDamage(this.#repository, listed);
+    const damage = {
+      names: [...names, ...this.#corrupt.keys()],
+      objects: [...objects, ...this.#corrupt.values()],
+    };
+    return { catalog: withDamage(listed, damage), damage };
+  }
+
+  async #merge(catalog: Catalog): Promise<void> {
+    const repository = this.#repository;
+    const elapsedMs = () => performance.now() - this.#startedAt;
+    const endsAt = performance.now() + mergingMs;
+    const segments = catalog.segments.filter((one) => isReadable(one, repository.recipients));
+    const groups = [...mergeGroups({ ...catalog, segments }, this.#options)];
+    for (const group of groups) {
+      this.#behind = performance.now() > endsAt;
+      if (this.#behind) return;
+      await this.#step("merge binary logs", async () => {
+        try {
+          await mergeSegments(repository, group, () => this.#options.now + elapsedMs());
+        } catch (error) {
+          if (!(error instanceof DamagedObject)) throw error;
+          const at = group.findIndex((segment) => error.key.startsWith(directoryOf(segment)));
+          if (at < 0) throw error;
+          await this.#reportCorrupt(group[at]!.name, error.key);
+          for (const [first, ...rest] of [group.slice(0, at), group.slice(at + 1)]) {
+            if (first !== undefined && rest.length > 0) groups.push([first, ...rest]);
+          }
+        }
+      });
+    }
+  }
+
+  /** The archiver uploads a damaged segment again. Once it has, the segment is removed. */
+  async #reportCorrupt(name: string, key: string): Promise<void> {
+    this.#corrupt.set(name, key);
+    const { catalog } = await this.#inspect();
+    const replaced = replacedIn(catalog, this.#options.now).filter((one) => one.name === name);
+    await removeItems(this.#repository, replaced);
+    if (replaced.length > 0) this.#corrupt.delete(name);
+  }
+
+  async #step(action: string, work: () => Promise<void>): Promise<boolean> {
+    try {
+      await work();
+      return true;
+    } catch (error) {
+      this.#error ??= `cannot ${action}: ${messageOf(error)}`;
+      return false;
+    }
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Which cluster may use a repository. A test copy and the replacement of a lost cluster are both restored from it, and
+ * differ only in whether the original still runs. So the owner renews a lease, and a newcomer waits until that ends.
+ */
+import type { Catalog } from "./catalog.ts";
+import type { Claim, History } from "./records.ts";
+
+export const leaseMsMin = 30_000;
+/** A cluster that seemed lost may only have been stopped, so its objects stay this long. */
+const protectionMs = 7 * 86_400_000;
+
+export type Admission =
+  | { readonly kind: "admitted" }
+  /** "waiting" ends with the owner's lease, and "refused" only with a claim. */
+  | { readonly kind: "waiting" | "refused"; readonly owner: string };
+
+export function admissionOf(catalog: Catalog, cluster: string, now: number): Admission {
+  const owners = ownersOf(catalog);
+  if (owners.includes(cluster)) return { kind: "admitted" };
+  if (catalog.claim?.dismissed.includes(cluster)) {
+    return { kind: "refused", owner: catalog.claim.cluster };
+  }
+  const owner = owners.toSorted((a, b) => lastSeen(catalog, a) - lastSeen(catalog, b)).at(-1);
+  if (owner === undefined) return { kind: "admitted" };
+  // Both have run at the same time, so this is a copy. It must not take over during an outage of the owner.
+  if (lastSeen(catalog, owner) > (leaseOf(catalog, cluster)?.ownerSeenAt ?? Infinity)) {
+    return { kind: "refused", owner };
+  }
+  return isActive(catalog, owner, now) ? { kind: "waiting", owner } : { kind: "admitted" };
+}
+
+/** The record that makes `cluster` the only owner. Refused while another one archives. */
+export function claimFor(
+  catalog: Catalog,
+  cluster: string,
+  now: number,
+): Claim | { readonly problem: string; readonly fix: string } {
+  const known = new Set([...catalog.histories, ...catalog.leases].map((one) => one.cluster));
+  if (!known.has(cluster)) {
+    return {
+      problem: "that cluster has never opened it",
+      fix: "copy the UUID from the warning in xenon cluster status",
+    };
+  }
+  const active = ownersOf(catalog).find((one) => one !== cluster && isActive(catalog, one, now));
+  if (active !== undefined) {
+    return {
+      problem: `the cluster ${active} is still archiving there`,
+      fix: "give one of the two clusters another [repository] url, and wait a minute",
+    };
+  }
+  return { cluster, at: now, dismissed: [...known].filter((one) => one !== cluster) };
+}
+
+/** The history that a restore follows by default. */
+export function latestHistory({ histories, claim }: Catalog): History | undefined {
+  return histories.findLast(({ cluster }) => !claim?.dismissed.includes(cluster)) ??
+    histories.at(-1);
+}
+
+/** A history of another cluster that has archived at the same time, as when a stopped owner returns. */
+export function rivalOf(catalog: Catalog, history: History): History | undefined {
+  return catalog.histories.findLast((other) => runsBeside(catalog, other, history));
+}
+
+/** The numbers of the histories whose objects the cluster that writes `history` may delete. */
+export function ownHistories(catalog: Catalog, history: History, now: number): ReadonlySet<number> {
+  const dismissed = catalog.claim?.dismissed ?? [];
+  if (dismissed.includes(history.cluster)) return new Set();
+  const established = now - firstOf(catalog, history).createdAt > protectionMs;
+  const own = catalog.histories.filter((other) =>
+    other.cluster === history.cluster || dismissed.includes(other.cluster) ||
+    (established && !runsBeside(catalog, other, history))
+  );
+  return new Set(own.map(({ number }) => number));
+}
+
+/** By that cluster's clock. An agent of 0.3.0 has no lease, and is seen only by its uploads. */
+export function lastSeen(catalog: Catalog, cluster: string): number {
+  const histories = catalog.histories.filter((history) => history.cluster === cluster);
+  const isOwn = (item: { history: number }) =>
+    histories.some(({ number }) => number === item.history);
+  return [
+    ...histories.map(({ createdAt }) => createdAt),
+    ...catalog.backups.filter(isOwn).map(({ takenAt }) => takenAt),
+    ...catalog.segments.filter(isOwn).map(({ lastAt }) => lastAt),
+  ].reduce((a, b) => Math.max(a, b), leaseOf(catalog, cluster)?.renewedAt ?? 0);
+}
+
+export function leaseOf({ leases }: Catalog, cluster: string) {
+  return leases.find((lease) => lease.cluster === cluster);
+}
+
+function isActive(catalog: Catalog, cluster: string, now: number): boolean {
+  const claimedAt = catalog.claim?.cluster === cluster ? catalog.claim.at : 0;
+  const durationMs = leaseOf(catalog, cluster)?.durationMs ?? leaseMsMin;
+  return now < Math.max(claimedAt, lastSeen(catalog, cluster)) + durationMs;
+}
+
+function ownersOf({ histories, claim }: Catalog): readonly string[] {
+  const clusters = [...histories, ...claim === null ? [] : [claim]].map(({ cluster }) => cluster);
+  return [...new Set(clusters)].filter((cluster) => !claim?.dismissed.includes(cluster));
+}
+
+function runsBeside(catalog: Catalog, other: History, history: History): boolean {
+  if (other.cluster === history.cluster || catalog.claim?.dismissed.includes(other.cluster)) {
+    return false;
+  }
+  const first = firstOf(catalog, history);
+  return other.number > first.number || lastSeen(catalog, other.cluster) > first.createdAt;
+}
+
+function firstOf({ histories }: Catalog, history: History): History {
+  return histories.find(({ cluster }) => cluster === history.cluster) ?? history;
+}
