@@ -18,6 +18,8 @@ export interface DonorCandidate {
     readonly unled?: boolean;
     /** It has errant transactions, or has diverged. */
     readonly errant?: boolean;
+    /** Its data may differ. It is used only on request, or if no other member qualifies. */
+    readonly suspect?: boolean;
     /** Null while unknown. */
     readonly secondsBehind: number | null;
     /** Backup state, as in the status table. A donor serves one recipient at a time. */
@@ -57,16 +59,20 @@ export function chooseDonor(
     problem: problemOf(candidate) ?? leaderContactProblem(candidate, candidates) ??
       (from === null && candidate.seen?.delayed ? `${candidate.id} is a delayed replica` : null),
   }));
-  const fit = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
+  const able = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
+  const trusted = able.filter(({ seen }) => !seen?.suspect);
+  const fit = trusted.length > 0 ? trusted : able;
+  const caveat = trusted.length > 0 ? "" : '; its data is suspect, so run "xenon cluster verify"';
   const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);
   if (best !== undefined) {
-    return { kind: "donor", donor: best, why: from === null ? preferenceOf(best) : "as requested" };
+    const why = from === null ? preferenceOf(best) : "as requested";
+    return { kind: "donor", donor: best, why: why + caveat };
   }
   const leader = fit.find(({ seen }) => seen?.role === "LEADER");
   if (leader !== undefined) {
     const why = from === null ? "the primary, because no replica qualifies" : "as requested";
-    return { kind: "donor", donor: leader, why };
+    return { kind: "donor", donor: leader, why: why + caveat };
   }
   return none(judged.map(({ problem }) => problem ?? ""));
 }

@@ -45,7 +45,7 @@ function answerResigned(
 ): Step {
   const { ballot, at } = waiting;
   const reply = resignReply(known, ballot, {
-    ...policyField(config),
+    ...policyField(config, known.server),
     held: binding(config, known, known.frozen?.held ?? known.server.held),
     unfit: ineligibleReason(config, known),
   });

@@ -95,7 +95,7 @@ function requestPreVotes(config: Config, state: Candidate, at: Millis): readonly
     ...errantField(server),
     unapplied,
     checked,
-    ...policyField(config),
+    ...policyField(config, state.server),
     ...pauseField(state, at),
   });
 }
@@ -262,6 +262,7 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     lastLeader: durable.lastLeader,
     checked: durable.checked,
     consented: state.consented,
+    ...state.server.suspect && { suspect: true },
     source: config.source,
   } as const;
   return [after, [persisting(voted), ...toAll(otherVoters(membership, config.id), message)]];

@@ -62,6 +62,7 @@ export function commonOf(state: State): Common {
     dateAhead: state.dateAhead,
     paused: state.paused,
     second: state.second,
+    suspectInterimAt: state.suspectInterimAt,
     awaitsLeaderUntil: state.awaitsLeaderUntil,
   };
 }

@@ -60,7 +60,7 @@ export function onLeaderResigned(
   if (state.frozen !== null || config.witness) {
     const held = binding(config, state, state.frozen?.held ?? state.durable.promised);
     const unfit = reportedIneligibility(ineligibleReason(config, state));
-    const report = { term, held, ...lag, trouble, ...policyField(config), ...unfit };
+    const report = { term, held, ...lag, trouble, ...policyField(config, state.server), ...unfit };
     const message = { kind: "resignReply", ...report } as const;
     return [leaderless, [{ kind: "reply", request, message }]];
   }
@@ -71,7 +71,7 @@ export function onLeaderResigned(
       held: state.server.held,
       ...lag,
       trouble,
-      ...policyField(config),
+      ...policyField(config, state.server),
       ...reportedIneligibility({ name: "vote_pending" }),
     } as const;
     return [leaderless, [{ kind: "reply", request, message }]];

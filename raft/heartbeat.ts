@@ -63,6 +63,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     primaryHeardAt: heartbeat.opened ? at : state.primaryHeardAt,
     awaitsLeaderUntil: -Infinity,
     second: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
+    suspectInterimAt: heartbeat.opened ? null : state.suspectInterimAt,
     leader: {
       id: from,
       term: heartbeat.term,
@@ -280,7 +281,7 @@ export function heartbeatReply(
       purged: server.purged,
       acknowledges: state.following?.acknowledge ?? false,
       source: config.source,
-      ...policyField(config),
+      ...policyField(config, server),
       ...pauseField(state, heard.at),
     },
   };

@@ -25,7 +25,8 @@ export function interim(
   state: Leader,
   { at, because }: { readonly at: Millis; readonly because: Reason },
 ): Step {
-  const next: Leader = { ...state, stage: "interim" };
+  const suspectInterimAt = because.name === "data_suspect" ? at : state.suspectInterimAt;
+  const next: Leader = { ...state, stage: "interim", suspectInterimAt };
   const again = { name: "elected_again" } as const;
   const [answered, answers] = finishRequest(next, { kind: "stand", refused: because });
   const [settled, more] = finishRequest(answered, { kind: "disable", refused: again });
@@ -50,10 +51,11 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
   const because = readOnlyBy(config, state);
   if (because === null || state.handover !== null) return [state, []];
   if (state.stage === "leading") return switchOverFromPrimary(config, state, at);
-  if (state.stage === "interim" && state.diverged && divergedBy(config, state.server) === null) {
-    return resign(config, state, { at, why: { name: "divergence_cleared" } });
-  }
-  const others = bySuitability(config, state).filter((id) => !isNeverPrimary(state, id));
+  const why = state.stage === "interim" ? reasonToReelect(config, state, at) : null;
+  if (why !== null) return resign(config, state, { at, why });
+  const others = bySuitability(config, state).filter((id) =>
+    !isNeverPrimary(state, id) && !(because.name === "data_suspect" && state.replies[id]?.suspect)
+  );
   // Report the successors' blockers during the promotion too.
   const ready: Leader = { ...state, stage: "interim" };
   const refusals = others.map((candidate) => successorRefusal(config, ready, { candidate, at }));
@@ -74,6 +76,16 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
     { kind: "log", sentence },
     { kind: "close", op },
   ]];
+}
+
+/** Why this node may become the primary after all, which takes a new election. */
+function reasonToReelect(config: Config, state: Leader, at: Millis): Reason | null {
+  if (state.diverged?.name === "data_suspect") {
+    const waitedMs = at - (state.suspectInterimAt ?? at);
+    return waitedMs >= config.transferMs ? { name: "suspect_not_replaced" } : null;
+  }
+  const cleared = state.diverged && divergedBy(config, state.server) === null;
+  return cleared ? { name: "divergence_cleared" } : null;
 }
 
 /**

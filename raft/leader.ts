@@ -39,6 +39,7 @@ import { fenceDeadline, gracePeriodMs, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
 import { checkReplicasConnected } from "./no_replicas.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
+import { suspectInterim } from "./suspect.ts";
 
 /** Starts the promotion and announces the election result. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
@@ -61,7 +62,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const granted = Object.entries(state.votes).filter(([, reply]) => reply.granted !== "no");
   const own = state.leaderHeardAt === null ? null : at - state.leaderHeardAt;
   const silences = [own, ...granted.map(([, reply]) => reply.leaderSilentMs)];
-  const diverged = divergedBy(config, state.server);
+  const diverged = divergedBy(config, state.server) ?? suspectInterim(config, state);
   const position = withErrant(config, held, state.server.errants?.set);
   const leader: Leader = {
     ...commonOf(state),

@@ -122,6 +122,7 @@ export interface HeartbeatReply {
   readonly source: Source;
   /** In all messages, omitted for the highest priority and by older releases. */
   readonly priority?: number;
+  readonly suspect?: boolean;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
@@ -141,6 +142,7 @@ export interface PreVote extends Partial<Pick<Durable, "checked">> {
    */
   readonly unapplied: number;
   readonly priority?: number;
+  readonly suspect?: boolean;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
@@ -162,6 +164,7 @@ export interface PreVoteReply {
 
 export interface Vote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "vote";
+  readonly suspect?: boolean;
   readonly term: number;
   /** The previous leader demoted its server in favor of this candidate. */
   readonly consented: boolean;
@@ -189,6 +192,8 @@ export interface VoteReply {
   readonly membership: Membership | null;
   /** Time since this voter heard the old leader; null if it never heard one. */
   readonly leaderSilentMs: Millis | null;
+  /** For a suspect candidate: this voter is eligible and not suspect. */
+  readonly canTakeOver?: boolean;
 }
 
 /**
@@ -208,6 +213,7 @@ export interface ResignReply {
   readonly unapplied: number;
   readonly unappliedMs?: Millis;
   readonly priority?: number;
+  readonly suspect?: boolean;
   readonly zone?: string;
   /** See `ServerView`. */
   readonly trouble: string | null;

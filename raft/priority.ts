@@ -1,10 +1,10 @@
 /**
  * Preference among nodes with equal data; data is always compared first. A node that must stay
- * read-only ranks last (see interim.ts), preceded by nodes whose apply backlog would prolong the
- * write downtime.
+ * read-only ranks last (see interim.ts), preceded by suspect nodes (see suspect.ts), and those by
+ * nodes whose apply backlog would prolong the write downtime.
  */
 import type { Reason } from "./reason.ts";
-import type { Config, Millis, NodeId } from "./types.ts";
+import type { Config, Millis, NodeId, ServerView } from "./types.ts";
 
 /** The default, also assumed for older releases. */
 export const PRIORITY_MAX = 100;
@@ -15,8 +15,9 @@ const unappliedMsMax = 500;
 /** So many transactions can be in transit on a replica that keeps up. */
 export const inTransitMax = 16;
 
-/** A node's configured priority and zone. */
+/** A node's configured priority and zone, and whether its data is suspect. */
 export interface Policy {
+  readonly suspect?: boolean;
   readonly priority?: number;
   readonly zone?: string;
 }
@@ -47,15 +48,20 @@ export function lagClass({ unapplied, unappliedMs = 0 }: ApplyLag): number {
  */
 export function comparePreference(one: Preference, other: Preference, zone = ""): number {
   const readOnly = ({ priority }: Policy) => Number(priority === 0);
-  return readOnly(one) - readOnly(other) || lagClass(one) - lagClass(other) ||
+  return readOnly(one) - readOnly(other) || compareSuspicion(one, other) ||
+    lagClass(one) - lagClass(other) ||
     comparePolicy(one, other, zone) || one.unapplied - other.unapplied;
+}
+
+export function compareSuspicion(one: Policy, other: Policy): number {
+  return Number(one.suspect ?? false) - Number(other.suspect ?? false);
 }
 
 function comparePolicy(one: Policy, other: Policy, zone: string): number {
   const otherZone = (node: Policy) => Number(zone !== "" && node.zone !== zone);
   const { priority: left = PRIORITY_MAX } = one;
   const { priority: right = PRIORITY_MAX } = other;
-  return right - left || otherZone(one) - otherZone(other);
+  return compareSuspicion(one, other) || right - left || otherZone(one) - otherZone(other);
 }
 
 /** The nodes preferred as the next leader. Empty if all rank equally. */
@@ -82,12 +88,16 @@ export function isNeverWritable({ unfitName }: { readonly unfitName?: string }):
   return unfitName === "super_idle" || unfitName === "priority_zero";
 }
 
-/** The message fields for priority and zone. */
-export function policyField({ priority, superIdle, zone }: Config): Policy {
+/** The message fields that rank this node. */
+export function policyField(
+  { priority, superIdle, zone }: Config,
+  { suspect }: ServerView,
+): Policy {
   const reported = superIdle ? 0 : priority;
   return {
     ...reported === PRIORITY_MAX ? {} : { priority: reported },
     ...zone === "" ? {} : { zone },
+    ...suspect && { suspect },
   };
 }
 

@@ -32,6 +32,8 @@ export const fixedMessages = {
   server_closed: "MySQL was made read-only outside xenon",
   server_open: "MySQL is writable although its agent is not the leader",
   divergence_cleared: "an operator accepted the data of this server, so it can become the primary",
+  data_suspect: "the data of this server is suspect",
+  suspect_not_replaced: "no other node took over in time, so a suspect one may become the primary",
   server_changed: "the state of MySQL changed during the operation",
   vote_interrupted: "the state of MySQL changed during the election",
   replicas_unconnected: "too few voters can replicate from the primary",

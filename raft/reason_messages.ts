@@ -178,7 +178,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     const cause = reasonMessage(because);
     const name = typeof because === "object" ? because.name : null;
     const refusals = causes.map(reasonMessage);
-    if (name === "diverged") {
+    if (name === "diverged" || name === "data_suspect") {
       return [`${cause}; it stays read-only until another node can take over`, ...refusals].join(
         "; ",
       );

@@ -58,6 +58,8 @@ export interface Common {
   readonly paused: boolean;
   /** The last leader asked other nodes to campaign before this one. */
   readonly second: boolean;
+  /** When this suspect node became an interim leader; null once another node is the primary. */
+  readonly suspectInterimAt: Millis | null;
   /**
    * Until this time a pre-vote quorum starts no election, because the leader may only now have become
    * reachable. Infinity while the node is out of contact. See `awaitLeader` in candidate.ts.
@@ -151,7 +153,7 @@ export interface Leader extends Common {
   readonly votes: Candidate["votes"];
   /** Number of the running promotion. */
   readonly promoteOp: number;
-  /** Its server had diverged at the election, so it stays read-only; see errant.ts. */
+  /** Its server had diverged or was suspect at the election, so it stays read-only. */
   readonly diverged?: Reason;
   readonly base: Heartbeat["base"];
   readonly heartbeatAt: Millis;

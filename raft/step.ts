@@ -63,6 +63,7 @@ export function start(
     dateAhead: begin.date - begin.at,
     paused: durable.pause !== null && begin.date < durable.pause.until,
     second: false,
+    suspectInterimAt: null,
     awaitsLeaderUntil: -Infinity,
     role: "follower",
     leader: null,

@@ -20,7 +20,13 @@ import {
 import { failureOf, finishRequest, persisting, type Step, toFollower, verdict } from "./common.ts";
 import { heartbeats, resign } from "./leader.ts";
 import { ackers, memberOf, quorum } from "./quorum.ts";
-import { comparePreference, lagClass, PRIORITY_MAX } from "./priority.ts";
+import {
+  comparePreference,
+  compareSuspicion,
+  lagClass,
+  type Preference,
+  PRIORITY_MAX,
+} from "./priority.ts";
 import type { Cause, Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 import { isSame, storedBy } from "./list_version.ts";
@@ -51,8 +57,8 @@ export function beginTransfer(
 }
 
 /**
- * The best successor, or why there is none. Candidates are ranked by: caught up, replicating, no
- * health warning, less to receive, preference (`priority.ts`), lowest id.
+ * The best successor, or why there is none. Candidates are ranked by: replicating, not suspect,
+ * caught up, no health warning, less to receive, preference (`priority.ts`), lowest id.
  */
 export function transferCandidate(
   config: Config,
@@ -77,15 +83,17 @@ export function bySuitability(config: Config, state: Leader): readonly NodeId[] 
   const others = membership === null
     ? []
     : ackers(membership).map(({ id }) => id).filter((id) => id !== config.id);
-  const reported = (id: NodeId) => state.replies[id] ?? { unapplied: 0 };
+  const reported = (id: NodeId): Preference => state.replies[id] ?? { unapplied: 0 };
   const hasWarning = (id: NodeId) => state.replies[id]?.trouble ? 1 : 0;
-  const rank = (id: NodeId) => ready(config, state, id) ? 0 : replicates(config, state, id) ? 1 : 2;
+  const stopped = (id: NodeId) => Number(!replicates(config, state, id));
+  const behind = (id: NodeId) => Number(!ready(config, state, id));
   const held = (id: NodeId) => state.replies[id]?.held ?? EMPTY_POSITION;
   // Replicas that have caught up differ only by the age of their replies.
   const lacks = (id: NodeId, other: NodeId) =>
-    Number(rank(id) === 1 && !config.positions.contains(held(id), held(other)));
+    Number(behind(id) && !stopped(id) && !config.positions.contains(held(id), held(other)));
   return others.toSorted((one, other) =>
-    rank(one) - rank(other) || hasWarning(one) - hasWarning(other) ||
+    stopped(one) - stopped(other) || compareSuspicion(reported(one), reported(other)) ||
+    behind(one) - behind(other) || hasWarning(one) - hasWarning(other) ||
     lacks(one, other) - lacks(other, one) ||
     comparePreference(reported(one), reported(other), config.zone)
   );

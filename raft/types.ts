@@ -218,6 +218,8 @@ export interface ServerView {
    * null. Such a node ranks last among equals, but may still vote and lead.
    */
   readonly trouble: string | null;
+  /** Its data may differ although its GTID set does not; see suspect.ts. */
+  readonly suspect?: boolean;
   /**
    * Transactions received by this mysqld process. The set only grows unless the relay log is
    * purged.

@@ -23,6 +23,7 @@ import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./diverged.ts
 import { electionTimer } from "./timing.ts";
 import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./list_version.ts";
+import { takeOverField } from "./suspect.ts";
 
 /** Answers a pre-vote without stopping the receiver or persisting anything. */
 export function answerPreVote(
@@ -238,6 +239,7 @@ function grant(
     held,
     membership: null,
     leaderSilentMs,
+    ...!diverged && takeOverField(config, state, vote),
   } as const;
   const voted: Follower = {
     ...state,
@@ -248,8 +250,8 @@ function grant(
   };
   const effects: Effect[] = [persisting(durable), { kind: "reply", request, message }];
   // A candidate's errant or diverged transactions must not spread before it has won.
-  const suspect = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
-  const early = !diverged && !hasReusedGtids(durable) && !suspect &&
+  const mayDiverge = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
+  const early = !diverged && !hasReusedGtids(durable) && !mayDiverge &&
     config.positions.contains(vote.held, held);
   if (config.witness || !early) return [voted, effects];
   // Connect now, so that the winner does not have to wait for its first acknowledgement.

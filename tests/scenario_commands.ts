@@ -179,6 +179,7 @@ function view(words: Words, state: State): ServerView {
     inStep: words.given.has("inStep"),
     unapplied: number(words, "unapplied", 0),
     applying: null,
+    suspect: words.given.has("suspect"),
     trouble: words.given.get("trouble") ?? null,
     received: position(words, "received"),
     relayLog: relayLog(words),
@@ -269,6 +270,7 @@ function pauseNotice(words: Words): { readonly pause?: PauseNotice } {
 
 function policyWord(words: Words): Policy {
   return {
+    ...words.given.has("suspect") && { suspect: true },
     ...words.given.has("priority") ? { priority: number(words, "priority", 0) } : {},
     ...words.given.has("zone") ? { zone: text(words, "zone", "") } : {},
   };
@@ -360,9 +362,10 @@ function toAnswer(
         : words.given.has("conditional")
         ? "conditional"
         : "yes";
+      const canTakeOver = words.given.has("canTakeOver");
       const leaderSilentMs = words.given.has("silence") ? number(words, "silence", 0) : null;
       const told = { term, granted, refused, termOfVoter, held, leaderSilentMs } as const;
-      return { kind: "voteReply", ...told, membership: listOf(words) };
+      return { kind: "voteReply", ...told, membership: listOf(words), canTakeOver };
     }
     case "heartbeatReply": {
       const epoch = number(words, "epoch", state.durable.membership?.epoch ?? 0);

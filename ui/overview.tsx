@@ -57,8 +57,23 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
           ? undefined
           : `Until ${dateTime(pause.until)}${pause.reason && `: ${pause.reason}`}`}
       />
+      <Verification last={cluster.verification} />
     </dl>
   );
+}
+
+const results = {
+  equal: ["ok", "Equal"],
+  different: ["bad", "Data differs"],
+  incomplete: ["warn", "Incomplete"],
+} as const;
+
+function Verification({ last }: { readonly last: ClusterDocument["verification"] }) {
+  const label = "Last verification";
+  if (!last) return <Fact label={label} value="None" note="Run xenon cluster verify" />;
+  const [tone, text] = results[last.result];
+  const note = `${dateTime(last.endedAt)}: ${last.message}`;
+  return <Fact label={label} value={<State tone={tone}>{text}</State>} note={note} />;
 }
 
 export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }) {

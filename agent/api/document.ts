@@ -4,6 +4,7 @@ import { clusterAdvice } from "../cluster/explain_cluster.ts";
 import type { ClusterView, NodeAnswer } from "../cluster/gather.ts";
 import { assessCluster, pauseOf } from "../cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "./schemas.ts";
+import { describeSummary, lastVerification } from "../verify/report.ts";
 
 /** What the document needs besides the status records. */
 export interface DocumentFacts {
@@ -22,6 +23,13 @@ export function clusterDocument(
   const leader = view?.role === "LEADER" ? view : null;
   const verdict = assessCluster(seen);
   const pause = pauseOf(nodes);
+  const last = lastVerification(nodes);
+  const verification = last &&
+    {
+      result: last.result,
+      endedAt: new Date(last.endedAt).toISOString(),
+      message: describeSummary(last),
+    };
   const tolerance = leader && { failures: leader.margin.losses, message: leader.margin.sentence };
   const unsafe = leader?.margin.reasons.some(({ name }) => name === "semi_sync_loose")
     ? [{ node: leader.id, name: "semi_sync_loose", sentence: leader.margin.sentence }]
@@ -36,6 +44,7 @@ export function clusterDocument(
     tolerance,
     predictedDowntime: leader?.away ? { ms: leader.away.ms, message: leader.away.sentence } : null,
     pause: pause && { until: pause.until, reason: pause.reason },
+    ...verification && { verification },
     vip,
     tls,
     members: nodes.map(memberOf),

@@ -6,6 +6,7 @@ import { jobSummarySchema } from "../rpc/wire_jobs.ts";
 import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import { repositoryStatusSchema } from "../backup/wire_backup.ts";
+import { summarySchema } from "../verify/wire_verify.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
 const about = <Schema extends v.GenericSchema>(description: string, schema: Schema) =>
@@ -60,6 +61,10 @@ export const clusterSchema = v.object({
     v.nullable(v.object({ ms: v.number(), message: text })),
   ),
   pause: v.nullable(v.object({ until: time, reason: text })),
+  verification: v.exactOptional(about(
+    "The last result of xenon cluster verify; absent before the first",
+    v.object({ result: summarySchema.entries.result, endedAt: time, message: text }),
+  )),
   vip: v.nullable(v.object({ address: text, holder: v.nullable(text) })),
   tls: about("Whether the agent that responded has TLS enabled", v.boolean()),
   members: list(memberSchema),

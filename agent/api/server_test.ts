@@ -82,6 +82,7 @@ Deno.test("a viewer can relay no change, and an operator only those on this list
     ...["mysql.release", "mysql.shutdown", "mysql.start", "node.reload", "node.switch"],
     ...["node.tryWebhooks", "raft.cancelSwitchover", "raft.disable", "raft.enable"],
     ...["raft.orderSwitchover", "raft.pause", "raft.tryToLeader"],
+    "verify.lock",
   ]);
 });
 

@@ -39,6 +39,7 @@ export const checks = {
   privilege_missing: ["warning", "The agent lacks SYSTEM_USER, so fencing may kill mysqld"],
   semi_sync_missing: ["error", "A semi-sync plugin is missing"],
   replica_filtered: ["error", "Replication filters are set"],
+  replica_skips_changes: ["warning", "A setting lets a replica skip changes"],
   keyless_tables: ["warning", "Tables without a key cause replication lag"],
   unsafe_engines: ["warning", "Tables do not use InnoDB"],
   certificate_expiry: ["error", "A TLS certificate expires within 30 days"],
@@ -59,6 +60,7 @@ export const checks = {
   gtid_set_large: ["warning", "gtid_executed is longer than xenon supports"],
   only_copy: ["error", "A rebuild would delete data that only this node has"],
   diverged: ["error", "Errant transactions may have changed data"],
+  data_suspect: ["warning", "The data differs, or the replica may have skipped changes"],
   memory_table_emptied: ["warning", "A restart emptied a MEMORY table on this replica"],
   // Between members.
   server_id_twice: ["error", "Two members have the same server_id"],
@@ -94,6 +96,8 @@ export const lastChoices: ReadonlySet<string> = new Set<CheckName>([
   "older_than_leader",
   "newer_than_others",
   "memory_table_emptied",
+  "replica_skips_changes",
+  "data_suspect",
 ]);
 
 /** The result of a check. */

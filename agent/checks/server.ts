@@ -12,6 +12,9 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
   for (const { sentence, fix } of filtered(facts)) {
     yield { name: "replica_filtered", sentence, fix };
   }
+  for (const result of checkSkipSettings(facts)) {
+    yield { name: "replica_skips_changes", ...result, countsAt: Infinity };
+  }
   const plugins = { source: facts.semiSyncSource, replica: facts.semiSyncReplica };
   const missing = Object.entries(plugins).flatMap(([name, one]) => one.installed ? [] : [name]);
   if (acknowledges && missing.length > 0) {
@@ -26,6 +29,13 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
   for (const { sentence, fix } of settingMismatches({ ...facts, filters: [] })) {
     yield { name: "server_unfit", sentence, fix };
   }
+}
+
+export function checkSkipSettings({ skipSettings }: ServerFacts): readonly Result[] {
+  return skipSettings.map(({ name, value, fix }) => {
+    const sentence = `${name} is ${value}, so as a replica this server can lose changes silently`;
+    return { about: name, sentence, fix };
+  });
 }
 
 export function checkFencePrivilege({ privileges }: ServerFacts): Result | null {

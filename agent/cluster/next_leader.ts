@@ -147,8 +147,8 @@ function heldBy({ mysql, errant }: NodeStatus): Position {
 
 function preferenceOf(node: NodeAnswer): Preference {
   if (node.kind === "missing") return { unapplied: 0 };
-  const { priority, zone, mysql } = node.status;
-  return { priority, zone, unapplied: unapplied(mysql) };
+  const { priority, zone, mysql, suspect } = node.status;
+  return { priority, zone, suspect: Boolean(suspect), unapplied: unapplied(mysql) };
 }
 
 function unapplied({ executed, received }: NodeStatus["mysql"]): number {

@@ -10,6 +10,7 @@ import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
 import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
 import { parseSysvars } from "../../mysql/sql/sysvars.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import { verifyRules } from "../verify/verify_keys.ts";
 
 export interface RuleFinding {
   readonly severity: "problem" | "warning";
@@ -39,6 +40,7 @@ const rules = [
   webhooks,
   sysvars,
   repositoryRules,
+  verifyRules,
 ];
 
 export function checkRules(input: RuleInput): readonly RuleFinding[] {

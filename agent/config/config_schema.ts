@@ -13,6 +13,7 @@ import type { Key, KeySpec } from "./config_key.ts";
 import { tls } from "../tls/config_keys.ts";
 import { choice, count, flag, hook, key, ms, password, path, port, text } from "./config_key.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
+import { verify } from "../verify/verify_keys.ts";
 
 const dayMs = 86_400_000;
 
@@ -269,6 +270,7 @@ export const sections = {
   clients,
   backup,
   repository,
+  verify,
   rpc,
   tls,
   webhooks,

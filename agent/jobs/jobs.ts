@@ -116,7 +116,10 @@ export class Jobs {
   /** How the jobs affect the node. */
   get view(): JobView {
     const running = this.#records.findLast(({ state }) => state === "running");
-    const ended = this.#records.findLast((one) => one.state !== "running" && !isDryRun(one));
+    // Status shows the result of a verification separately.
+    const ended = this.#records.findLast((one) =>
+      one.state !== "running" && !isDryRun(one) && one.kind !== "verify"
+    );
     return {
       word: running?.word ?? "NONE",
       lastError: ended?.state === "failed" ? ended.sentence : "",
@@ -201,6 +204,11 @@ export class Jobs {
       from: record.linesDropped + Math.min(skipped, record.lines.length),
       lines: record.lines.slice(skipped),
     };
+  }
+
+  /** A job's last checkpoint, which is kept after its end. */
+  checkpoint(number: number): unknown {
+    return this.#find(number).memo;
   }
 
   /** Asks the running job to stop and roll back. It ends asynchronously. */

@@ -146,6 +146,7 @@ function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
       alive: mysql.state === "ALIVE",
       replicates: mysql.receiverRunning && mysql.applierRunning,
       delayed: status.unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false,
+      suspect: Boolean(status.suspect),
       errant: status.errant !== "" || status.troubles.some(({ name }) => name === "diverged"),
       unled: status.leader === "",
       secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,

@@ -137,6 +137,7 @@ export class Node {
         .filter((note) => note !== null),
       publish: publisher.status,
       troubles: health.troubles,
+      suspect: this.#parts.suspicion.current,
       memory: store.current.memory,
       jobs: jobs(),
       repository: this.#options.repository?.() ?? null,
@@ -190,6 +191,7 @@ export class Node {
       ...failover.methods(),
       ...operations.methods(),
       ...errants.methods(),
+      ...this.#parts.suspicion.methods(),
     };
   }
 
@@ -221,6 +223,7 @@ export class Node {
     const { clock, settings } = this.#options;
     const { health, reconciler, errants, adoption, misdirectedWriters, post } = this.#parts;
     health.evaluate(facts);
+    this.#parts.suspicion.observe(facts);
     const at = clock.now();
     const unappliedMs = this.#parts.downtime.seen(this.state, view, at);
     const annotated = reconciler.annotate(withSettings(view, settings.followerForgets()), facts);
@@ -231,6 +234,7 @@ export class Node {
         ...annotated,
         ...errants.tracker.view(),
         trouble: health.heartbeatWarning,
+        suspect: this.#parts.suspicion.current !== null,
         unappliedMs,
         unmanagedAcknowledger: health.troubles.some(({ name }) => name === "outsider_acknowledges"),
       },

@@ -24,6 +24,7 @@ import { Rewind } from "../rewind/rewind.ts";
 import { Exchanges } from "../rpc/exchanges.ts";
 import { Counters } from "../status/counters.ts";
 import { leaderOf } from "../status/snapshot.ts";
+import { SuspicionTracker } from "../verify/suspicion.ts";
 import { Health } from "../checks/health.ts";
 import { HealthProbes } from "../checks/probes.ts";
 import { type Cooldown, cooldownOf } from "../watch/cooldown.ts";
@@ -60,6 +61,7 @@ export class NodeParts {
   readonly errants: ErrantReconciler;
   readonly watch: Watch;
   readonly health: Health;
+  readonly suspicion: SuspicionTracker;
   readonly healthChecks: HealthProbes;
   readonly exchanges: Exchanges;
   readonly interpreter: Interpreter;
@@ -95,6 +97,12 @@ export class NodeParts {
     this.errants = this.#createErrants();
     this.watch = this.#createWatch();
     this.health = new Health({ config, clock, log, server: mysql.server, state: this.#state });
+    this.suspicion = new SuspicionTracker({
+      store,
+      log,
+      date: options.date,
+      found: (findings) => this.health.found("suspicion", findings),
+    });
     this.healthChecks = this.#createHealthChecks();
     this.exchanges = this.#createExchanges();
     this.interpreter = this.#createInterpreter();

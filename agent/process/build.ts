@@ -36,6 +36,7 @@ import { type OpenHistory, openHistory } from "./history.ts";
 import { copyAccount, type JobParts, openJobs, rebuildOptions } from "./jobs.ts";
 import { openRepository } from "./repository.ts";
 import type { BackupService } from "../backup/service.ts";
+import { openVerification } from "./verification.ts";
 
 /** A switchover that is not ready after this time is aborted. */
 const transferMs = 5_000;
@@ -93,7 +94,8 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     ask: (sql) => database.cloning.ask(sql),
     ports: () => rebuildOptions(jobParts),
   });
-  const jobs = await openJobs(jobParts, kinds);
+  const verification = openVerification(jobParts, () => jobs, resources);
+  const jobs: Jobs = await openJobs(jobParts, { ...kinds, verify: verification.kind });
   const sender = resources.use(await createSender({ ...parts, log: logger, place }));
   const history = await openHistory({ ...parts, log: logger, peers, protocol });
   resources.defer(() => history.close());
@@ -104,6 +106,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     ...history.methods,
     ...backups.methods(),
     ...sender.methods(),
+    ...verification.methods,
   };
   const options: NodeOptions = {
     config: protocol,

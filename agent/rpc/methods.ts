@@ -20,6 +20,7 @@ import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as tls from "../tls/wire_tls.ts";
 import { connectionsParams } from "../vip/connections.ts";
+import * as verify from "../verify/wire_verify.ts";
 import { isRecord } from "./json.ts";
 import * as cluster from "./wire_cluster.ts";
 import * as jobs from "./wire_jobs.ts";
@@ -135,6 +136,18 @@ export const methods = {
   "errant.unlock": inspect(none, none),
   "errant.commit": change(errant.commitParams, errant.commitSchema),
   "errant.clear": change(errant.clearParams, errant.reportSchema),
+
+  "verify.tables": inspect(...verify.operations.tables),
+  "verify.describe": inspect(...verify.operations.describe),
+  "verify.position": inspect(...verify.operations.position),
+  "verify.split": inspect(...verify.operations.split),
+  "verify.snapshot": inspect(...verify.operations.snapshot),
+  "verify.checksums": inspect(...verify.operations.checksums),
+  "verify.lock": change(...verify.operations.lock),
+  "verify.unlock": inspect(...verify.operations.unlock),
+  "verify.close": inspect(verify.closeParams, none),
+  "verify.report": inspect(verify.reportParams, verify.reportSchema),
+  "verify.record": admin(verify.recordParams, none),
 
   "copy.size": internal(none, v.object({ bytes: v.nullable(v.pipe(v.number(), v.minValue(0))) })),
   "copy.settings": internal(none, fixedSettingsSchema),

@@ -21,6 +21,7 @@ const reasonName = v.exactOptional(id);
 
 const unapplied = v.optional(count, 0);
 const unappliedMs = v.exactOptional(count);
+const suspect = v.exactOptional(v.boolean());
 const priority = v.exactOptional(count);
 const zone = v.exactOptional(text);
 const trouble = v.optional(v.nullable(id), null);
@@ -76,6 +77,7 @@ const voteReplySchema = v.object({
   termOfVoter: count,
   held: text,
   membership: v.nullable(membershipSchema),
+  canTakeOver: v.exactOptional(v.boolean()),
   leaderSilentMs: v.nullable(number),
 });
 
@@ -123,6 +125,7 @@ const messageSchema = v.variant("kind", [
     purged: v.exactOptional(text),
     source: sourceSchema,
     priority,
+    suspect,
     zone,
     pause: pauseNotice,
   }),
@@ -135,6 +138,7 @@ const messageSchema = v.variant("kind", [
     checked,
     unapplied,
     priority,
+    suspect,
     zone,
     pause: pauseNotice,
   }),
@@ -151,6 +155,7 @@ const messageSchema = v.variant("kind", [
   }),
   v.object({
     kind: v.literal("vote"),
+    suspect,
     term: count,
     consented: v.optional(v.boolean(), false),
     membership: membershipSchema,
@@ -170,6 +175,7 @@ const messageSchema = v.variant("kind", [
     unapplied,
     unappliedMs,
     priority,
+    suspect,
     zone,
     trouble,
     unfit: reason,

@@ -13,6 +13,12 @@ import { type Durable, freshDurable } from "../../raft/types.ts";
 import { type Reader, readerSchema } from "../status/readers.ts";
 import { durableSchema } from "../rpc/wire_raft.ts";
 import { emptyRecord, type ErrantRecord, recordSchema } from "../errant/record.ts";
+import {
+  summarySchema,
+  type Suspicion,
+  suspicionSchema,
+  type VerifySummary,
+} from "../verify/wire_verify.ts";
 
 /** A switchover that an operator has scheduled. */
 export interface ScheduledSwitchover {
@@ -55,6 +61,9 @@ export interface NodeMemory {
   readonly threads: ThreadRecord | null;
   /** How the agent sized the applier, and in which mysqld run. */
   readonly applier?: { readonly run: string; readonly changes: readonly VariableChange[] };
+  readonly suspicion?: Suspicion | null;
+  /** The last result of "xenon cluster verify". */
+  readonly verification?: VerifySummary;
   /** The last "xenon mysql hold", with its end by the wall clock. */
   readonly hold: { readonly until: number; readonly reason: string } | null;
 }
@@ -117,6 +126,8 @@ const storedSchema = v.object({
       run: v.string(),
       changes: v.pipe(v.array(changeSchema), v.readonly()),
     })),
+    suspicion: v.exactOptional(v.nullable(suspicionSchema)),
+    verification: v.exactOptional(summarySchema),
     threads: v.optional(v.nullable(threadsSchema), null),
     hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
   }),

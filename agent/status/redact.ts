@@ -38,6 +38,7 @@ const openKeys = [
     "counters",
   ] as const,
   ...["ageMs", "agentVersion", "promotion", "repository", "commitThrottleMs"] as const,
+  ...["suspect", "verification"] as const,
   // Their messages are built from numbers and node ids only.
   ...["margin", "away", "cooldown"] as const,
 ];

@@ -37,8 +37,12 @@ export interface SnapshotContext {
   /** Appended to the status message. */
   readonly notes: readonly string[];
   readonly troubles: readonly Finding[];
-  readonly memory: Pick<NodeMemory, "errant" | "stopped" | "switchover" | "readers">;
+  readonly memory: Pick<
+    NodeMemory,
+    "verification" | "errant" | "stopped" | "switchover" | "readers"
+  >;
   readonly jobs: JobView;
+  readonly suspect?: NonNullable<NodeStatus["suspect"]> | null;
   readonly repository?: NonNullable<NodeStatus["repository"]> | null;
   readonly uptimeSeconds: number;
   readonly stateUptimeSeconds: number;
@@ -93,6 +97,8 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     errant: context.memory.errant,
     troubles: context.troubles.map(({ name, sentence }) => ({ name, sentence })),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
+    suspect: context.suspect ?? null,
+    ...context.memory.verification && { verification: context.memory.verification },
     ...context.repository && { repository: context.repository },
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",

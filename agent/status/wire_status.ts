@@ -7,6 +7,7 @@ import { repositorySummarySchema } from "../backup/wire_backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "../rpc/wire_rpc.ts";
 import { publishSchema } from "../publish/wire_publish.ts";
 import { readerSchema } from "./readers.ts";
+import { summarySchema, suspicionSchema } from "../verify/wire_verify.ts";
 
 /** The Raft roles as `cluster status` shows them. */
 export const roles = [
@@ -162,6 +163,10 @@ export const nodeStatusSchema = v.object({
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
   /** Absent without a backup repository. */
   repository: v.exactOptional(repositorySummarySchema),
+  /** Why this server's data may differ from that of the others; null if it is not suspect. */
+  suspect: v.exactOptional(v.nullable(suspicionSchema)),
+  /** The last result of `cluster verify`; absent before the first. */
+  verification: v.exactOptional(summarySchema),
   mysqld: v.object({
     running: v.picklist(mysqldStates),
     monitor: v.picklist(["ON", "OFF"]),

@@ -8,6 +8,7 @@ import { secondsBehind } from "./node_tables.ts";
 import { verdictOf } from "../../agent/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 import { zoneLines } from "../../agent/cluster/zones.ts";
+import { verificationLines } from "../../agent/verify/report.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;
@@ -24,6 +25,7 @@ export function statusBrief(gathered: Gathered, columns: number): string {
     ...zoneLines(gathered),
     ...gathered.nodes.flatMap(readerLines),
     ...repositoryLines(gathered.view),
+    ...verificationLines(gathered),
   ].flatMap(
     (line) => wrap(line, columns),
   );

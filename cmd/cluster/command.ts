@@ -23,6 +23,7 @@ import {
   watchMsOf,
   watchOption,
 } from "../arguments.ts";
+import { addVerify, type VerifyCommand } from "./verify_command.ts";
 
 export type ClusterCommand =
   & { readonly group: "cluster"; readonly common: CommonOptions }
@@ -50,6 +51,7 @@ export type ClusterCommand =
     | PauseRequest
     | ResumeRequest
     | ReleaseCommand
+    | VerifyCommand
     | ReaddressRequest
     | { readonly kind: "leave"; readonly yes: boolean; readonly force: boolean }
   );
@@ -86,6 +88,7 @@ export function addCluster(tree: Tree, found: Found<ClusterCommand>): void {
   addSwitchover(group, found);
   addFailover(group, found);
   addPause(group, found);
+  addVerify(group, (verify) => found({ group: "cluster", ...verify }));
   addLeave(group, found);
   addRelease(group, (release) => found({ group: "cluster", ...release }));
   addReaddress(group, found);

@@ -18,6 +18,7 @@ import type { Cluster } from "../ports.ts";
 import { askObserved, withObserved } from "./observed.ts";
 import { pauseOf, verdictOf } from "../../agent/cluster/verdict.ts";
 import { zoneLines, zoneLosses } from "../../agent/cluster/zones.ts";
+import { verificationLines } from "../../agent/verify/report.ts";
 
 /** `cluster status`: the table, the quorum, and one status message per node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
@@ -130,6 +131,7 @@ function summary({ nodes, view }: Gathered): string {
     ...nodes.map((node) => `${node.id}: ${sentenceOf(node)}`),
     ...nodes.flatMap(readerLines),
     ...repositoryLines(view),
+    ...verificationLines({ nodes, view }),
   ]
     .map((line) => `${line}\n`).join("");
 }

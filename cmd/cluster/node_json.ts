@@ -72,6 +72,7 @@ export function extraKeys(node: NodeAnswer): Json {
     troubles: status.troubles,
     reasons: status.reasons,
     ...status.readers === undefined ? {} : { readers: status.readers },
+    ...status.verification && { verification: status.verification },
     ...status.publish === undefined ? {} : { publish: status.publish },
   };
 }

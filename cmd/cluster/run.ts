@@ -33,6 +33,7 @@ import { pauseFailovers, resumeFailovers } from "./pause.ts";
 import { readdressMembers } from "./readdress.ts";
 import { releaseCluster } from "./release.ts";
 import { switchOver } from "./switchover.ts";
+import { verifyCluster } from "./verify.ts";
 
 const views = {
   status: clusterStatus,
@@ -65,6 +66,8 @@ export async function runCluster(
         found,
       });
     }
+    case "verify":
+      return await verifyCluster(cluster, command, around);
     case "release":
       return await releaseCluster(cluster, command, around);
     case "readdress":

@@ -1,11 +1,13 @@
 /** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
-import * as v from "valibot";
 import { minus } from "../../agent/errant/record.ts";
-import * as wire from "../../agent/errant/wire_errant.ts";
+import type * as wire from "../../agent/errant/wire_errant.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { remoteServer } from "../../agent/verify/remote_server.ts";
+import { differenceLabels } from "../../agent/verify/report.ts";
 import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
-import type { TableName } from "../../mysql/errant/table_checksums.ts";
+import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
+import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
 import { ask, askReport } from "./ask.ts";
@@ -21,8 +23,7 @@ export interface Acceptance {
 
 type Pair = Acceptance & { readonly primary: NodeStatus };
 
-/** A table whose checksum takes longer is never locked for a comparison. */
-const lockableMs = 700;
+const catchUpMs = 50_000;
 /** How long the GTIDs may stay owned by commits that wait for a semi-sync acknowledgement. */
 const stalledMs = 10_000;
 
@@ -94,13 +95,10 @@ async function verify(pair: Pair, report: wire.Report, done: readonly string[]):
     throw new CommandError(`${id} stays ineligible: ${because}`, { details: done, next: others });
   }
   const tables = await tablesOf(pair, report);
-  const differing: string[] = [];
-  for (const table of tables) {
-    const difference = await compare(pair, table);
-    if (difference !== null) differing.push(`${nameOf(table)}: ${difference}`);
-  }
+  const upgraded = pair.primary.suspect !== undefined && pair.replica.suspect !== undefined;
+  const differing = await (upgraded ? compare : compareWithOlder)(pair, tables);
   if (differing.length === 0) {
-    const names = report.scope === "all" ? "" : `: ${tables.map(nameOf).join(", ")}`;
+    const names = report.scope === "all" ? "" : `: ${tables.map(tableLabel).join(", ")}`;
     return `Checksums match the primary's for ${plural(tables.length, "table")}${names}`;
   }
   throw new CommandError(`${id} stays ineligible: empty transactions do not repair its data`, {
@@ -119,54 +117,55 @@ async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly Table
   return [...new Map(lists.flat().map((table) => [JSON.stringify(table), table])).values()];
 }
 
-/** How the table differs; null if it does not. */
-async function compare(pair: Pair, table: TableName): Promise<string | null> {
-  const { cluster, primary, replica } = pair;
-  const once = async (lock: boolean) => {
-    const theirs = await checksum(pair, primary.id, { table, after: "", lock });
-    const ours = await checksum(pair, replica.id, { table, after: theirs.executed, lock: false });
-    // Different MySQL versions print the same definition differently.
-    const comparable = primary.mysql.version === replica.mysql.version;
-    const difference = theirs.checksum !== ours.checksum
-      ? `checksum ${ours.checksum || "(no table)"} here, ${
-        theirs.checksum || "(no table)"
-      } on the primary`
-      : comparable && theirs.definition !== ours.definition
-      ? "its definition differs from the primary's"
-      : null;
-    return { difference, theirs };
+/** One line for each table that differs or could not be compared. */
+async function compare(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
+  const { cluster, world } = pair;
+  const session = `${cluster.local} errant ${world.date()}`;
+  await using primary = remoteServer(cluster, pair.primary.id, { session });
+  await using replica = remoteServer(cluster, pair.replica.id, { session });
+  const comparison: Comparison = {
+    primary: primary.server,
+    replicas: [replica],
+    maxLagMs: catchUpMs,
+    now: () => world.now(),
+    onLag(id) {
+      throw new CommandError(`${id} did not catch up within ${catchUpMs / 1_000} s`, {
+        next: "see its lag in xenon cluster status, then retry",
+      });
+    },
   };
-  const first = await once(false);
-  if (first.difference === null) return null;
-  const again = await checksum(pair, primary.id, { table, after: "", lock: false });
-  if (again.checksum === first.theirs.checksum) return first.difference;
-  if (first.theirs.tookMs > lockableMs) {
-    return "not comparable while it is written to, and too large to lock";
-  }
-  try {
-    return (await once(true)).difference;
-  } finally {
-    await ask(cluster, primary.id, { method: "errant.unlock", params: {}, what: "unlock" });
-  }
-}
-
-async function checksum(
-  { cluster, world }: Pair,
-  node: string,
-  request: Omit<v.InferOutput<typeof wire.checksumParams>, "id">,
-) {
-  const params = { ...request, id: JSON.stringify([request, world.date(), world.now()]) };
-  const what = `read the checksum of ${nameOf(request.table)}`;
-  const call = { method: "errant.checksum", params, what } as const;
-  for (let calls = 0;; calls++) {
-    const result = await ask(cluster, node, call);
-    if (result !== null) return result;
-    if (calls === 0) {
-      world.report(`Waiting for the checksum of ${nameOf(request.table)} on ${node}`);
+  const lines: string[] = [];
+  for (const table of tables) {
+    for await (const { first, cursor, differences: [found] } of compareTable(comparison, table)) {
+      if (first && cursor !== null) world.report(`Comparing ${tableLabel(table)}`);
+      if (found === undefined) continue;
+      lines.push(`${tableLabel(table)}: ${differenceLabels[found.kind]}`);
+      break;
     }
   }
+  return lines;
 }
 
-function nameOf({ schema, name }: TableName): string {
-  return `${schema}.${name}`.replace(/\p{Cc}/gu, "?");
+/** During an upgrade. An older agent can only read whole tables, so a write counts as a difference. */
+async function compareWithOlder(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
+  const { cluster, world, primary, replica } = pair;
+  const checksum = async (node: string, table: TableName, after: string) => {
+    const params = { table, after, lock: false, id: JSON.stringify([table, world.date()]) };
+    const what = `read the checksum of ${tableLabel(table)}`;
+    for (;;) {
+      const result = await ask(cluster, node, { method: "errant.checksum", params, what });
+      if (result !== null) return result;
+    }
+  };
+  const lines: string[] = [];
+  for (const table of tables) {
+    const theirs = await checksum(primary.id, table, "");
+    const ours = await checksum(replica.id, table, theirs.executed);
+    // Different MySQL versions print the same definition differently.
+    const redefined = primary.mysql.version === replica.mysql.version &&
+      theirs.definition !== ours.definition;
+    if (theirs.checksum === ours.checksum && !redefined) continue;
+    lines.push(`${tableLabel(table)}: it differs, or is being written to (upgrade both agents)`);
+  }
+  return lines;
 }

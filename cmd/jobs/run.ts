@@ -61,6 +61,8 @@ export async function submitJob(
 }
 
 export interface FollowOptions {
+  /** Prints nothing, for a command whose output is read by a program. */
+  readonly quiet?: boolean;
   /** Null means the latest job. */
   readonly number: number | null;
   readonly around: CommandContext;
@@ -69,7 +71,7 @@ export interface FollowOptions {
 
 /** Streams a job's output and progress. The exit code reflects the job's result. */
 export async function followJob(cluster: Cluster, following: FollowOptions): Promise<Outcome> {
-  const { around, deadlineMs } = following;
+  const { around, deadlineMs, quiet = false } = following;
   const { world, programs } = around;
   using screen = await programs.openScreen();
   let { number } = following;
@@ -80,13 +82,13 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
     if (page !== null) {
       lastResponseAt = world.now();
       number = page.job.number;
-      if (page.from > from) {
+      if (page.from > from && !quiet) {
         screen.line(`(${page.from - from} earlier lines are no longer available)`);
       }
-      for (const line of linesToShow(page)) screen.line(line);
+      for (const line of quiet ? [] : linesToShow(page)) screen.line(line);
       from = page.from + page.lines.length;
       if (page.job.state !== "running") return outcomeOf(page.job);
-      screen.progress(progressLine(page.job));
+      if (!quiet) screen.progress(progressLine(page.job));
     } else if (world.now() - lastResponseAt > unreachableMsMax) {
       const because = `no response for ${unreachableMsMax / 1_000} s`;
       throw unreachableAgent(cluster.local, { because });

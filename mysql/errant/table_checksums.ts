@@ -1,15 +1,15 @@
-/** Checksums of tables, to compare a replica with its primary. */
+/**
+ * Lists the tables that errant transactions may have changed, which mysql/verify/ then compares.
+ * CHECKSUM TABLE is only for clusters with an agent or command of 0.3.0, whose results it must match.
+ */
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { rowsOf, text } from "../sql/rows.ts";
-import { quoteIdentifier, quoteString } from "../sql/quote.ts";
+import { quoteString } from "../sql/quote.ts";
 import { after as afterDelay } from "../../lib/real_clock.ts";
-
-export interface TableName {
-  readonly schema: string;
-  readonly name: string;
-}
+import { quoteTable, type TableName } from "../verify/table.ts";
+import { systemSchemas } from "../verify/table_reader.ts";
 
 export interface ChecksumRequest {
   readonly table: TableName;
@@ -33,7 +33,6 @@ export const lockMs = 2_000;
 const queryMs = 60_000;
 const checksumMs = 24 * 3_600_000;
 const applySeconds = 50;
-const systemSchemas = ["mysql", "sys", "information_schema", "performance_schema"];
 /** ER_BAD_DB_ERROR and ER_NO_SUCH_TABLE. */
 const missingErrors = [1049, 1146];
 
@@ -83,7 +82,7 @@ export class TableChecksums {
   async checksum({ table, after, lock }: ChecksumRequest): Promise<Checksum> {
     const connection = await this.#sessions.fresh();
     const release = () => this.#sessions.release(connection);
-    const quoted = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;
+    const quoted = quoteTable(table);
     try {
       if (after !== "") await applied(connection, after);
       if (!lock) return await readChecksum(connection, quoted);

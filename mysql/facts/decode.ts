@@ -15,6 +15,7 @@ import {
 } from "../sql/rows.ts";
 import { parseVersion, type Version } from "../version.ts";
 import type { ReplicationFacts, ServerFacts } from "./facts.ts";
+import { skipSettingsOf } from "../replication/skip_settings.ts";
 
 /** The raw rows of one poll. Error 1381 (binary logging is off) counts as no rows. */
 export type FactRows = Readonly<
@@ -51,6 +52,7 @@ export function readFacts(rows: FactRows): ServerFacts {
     logBin: flag(settings, "log_bin"),
     logReplicaUpdates: flag(settings, "log_replica_updates"),
     filters: filtersOf(settings, channels, binaryLog),
+    skipSettings: skipSettingsOf(version, settings, channel),
     otherChannels: channels.map((row) => text(row, "Channel_Name", "")).filter((name) =>
       name !== ""
     ),

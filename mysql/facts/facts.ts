@@ -9,6 +9,7 @@ import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
 import { type GtidSet, parse, subtract, union } from "../gtid.ts";
 import type { PrivilegeFacts } from "../accounts/privileges.ts";
 import type { Version } from "../version.ts";
+import type { SkipSetting } from "../replication/skip_settings.ts";
 
 /** GTID sets are in the server's own format, except `owned`. */
 export interface ServerFacts {
@@ -40,6 +41,7 @@ export interface ServerFacts {
   readonly logReplicaUpdates: boolean;
   /** Names of the filters found, such as "Replicate_Do_DB"; empty when nothing is filtered. */
   readonly filters: readonly string[];
+  readonly skipSettings: readonly SkipSetting[];
   /** Non-default channels: multi-source replication or Group Replication. */
   readonly otherChannels: readonly string[];
   readonly semiSyncSource: SemiSyncSourceFacts;

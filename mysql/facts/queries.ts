@@ -4,6 +4,7 @@ import type { Dialect } from "../sql/dialect.ts";
 import { dialectOfFacts, type ServerFacts } from "./facts.ts";
 import { quoteString } from "../sql/quote.ts";
 import type { FactRows } from "./decode.ts";
+import { skipSettingColumns } from "../replication/skip_settings.ts";
 
 type FactQueries = Readonly<Record<keyof FactRows, string>>;
 
@@ -15,6 +16,7 @@ export function factQueries(dialect: Dialect): FactQueries {
     `@@GLOBAL.${dialect.variables.logReplicaUpdates} AS log_replica_updates`,
     `${skip === undefined ? "NULL" : `@@GLOBAL.${skip}`} AS skip_replica_start`,
     `${dialect.hasFilterTables ? filterCount : "0"} AS filter_count`,
+    ...skipSettingColumns(dialect.version),
   ];
   return {
     settings: `SELECT ${columns.join(", ")}`,

@@ -33,9 +33,10 @@ export type LockKind = typeof lockKinds[number];
 
 /** The most ranges in one call. */
 export const rangesMax = 16;
+export const tablesPerPage = 2_000;
 
 export interface Operations {
-  /** One page of the table list; empty at the end. */
+  /** One page of the table list. */
   tables(request: { after: TableName | null }): readonly ListedTable[];
   describe(request: { table: TableName }): TableSummary | null;
   position(request: object): GtidPosition;

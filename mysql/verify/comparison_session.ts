@@ -6,12 +6,12 @@ import { checksumQuery, type KeyRange, sharedLockClause } from "./checksum_sql.t
 import {
   type Checksum,
   type ComparedServer,
-  type ListedTable,
   rangesMax,
   type RequestOf,
+  tablesPerPage,
   type TableVersion,
 } from "./compared_server.ts";
-import { compareNames, quoteTable, type Table } from "./table.ts";
+import { quoteTable, type Table } from "./table.ts";
 import { isTableChanged, TableReader } from "./table_reader.ts";
 
 /** The longest that a granted lock is held. */
@@ -21,13 +21,11 @@ const lockSettings = "SET SESSION autocommit = 0, lock_wait_timeout = 1, " +
   "innodb_lock_wait_timeout = 1, max_execution_time = 500, wait_timeout = 2";
 /** ER_LOCK_WAIT_TIMEOUT, ER_LOCK_DEADLOCK, ER_QUERY_INTERRUPTED, ER_QUERY_TIMEOUT, ER_LOCK_NOWAIT. */
 const notGrantedErrors = [1205, 1213, 1317, 3024, 3572];
-const tablesPerPage = 1_000;
 const killMs = 2_000;
 
 export class ComparisonSession implements ComparedServer, AsyncDisposable {
   readonly #connect: () => Promise<Connection>;
   readonly #reader: TableReader;
-  #tables: readonly ListedTable[] | null = null;
   #inSnapshot = false;
   #scanning = false;
   #lock: { readonly holder: TableReader; readonly cancelTimer: () => void } | null = null;
@@ -41,10 +39,8 @@ export class ComparisonSession implements ComparedServer, AsyncDisposable {
     return new ComparisonSession(connect, await TableReader.open(await connect()));
   }
 
-  async tables({ after }: RequestOf<"tables">) {
-    this.#tables ??= await this.#reader.tables();
-    return this.#tables.filter((table) => after === null || compareNames(table, after) > 0)
-      .slice(0, tablesPerPage);
+  tables({ after }: RequestOf<"tables">) {
+    return this.#reader.tables(after, tablesPerPage);
   }
 
   async describe({ table }: RequestOf<"describe">) {

@@ -6,7 +6,7 @@ import { ownedOf } from "../facts/decode.ts";
 import { quoteString } from "../sql/quote.ts";
 import { integer, type Row, text } from "../sql/rows.ts";
 import { boundaryQuery, checksumQuery, type KeyRange } from "./checksum_sql.ts";
-import { compareNames, decodeTable, quoteTable, type Table, type TableName } from "./table.ts";
+import { decodeTable, quoteTable, type Table, type TableName } from "./table.ts";
 import type { Checksum, GtidPosition, ListedTable } from "./compared_server.ts";
 import { parseVersion, type Version } from "../version.ts";
 
@@ -49,8 +49,11 @@ export class TableReader {
     return this.connection.query(sql, { deadlineMs });
   }
 
-  /** All tables outside MySQL's own schemas, ordered by `compareNames`. */
-  async tables(): Promise<readonly ListedTable[]> {
+  /** The tables outside MySQL's own schemas, ordered by `compareNames`. */
+  async tables(
+    after: TableName | null = null,
+    limit = Number.MAX_SAFE_INTEGER,
+  ): Promise<readonly ListedTable[]> {
     // MySQL silently omits the tables and columns that an account may not read.
     const grants = (await this.query("SHOW GRANTS")).flatMap(Object.values).join("\n");
     if (
@@ -60,12 +63,14 @@ export class TableReader {
         "The agent's account cannot read all tables: grant it SELECT, LOCK TABLES ON *.*",
       );
     }
+    const order = "CAST(TABLE_SCHEMA AS BINARY), CAST(TABLE_NAME AS BINARY)";
+    const { schema = "", name = "" } = after ?? {};
     const rows = await this.query(
       "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, IFNULL(DATA_LENGTH, 0) AS bytes, " +
         "IFNULL(TABLE_ROWS, 0) AS count FROM information_schema.TABLES " +
-        `WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN (${
-          systemSchemas.map(quoteString)
-        })`,
+        `WHERE TABLE_SCHEMA NOT IN (${systemSchemas.map(quoteString)}) ` +
+        `AND (${order}) > (${quoteString(schema)}, ${quoteString(name)}) ` +
+        `AND TABLE_TYPE = 'BASE TABLE' ORDER BY ${order} LIMIT ${limit}`,
       scanMs,
     );
     return rows.map((row) => ({
@@ -73,7 +78,7 @@ export class TableReader {
       name: text(row, "name"),
       bytes: Number(row.bytes),
       rows: Number(row.count),
-    })).sort(compareNames);
+    }));
   }
 
   /** Null if there is no such table. */

@@ -60,6 +60,7 @@ export const followerFacts: ServerFacts = {
   logBin: true,
   logReplicaUpdates: true,
   filters: [],
+  skipSettings: [],
   otherChannels: [],
   semiSyncSource: {
     installed: true,

@@ -13,7 +13,7 @@ import {
   createStatements,
   planted,
   plantedRows,
-} from "../support/planted_differences.ts";
+} from "../../../lab/planted_differences.ts";
 
 const limitMs = 60_000;
 const { signal } = new AbortController();
@@ -100,6 +100,8 @@ function write({ source, replica }: Pair, statements: readonly string[]): AsyncD
 }
 
 async function equalTables(pair: Pair): Promise<void> {
+  const later = await pair.source.session.tables({ after: { schema: "shop", name: "swapped" } });
+  assert.deepEqual(later.map(({ name }) => name), ["text_key", "trailing_space"]);
   for (const name of Object.keys(planted)) {
     assert.deepEqual(await compare(pair, name), { rows: plantedRows, found: [], kinds: [] }, name);
   }

@@ -100,7 +100,7 @@ async function written({ cluster, primary, one, other }: Nodes): Promise<void> {
   const copy = `mysql rebuildme --dry-run --from ${one.id}`;
   assert.match(await refused(other, copy), /it has errant transactions/);
 
-  assert.match(await refused(other, `errant accept ${one.id}`), /shop\.item: checksum/);
+  assert.match(await refused(other, `errant accept ${one.id}`), /shop\.item: rows differ/);
   await stopAgent(one);
   await one.startAgent();
   await one.waitForStatus((status) => isDiverged(status) && status.errant === "");
