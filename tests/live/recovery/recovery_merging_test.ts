@@ -3,11 +3,14 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { listedRanges } from "../../../backup/recovery/ranges.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
+import { backupSchema } from "../../../backup/repository/records.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { settingsOf } from "../../../backup/repository/settings.ts";
+import { findMysqld } from "../../../lab/checkout.ts";
 import { s3Error } from "../../../lab/s3_mock.ts";
 import { formatLine } from "../../../mysql/gtid.ts";
-import { plan } from "./recovery_lab.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import { latest, plan, RecoveryLab, requestFor } from "./recovery_lab.ts";
 import { find, maintainAt, mergeAll, SyntheticArchive } from "./synthetic_archive.ts";
 
 Deno.test("merging changes no plan and no search result, and needs fewer objects and requests", async () => {
@@ -156,4 +159,32 @@ Deno.test("a repeated download fetches only the parts that its cache lacks", asy
   s3.intercept = ({ url }, serve) => url.endsWith("0") ? s3Error(403, "AccessDenied") : serve();
   await download();
   assert.ok(data.equals(await Deno.readFile(`${cache}/out`)));
+});
+
+Deno.test("a restore that was interrupted during its download keeps the parts", async () => {
+  await using archive = new SyntheticArchive();
+  await using lab = new RecoveryLab(await findMysqld());
+  const repository = await archive.begin(1);
+  const key = archive.keys("catalog/backups/")[0]!;
+  const serverVersion = (await versionOf(lab.mysqld)).text;
+  await repository.write(key, { ...await repository.require(backupSchema, key), serverVersion });
+  let downloads = 0;
+  archive.s3.intercept = ({ url }, serve) => {
+    if (url.includes("/data.tar")) downloads++;
+    return serve();
+  };
+  const reporter = {
+    planned: () => {},
+    report: () => {},
+    progress: () => assert.fail("interrupted"),
+  };
+  const options = {
+    repository,
+    request: requestFor(latest),
+    directory: lab.restoreDirectory(),
+    reporter,
+  };
+  await assert.rejects(lab.run(options), /interrupted/);
+  await assert.rejects(lab.run(options), /interrupted/);
+  assert.equal(downloads, 1);
 });
