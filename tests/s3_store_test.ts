@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { createAuthority, issueCertificate } from "../agent/tls/authority.ts";
 import { Repository } from "../backup/repository/repository.ts";
+import { closeHttpsClients } from "../backup/repository/s3_store.ts";
 import { bucketUrl, settingsOf } from "../backup/repository/settings.ts";
 import { s3Error, S3Mock } from "../lab/s3_mock.ts";
 
@@ -75,6 +76,7 @@ Deno.test("a private CA is trusted from s3-ca-file or the system's store", async
   const issued = await issueCertificate(authority, { names: ["127.0.0.1"], days: 1 });
   await using s3 = new S3Mock(issued);
   using cleanup = new DisposableStack();
+  cleanup.defer(closeHttpsClients);
   const s3CaFile = cleanup.adopt(Deno.makeTempFileSync(), Deno.removeSync);
   await assert.rejects(storeOf(s3), /add its CA to the system's store, or set s3-ca-file/);
   await assert.rejects(storeOf(s3, { s3CaFile }), /contains no certificate/);

@@ -34,6 +34,11 @@ const credentialCodes = [
 /** By CA file. Stores share them, because a store is opened again after every failure and never closed. */
 const httpsClients = new Map<string | null, Deno.HttpClient>();
 
+export function closeHttpsClients(): void {
+  for (const client of httpsClients.values()) client.close();
+  httpsClients.clear();
+}
+
 interface S3Request {
   readonly method: "GET" | "PUT" | "DELETE";
   /** Below the bucket, with the query. */
@@ -159,10 +164,9 @@ export class S3Store implements Store {
   }
 
   #unreachable(cause: unknown): Error {
-    const { endpoint, caFile } = this.#location;
+    const { endpoint } = this.#location;
     // The next request reads the CA certificates again, in case one was added.
-    httpsClients.get(caFile)?.close();
-    httpsClients.delete(caFile);
+    closeHttpsClients();
     const reason = messageOf((cause as Error).cause ?? cause).replace(/^.*\): /, "")
       .replace(
         "UnknownIssuer",
