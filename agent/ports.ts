@@ -20,6 +20,7 @@ import type { State } from "../raft/state.ts";
 import type { Position } from "../raft/types.ts";
 import type { LoginProbeResult } from "../mysql/client/login_probe.ts";
 import type { CallFailure } from "./rpc/peers.ts";
+import type { ReadLock } from "../mysql/facts/read_lock.ts";
 
 export type { Clock } from "../lib/clock.ts";
 
@@ -261,6 +262,10 @@ export interface Administration {
   changeAccount(wish: AccountRequest): Promise<void>;
   /** The replicas whose acknowledgements currently count, including non-members. */
   acknowledgers(): Promise<readonly Acknowledger[]>;
+  /** Raises max_connections, within a bound, if it is nearly reached. Never rejects. */
+  makeRoom(): Promise<boolean>;
+  /** The global read lock; null if there is none. */
+  readLock(): Promise<ReadLock | null>;
   /**
    * Describes a large transaction that would prolong a switchover, with advice; null if there is
    * none.

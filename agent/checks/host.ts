@@ -13,6 +13,7 @@ import { checkFencePrivilege } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkTiming } from "./timing.ts";
 import { checkVariables } from "./variables.ts";
+import { nearestName } from "../config/config_names.ts";
 
 /** A check returns null if it does not apply. */
 type Checks<Facts> = Partial<
@@ -36,6 +37,17 @@ function run<Facts>(table: Checks<Facts>, facts: Facts): readonly Finding[] {
 /** These need a login. */
 const serverChecks: Checks<LoggedIn> = {
   setting: ({ server, options }) => checkVariables(server, options),
+  option_invalid: ({ server, options: { file, errors = [] } }) =>
+    errors.map(({ kind, option }) => {
+      const about = option.replaceAll("-", "_");
+      const nearest = kind === "unknown" && nearestName(about, [...server.variables.keys()]);
+      const problem = kind === "unknown" ? "is unknown" : "has an invalid value";
+      return {
+        sentence: `the option ${about} ${problem}, so MySQL would not start again`,
+        fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${file} or an included file`,
+        about,
+      };
+    }),
   // A failover has about one second.
   login_slow: ({ greetingMs }) =>
     greetingMs > 500 ? slowLogin(greetingMs) : passed("new logins are fast"),

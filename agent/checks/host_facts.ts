@@ -5,6 +5,7 @@ import type { SettingLine } from "../../mysql/eligibility.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { ListedAddress } from "../vip/vip_commands.ts";
 import type { StopHookFacts } from "./stop_hook.ts";
+import type { OptionError } from "../../mysql/server/option_errors.ts";
 
 export interface HostFacts {
   readonly config: Config;
@@ -75,6 +76,8 @@ export interface OptionFiles {
   readonly written: ServerOptions;
   /** Variables set with SET PERSIST, which override every file. */
   readonly persisted: ReadonlySet<string>;
+  /** The options that mysqld would refuse; absent if they were not checked. */
+  readonly errors?: readonly OptionError[];
 }
 
 /** The available tools for rebuilds and backups. */

@@ -12,6 +12,7 @@ import { gtidPositions, position } from "../positions.ts";
 import { Durations } from "./durations.ts";
 import type { Finding } from "./registry.ts";
 import { remedies } from "./remedies.ts";
+import { tooManyConnections } from "../../mysql/client/connection_limit.ts";
 
 /** A receiver may be down this long for an ordinary reconnect. */
 const reconnectMs = 3_000;
@@ -101,6 +102,13 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
   if (/equal MySQL server id|same server_uuid\/server_id/i.test(error)) {
     const what = "another member has the server_id of this server";
     return found("server_id_twice", what, remedies.serverId());
+  }
+  if (number === tooManyConnections) {
+    return found(
+      "receiver_locked_out",
+      `all connections of ${source} are in use`,
+      `raise max_connections on ${primary}`,
+    );
   }
   if (rejected.has(number)) {
     const what = `${source} refuses the replica's login as ${sourceUser}`;

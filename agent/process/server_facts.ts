@@ -11,10 +11,15 @@ import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { plainMode } from "../../mysql/client/sessions.ts";
 import { explainRefusal } from "../../mysql/client/login_advice.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { readWritten } from "../../mysql/server/server_location.ts";
+import {
+  findOptionErrors,
+  readWritten,
+  type StartedBy,
+} from "../../mysql/server/server_location.ts";
 import { type Survey, survey } from "../../mysql/facts/survey.ts";
 import { placeOf, transportOf } from "./database.ts";
 import { chooseRunning, type ServerLocation } from "./server.ts";
+import { text } from "../../mysql/sql/rows.ts";
 
 /** A server whose DNS lookups time out takes ten seconds to send its greeting. */
 const loginMs = 15_000;
@@ -51,7 +56,13 @@ export async function readServerSettings(
     await using connection = await connectAsAgent(config, { greeted });
     const seen = await survey(connection, queryMs);
     const { mysql, server: { endpoint: { host } } } = config;
-    const options = optionPlace(config, place, seen);
+    const start = startOf(config, place);
+    const plugins = await connection.query("SHOW PLUGINS", { deadlineMs: queryMs });
+    const known = [...seen.variables.keys(), ...plugins.map((row) => text(row, "Name"))];
+    const options = {
+      ...optionPlace(start, place, seen),
+      errors: await findOptionErrors(start, known),
+    };
     const closed = options.written.get("super-read-only");
     return {
       kind: "in",
@@ -89,11 +100,18 @@ const unreachableKinds: ReadonlySet<string> = new Set([
  */
 const ownName = "zz-xenon.cnf";
 
-function optionPlace(config: Config, place: ServerLocation, { persisted }: Survey): OptionFiles {
+function startOf(config: Config, { mysqld, defaultsFile }: ServerLocation): StartedBy {
   const running = chooseRunning(config.mysql);
   // A server started without --defaults-file reads several option files.
   const readsAll = running !== null && running.defaultsFile === null;
-  const words = readsAll ? [] : [`--defaults-file=${place.defaultsFile}`];
+  return { mysqld, words: readsAll ? [] : [`--defaults-file=${defaultsFile}`] };
+}
+
+function optionPlace(
+  { words }: StartedBy,
+  place: ServerLocation,
+  { persisted }: Survey,
+): OptionFiles {
   const { options, directories } = readWritten(words);
   const directory = directories.findLast(exists);
   const ownFile = directory === undefined ? null : `${directory}/${ownName}`;

@@ -29,6 +29,7 @@ import { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
+import { findReadLock, type ReadLock } from "../facts/read_lock.ts";
 
 /** An account as `getuser` shows it. */
 export interface Account {
@@ -118,6 +119,18 @@ export class Administration {
   /** The sessions that currently acknowledge commits, whether or not they are members. */
   async acknowledgers(): Promise<readonly Acknowledger[]> {
     return acknowledgersOf(await this.#ask(acknowledgersQuery), this.#parts.replicationUser);
+  }
+
+  /** See `Sessions.makeRoom`. */
+  makeRoom(): Promise<boolean> {
+    return this.#parts.sessions.makeRoom();
+  }
+
+  /** Uses the polling connection, because blocked clients may have taken all others. */
+  async readLock(): Promise<ReadLock | null> {
+    const { sessions, statementMs } = this.#parts;
+    const connection = await sessions.get("look");
+    return await findReadLock((sql) => connection.query(sql, { deadlineMs: statementMs() }));
   }
 
   /** Describes a transaction that would delay or block a switchover, with the remedy; or null. */

@@ -8,6 +8,9 @@ import type { Connection } from "./client.ts";
 import { integer } from "../sql/rows.ts";
 import { plural } from "../../lib/plural.ts";
 
+/** ER_CON_COUNT_ERROR */
+export const tooManyConnections = 1040;
+
 /** Enough for the agent's sessions or for all replicas. */
 const freeMin = 8;
 const step = 32;

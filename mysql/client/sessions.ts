@@ -14,7 +14,7 @@ import type { ReplicationThreads } from "../replication/threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
 import { helpUntil, within } from "../../lib/real_clock.ts";
-import { ConnectionLimit } from "./connection_limit.ts";
+import { ConnectionLimit, tooManyConnections } from "./connection_limit.ts";
 
 /**
  * "look" polls the status. "log" reads the binary log position, which can block. "work" runs the
@@ -57,8 +57,6 @@ const freshMax = 8;
 const loginMsMax = lookupMsMax + 10_000;
 /** Beyond this many orphaned sessions, the oldest are forgotten. */
 const orphansMax = 64;
-/** ER_CON_COUNT_ERROR */
-const tooManyConnections = 1040;
 const fullRetriesMax = 20;
 const makeRoomMs = 100;
 
@@ -202,7 +200,7 @@ export class Sessions implements AsyncDisposable {
   async keepRoomFor(promotion: () => Promise<void>): Promise<void> {
     this.#promoting = true;
     const done = promotion().finally(() => this.#promoting = false);
-    await helpUntil(done, () => this.#makeRoom(), makeRoomMs);
+    await helpUntil(done, () => this.makeRoom(), makeRoomMs);
     await done;
   }
 
@@ -291,13 +289,16 @@ export class Sessions implements AsyncDisposable {
       } catch (error) {
         const full = error instanceof DatabaseError && error.errno === tooManyConnections;
         const needed = this.#promoting || name !== "spare" && this.#settings.isMember?.();
-        if (!full || !needed || retries === fullRetriesMax || !await this.#makeRoom()) throw error;
+        if (!full || !needed || retries === fullRetriesMax || !await this.makeRoom()) throw error;
       }
     }
   }
 
-  /** Concurrent callers share one attempt. A promotion closes idle clients as a last resort. */
-  #makeRoom(): Promise<boolean> {
+  /**
+   * Raises max_connections if it is nearly reached; a promotion closes idle clients as a last resort.
+   * Concurrent callers share one attempt. False if no room was made.
+   */
+  makeRoom(): Promise<boolean> {
     const connection = this.openNow("look") ??
       [...this.#kept.values()].find(({ usable }) => usable);
     if (connection === undefined) return Promise.resolve(false);

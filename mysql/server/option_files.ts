@@ -41,21 +41,24 @@ export interface ReadFiles {
   readonly options: ServerOptions;
   /** The !includedir directories, in order, without a trailing slash. */
   readonly directories: readonly string[];
+  /** The names in the files that mysqld must know, because they lack the prefix "loose". */
+  readonly required: ReadonlySet<string>;
 }
 
 /** The options, and the directories in which further option files can be placed. */
 export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFiles {
   const found = new Map<string, string | null>();
   const directories: string[] = [];
+  const required = new Set<string>();
   const given = commandLineOptions(start.words);
   const suffix = given.get("defaults-group-suffix") ?? "";
   const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
   const groups = new Set(names.flatMap((name) => [name, name + suffix]));
   for (const path of filesOf(given)) {
-    readFile(path, { files, groups, found, directories, depth: 0 });
+    readFile(path, { files, groups, found, directories, required, depth: 0 });
   }
   for (const [name, value] of given) keep(found, name, value);
-  return { options: found, directories };
+  return { options: found, directories, required };
 }
 
 function filesOf(given: ServerOptions): readonly string[] {
@@ -84,11 +87,12 @@ interface Reading {
   readonly groups: ReadonlySet<string>;
   readonly found: Map<string, string | null>;
   readonly directories: string[];
+  readonly required: Set<string>;
   readonly depth: number;
 }
 
 function readFile(path: string, reading: Reading): void {
-  const { files, groups, found, depth } = reading;
+  const { files, groups, depth } = reading;
   const text = depth > includesMax ? null : files.text(path);
   let ours = false;
   for (const raw of (text ?? "").split("\n")) {
@@ -104,7 +108,7 @@ function readFile(path: string, reading: Reading): void {
     }
     const group = /^\[([^\]]*)\]/.exec(line)?.[1];
     if (group !== undefined) ours = groups.has(group.trim());
-    else if (ours) keepLine(line, found);
+    else if (ours) keepLine(line, reading);
   }
 }
 
@@ -113,11 +117,11 @@ function filesIn(directory: string, files: OptionFiles): readonly string[] {
   return names.toSorted().map((name) => `${directory}/${name}`);
 }
 
-function keepLine(line: string, found: Map<string, string | null>): void {
-  const match = /^([A-Za-z][\w.-]*)\s*(?:=(.*))?$/.exec(withoutComment(line));
-  if (match !== null) {
-    keep(found, nameOf(match[1] ?? ""), match[2] === undefined ? null : plain(match[2]));
-  }
+function keepLine(line: string, { found, required }: Reading): void {
+  const [, token, value] = /^([A-Za-z][\w.-]*)\s*(?:=(.*))?$/.exec(withoutComment(line)) ?? [];
+  if (token === undefined) return;
+  keep(found, nameOf(token), value === undefined ? null : plain(value));
+  if (!/^loose[-_]/i.test(token)) required.add(nameOf(token));
 }
 
 /**

@@ -12,6 +12,7 @@ import {
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
 import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
+import { type OptionError, optionErrors } from "./option_errors.ts";
 
 /** A server's executable and arguments. */
 export interface StartedBy {
@@ -46,15 +47,28 @@ export async function readPaths({ mysqld, words }: StartedBy): Promise<ServerPat
 const pathOption =
   /^--(no-defaults$|(defaults-|basedir|datadir|log[-_]|relay[-_]log|innodb[-_])[\w-]*=)/;
 
+function runHelp({ mysqld, words }: StartedBy) {
+  const command = [mysqld, ...words.filter((arg) => pathOption.test(arg)), "--verbose", "--help"];
+  return run(command, { deadlineMs: variablesMs });
+}
+
+/** `running` has the names of the running server's variables and plugins. Empty if mysqld cannot run. */
+export async function findOptionErrors(
+  start: StartedBy,
+  running: readonly string[],
+): Promise<readonly OptionError[]> {
+  const help = await runHelp(start);
+  const { required } = readOptionFiles({ ...start, series: seriesIn(help.stdoutTail) }, files);
+  return optionErrors({ written: [...required], help, running });
+}
+
+function seriesIn(help: string): string | null {
+  return /\bVer (\d+\.\d+)/.exec(help)?.[1] ?? null;
+}
+
 /** The settings that the server would start with, from `mysqld --verbose --help`. */
 export async function readVariables({ mysqld, words }: StartedBy): Promise<ServerVariables> {
-  const command = [
-    mysqld,
-    ...words.filter((arg) => pathOption.test(arg)),
-    "--verbose",
-    "--help",
-  ];
-  const result = await run(command, { deadlineMs: variablesMs });
+  const result = await runHelp({ mysqld, words });
   if (!succeeded(result)) {
     throw new Error(`Cannot read the options of the server: ${describeResult(result)}`);
   }
@@ -118,7 +132,7 @@ async function readBuiltIn(mysqld: string): Promise<BuiltIn> {
   const dataDirectory = values.get("datadir");
   // A failure is cached too, because the server search calls this often.
   if (!succeeded(result) || dataDirectory === undefined) return packaged;
-  const series = /\bVer (\d+\.\d+)/.exec(result.stdoutTail)?.[1] ?? null;
+  const series = seriesIn(result.stdoutTail);
   const socket = values.get("socket") ?? null;
   return { dataDirectory, basedir: values.get("basedir") ?? packaged.basedir, series, socket };
 }

@@ -27,6 +27,19 @@ for (const size of [100, Infinity]) {
   });
 }
 
+Deno.test("a replica reconnects to a primary whose connections a pool has taken", async () => {
+  await using cluster = await startCluster({ serverLines: ["max_connections=40"] });
+  const { primary, replica } = await cluster.roles();
+  await cluster.warmLogins();
+  await replica.sql("STOP REPLICA IO_THREAD");
+  await primary.waitForStatus(({ mysql }) => mysql.semiSync.clients === 1);
+  await using pool = new Pool(cluster, primary, 100);
+  await cluster.waitFor(() => pool.refusals > 200);
+  await replica.sql("START REPLICA IO_THREAD");
+  assert.equal(await cluster.waitHealthy(), primary);
+  assert.match(primary.log(), /max_connections is \d+ instead of 40/);
+});
+
 /** Opens connections until it has `size` of them, and replaces those that are closed. */
 class Pool implements AsyncDisposable {
   refusals = 0;
