@@ -42,7 +42,8 @@ MIXED ?=
 .PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
 	proof soak downloads packages servers bench-throughput bench-crashes \
 	bench-settings bench-faults bench-beside bench-rate bench-downtime bench-disturbances bench-rest \
-	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
+	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start \
+	bench-verify
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
@@ -140,6 +141,9 @@ bench-downtime: dist/xenon ## Measure failover downtime under load; BENCH='--run
 bench-throughput: dist/xenon ## Measure throughput with sysbench, which must be installed.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/throughput.ts $(BENCH)
+
+bench-verify: dist/xenon ## Compare cluster verify with pt-table-checksum; needs XENON_MYSQLD of 8.0.
+	XENON_PROGRAM=$$PWD/dist/xenon $(DENO) run -A bench/verify.ts $(BENCH)
 
 bench-crashes: dist/xenon ## Measure the downtime of repeated crashes of the primary.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -37,6 +37,16 @@ Deno.test("chooseDonor() takes a delayed replica only on request", () => {
   assert.deepEqual([chosen(members), chosen(members, "d:1")], ["l:1", "d:1"]);
 });
 
+Deno.test("chooseDonor() takes a suspect member only on request or as the last choice", () => {
+  const suspect = member("s:1", { suspect: true });
+  const members = [leader, suspect];
+  assert.deepEqual([chosen(members), chosen(members, "s:1"), chosen([suspect])], [
+    "l:1",
+    "s:1",
+    "s:1",
+  ]);
+});
+
 Deno.test("chooseDonor() prefers a voter to an idle node with less lag", () => {
   const idle = member("i:1", { role: "IDLE" });
   assert.equal(chosen([idle, member("b:1", { secondsBehind: 9 })]), "b:1");

@@ -9,7 +9,7 @@ import { isOn, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
 import { type CheckName, type Finding, passed, type Result } from "./registry.ts";
 import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
-import { checkFencePrivilege } from "./server.ts";
+import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkTiming } from "./timing.ts";
 import { checkVariables } from "./variables.ts";
@@ -53,6 +53,7 @@ const serverChecks: Checks<LoggedIn> = {
     greetingMs > 500 ? slowLogin(greetingMs) : passed("new logins are fast"),
   server_unfit: ({ server }) =>
     settingMismatches(server.facts).flatMap(({ line, ...result }) => line === null ? [result] : []),
+  replica_skips_changes: ({ server }) => checkSkipSettings(server.facts),
   privilege_missing: ({ server }) =>
     checkFencePrivilege(server.facts) ?? passed("the agent's account has all privileges"),
   server_unreachable({ config, reachable, server: { door } }) {

@@ -1,17 +1,22 @@
 /** The tables of all compared servers, because a table may exist on only one. It holds one page at a time. */
-import type { Replica } from "../../mysql/verify/compare_table.ts";
-import { type ListedTable, tablesPerPage } from "../../mysql/verify/compared_server.ts";
+import {
+  type ComparedServer,
+  type ListedTable,
+  tablesPerPage,
+} from "../../mysql/verify/compared_server.ts";
 import { compareNames, quoteTable, tableLabel, type TableName } from "../../mysql/verify/table.ts";
+
+type Lister = { readonly server: Pick<ComparedServer, "tables"> };
 
 /** A failure that no retry can fix. */
 export class BadSelection extends Error {}
 
 export class TableList {
-  readonly #servers: readonly Replica[];
+  readonly #servers: readonly Lister[];
   readonly #selection: readonly string[];
 
   /** Each entry of `selection` is `SCHEMA` or `SCHEMA.TABLE`. None selects all tables. */
-  constructor(servers: readonly Replica[], selection: readonly string[]) {
+  constructor(servers: readonly Lister[], selection: readonly string[]) {
     this.#servers = servers;
     this.#selection = selection;
   }

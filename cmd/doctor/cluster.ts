@@ -34,6 +34,7 @@ export const noCluster: ClusterFindings = { findings: [], unreachable: [], leads
 const coveredByHost = [
   ...["server_unfit", "disk_nearly_full", "privilege_missing", "semi_sync_missing"],
   "agent_login_failed",
+  "replica_skips_changes",
 ];
 const coveredByPreflight = [
   ...["server_id_twice", "server_uuid_twice", "settings_differ", "replica_login_failed"],
