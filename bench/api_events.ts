@@ -14,6 +14,7 @@ import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { type ClusterDocument, createApiClient } from "../mod.ts";
 import { readMeter, useOf } from "./process_use.ts";
+import { print } from "./measure.ts";
 
 const { values: options } = parseArgs({
   args: Deno.args,
@@ -30,7 +31,6 @@ await using cluster = loopbackCluster({
   mysqld: await findMysqld(undefined, world),
   cacheDirectory: templateDirectory(world),
   program: options.program.split(" "),
-  timing: "fast",
 });
 await cluster.start();
 const token = (await (await roles()).replica.xenon(["token", "create", "bench"])).stdoutTail;
@@ -113,8 +113,4 @@ async function failOver(subscribers: number, frozen: boolean) {
     failoverMs: Math.round(writableAt - killedAt),
     delayMs: Math.round(shownAt - writableAt),
   };
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

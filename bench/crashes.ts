@@ -12,8 +12,7 @@ import { waitFor } from "../lab/wait.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { failOver } from "../lab/failover.ts";
-import { Ledger, median } from "../lab/ledger.ts";
-import { verifyWrites } from "../lab/verdict.ts";
+import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { conditions, medianAndMax, print, table } from "./measure.ts";
 
@@ -50,8 +49,9 @@ async function main(args: readonly string[]): Promise<void> {
   });
   await cluster.start();
   await cluster.warmLogins();
-  const [ledger, writers] = [new Ledger(), Number(values.writers)];
-  await using workload = cluster.startWorkload({ ledger, writers });
+  const { ledger } = cluster;
+  const writers = Number(values.writers);
+  await using workload = cluster.startWorkload({ writers });
   const startedAt = performance.now();
   const crashes: Crash[] = [];
   let nextAt = startedAt + warmUpMs;
@@ -74,18 +74,16 @@ async function main(args: readonly string[]): Promise<void> {
   print(await conditions(mysqld, `${writers} writers, ${rate} writes/s, budget ${values.budget}`));
   print(report(crashes));
   await cluster.waitHealthy();
-  const { lost } = await verifyWrites(cluster, ledger);
-  if (lost > 0) throw new Error(`${lost} acknowledged writes were lost`);
+  await cluster.assertNothingLost();
 }
 
 /** Waits until the last server has rejoined, because no failover is possible before. */
 async function prediction(cluster: Cluster): Promise<number> {
   await cluster.waitHealthy();
-  const ms = await waitFor(async () => {
+  return await waitFor(async () => {
     const status = await (await cluster.primary())?.status();
     return status?.away?.crashMs ?? null;
   }, "The primary predicts no downtime");
-  return ms;
 }
 
 function report(crashes: readonly Crash[]): string {
@@ -100,6 +98,6 @@ function report(crashes: readonly Crash[]): string {
   ];
   return table(
     ["Crashes", "Count", "Downtime, ms", "Longest to median without lag", "Above prediction, ms"],
-    [row("Without lag", unlagged), row("All", crashes)],
+    [...unlagged.length > 0 ? [row("Without lag", unlagged)] : [], row("All", crashes)],
   );
 }

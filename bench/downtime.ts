@@ -21,6 +21,7 @@ import { readLogs } from "../lab/timeline.ts";
 import { tableName } from "../lab/workload.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
+import { print } from "./measure.ts";
 
 const cases = ["idle", "loaded", "budget", "unsized"];
 const idle = { writers: 1, seconds: 2 };
@@ -66,7 +67,6 @@ async function main(args: readonly string[]): Promise<void> {
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
-    timing: "fast",
     editServer: withDefaultApplier,
     report: print,
   });
@@ -185,8 +185,4 @@ function report(results: ReadonlyMap<string, readonly Result[]>, plan: Plan): st
     "| --- | --- | --- | --- | --- | --- | --- |",
     ...rows.map((row) => `| ${row.join(" | ")} |`),
   ].join("\n");
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

@@ -16,6 +16,7 @@ import { findMysqld } from "../cmd/demo/find_mysqld.ts";
 import { timingNamed } from "../lab/node_config.ts";
 import { faultNamed, faultNames } from "./fault_list.ts";
 import { LabRunner, type RunnerOptions, type RunResult } from "./runner.ts";
+import { print } from "./measure.ts";
 
 /** For a longer downtime, the agents' log lines are printed too. */
 const slowMs = 500;
@@ -126,9 +127,4 @@ function tableOf(results: readonly RunResult[]): string {
 function loadNow(): string {
   const load = Deno.loadavg().map((one) => one.toFixed(2)).join(" ");
   return `load average ${load} on ${navigator.hardwareConcurrency} cores`;
-}
-
-function print(line: string): void {
-  const bytes = new TextEncoder().encode(`${line}\n`);
-  for (let done = 0; done < bytes.length;) done += Deno.stdout.writeSync(bytes.subarray(done));
 }

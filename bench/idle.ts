@@ -11,7 +11,9 @@ import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { median } from "../lab/ledger.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { pause } from "../lib/real_clock.ts";
+import { buildCommit, type Program } from "./build_commit.ts";
 import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
+import { print } from "./measure.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 /** Time for one-off startup work, such as login checks, to finish. */
@@ -44,42 +46,6 @@ async function main(words: readonly string[]): Promise<void> {
   }
 }
 
-interface Program {
-  readonly name: string;
-  readonly path: string;
-}
-
-/** Builds the executable of an earlier commit with the current runtime. */
-function buildCommit(commit: string): Program & Disposable {
-  const directory = Deno.makeTempDirSync({ prefix: "xenon-commit-" });
-  const sources = `${directory}/sources`;
-  const remove = () => {
-    git("worktree", "remove", "--force", sources);
-    Deno.removeSync(directory, { recursive: true });
-  };
-  git("worktree", "add", "--quiet", "--detach", sources, commit);
-  try {
-    for (const name of ["node_modules", ".cache"]) {
-      Deno.symlinkSync(Deno.realPathSync(`${root}${name}`), `${sources}/${name}`);
-    }
-    const path = `${directory}/xenon`;
-    command([`${sources}/packaging/build.sh`, path]);
-    return { name: commit, path, [Symbol.dispose]: remove };
-  } catch (error) {
-    remove();
-    throw error;
-  }
-}
-
-function git(...words: readonly string[]): void {
-  command(["git", "-C", root, ...words]);
-}
-
-function command([program = "", ...args]: readonly string[]): void {
-  const { success } = new Deno.Command(program, { args: [...args] }).outputSync();
-  if (!success) throw new Error(`Cannot run ${program} ${args.join(" ")}`);
-}
-
 async function measure(
   program: Program,
   { voters, seconds, settleMs }: {
@@ -93,7 +59,6 @@ async function measure(
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [program.path],
-    timing: "fast",
     size: voters,
   });
   await cluster.start();
@@ -139,8 +104,4 @@ function describe(role: string, uses: readonly Use[]): string {
     middle((use) => use.wakeUpsPerSecond).toFixed(0).padStart(10),
     middle((use) => use.residentMb).toFixed(0).padStart(3),
   ].join("  ");
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

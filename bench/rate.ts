@@ -12,6 +12,7 @@ import { Ledger, median } from "../lab/ledger.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
+import { print } from "./measure.ts";
 
 /** Warm-up time for sessions and caches. */
 const warmMs = 1_000;
@@ -46,7 +47,6 @@ async function main(words: readonly string[]): Promise<void> {
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
-    timing: "fast",
     report: print,
   });
   await cluster.start();
@@ -89,8 +89,4 @@ async function rateOf(cluster: Cluster, leader: ClusterNode, load: Load): Promis
   const rate = (ledger.acknowledged.length - before) / (performance.now() - fromAt) * 1_000;
   await workload.stop();
   return rate;
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

@@ -14,6 +14,7 @@ import { findMysqld, programOf, templateDirectory } from "../cmd/demo/find_mysql
 import { createWorld } from "../cmd/real/world.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
+import { print } from "./measure.ts";
 
 const { values: options } = parseArgs({
   args: Deno.args,
@@ -112,8 +113,4 @@ async function compareRate(): Promise<void> {
       ratio.toFixed(2)
     }x (${all} per second)`,
   );
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

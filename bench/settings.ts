@@ -21,6 +21,7 @@ import {
   startSandbox,
 } from "../lab/sandbox.ts";
 import { pause } from "../lib/real_clock.ts";
+import { print } from "./measure.ts";
 
 const statementMs = 60_000;
 const connectMs = 5_000;
@@ -224,8 +225,4 @@ function tableOf(found: ReadonlyMap<string, readonly Found[]>): string {
     "| --- | --- | --- | --- | --- | --- |",
     ...lines,
   ].join("\n");
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

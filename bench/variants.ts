@@ -17,6 +17,7 @@ import { requireTls } from "../lab/tls.ts";
 import { Workload } from "../lab/workload.ts";
 import { pause } from "../lib/real_clock.ts";
 import { readMeter, useOf } from "./process_use.ts";
+import { print } from "./measure.ts";
 
 const { values: options } = parseArgs({
   args: Deno.args,
@@ -53,7 +54,6 @@ async function createLab(variant: string): Promise<Cluster> {
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),
     program: [Deno.realPathSync(options.program)],
-    timing: "fast",
     report,
     prepare: variant === "tls" ? requireTls() : (node) => addHistory(node, Number(variant)),
   });
@@ -108,8 +108,4 @@ async function failoverDowntimes(cluster: Cluster): Promise<readonly number[]> {
     await cluster.waitHealthy();
   }
   return downtimes;
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }
