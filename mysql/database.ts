@@ -196,6 +196,7 @@ export class MysqlDatabase implements AsyncDisposable {
           xaPending: 0,
         },
         accounts: this.#accounts,
+        lastFacts: this.#executor.lastFacts,
         look: () => runner.guarded(work, { what: "read the server status", run }),
         statementMs: this.#settings.statementMs,
       });

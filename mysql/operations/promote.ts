@@ -48,6 +48,7 @@ export interface PromotionParts {
   /** Resolves when the server may become writable. */
   readonly allowed?: Promise<void> | undefined;
   readonly admitted?: (() => void) | undefined;
+  readonly lastFacts: ServerFacts | null;
   readonly look: () => Promise<ServerFacts>;
   readonly progress: (sentence: string) => void;
   readonly statementMs: number;
@@ -62,8 +63,9 @@ const blockedMs = 1_000;
 export async function runPromotion(parts: PromotionParts): Promise<void> {
   const { runner, progress } = parts;
   runner.prepareMarker();
+  // The voters are already connecting, so this cannot wait for a poll.
+  if (parts.lastFacts !== null) await rotate(parts, parts.lastFacts);
   const [first, present] = await Promise.all([parts.look(), withPresentAccounts(parts)]);
-  await rotate(parts, first);
   let facts = first;
   let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;
