@@ -1,7 +1,7 @@
 /**
  * Shows what the standard timing costs when the primary really fails. It compares this checkout with
- * an earlier commit on the fast timing. The two clusters take turns, each with one writer on a
- * virtual IP. Needs root.
+ * an earlier commit on the fast timing. The clusters run one after the other, with one writer on
+ * the virtual IP. Needs root.
  *
  *     deno run -A bench/timing.ts [--commit 0ab5bc68] [--exits 7] [--lost-hosts 3]
  */
@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { findMysqld } from "../lab/checkout.ts";
 import type { NamespaceCluster } from "../lab/hosts/namespace_cluster.ts";
 import { longestGap, median } from "../lab/ledger.ts";
-import { startCluster } from "../lab/start_cluster.ts";
+import { startCluster, type StartOptions } from "../lab/start_cluster.ts";
 import { buildCommit } from "./build_commit.ts";
 import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
 
@@ -30,29 +30,34 @@ async function main(args: readonly string[]): Promise<void> {
   });
   using earlier = buildCommit(values.commit);
   const program = [new URL("../dist/xenon", import.meta.url).pathname];
-  await using standard = await startCluster({ hosts: "namespace", program });
-  await using fast = await startCluster({
-    hosts: "namespace",
-    program: [earlier.path],
-    timing: "fast",
-  });
-  const compare = async (fault: Fault, runs: number) => {
-    const [now, before]: [number[], number[]] = [[], []];
-    for (let run = 1; run <= runs; run++) {
-      now.push(await downtimeMs(standard, fault));
-      before.push(await downtimeMs(fast, fault));
-      print(`${fault}, run ${run}: ${now.at(-1)} ms, and ${before.at(-1)} ms at ${earlier.name}`);
-    }
-    const ratio = (median(now) / median(before)).toFixed(2);
-    return [fault, runs, medianAndMax(now), medianAndMax(before), ratio];
-  };
-  const rows = [
-    await compare("mysqld exit", Number(values.exits)),
-    await compare("Lost host", Number(values["lost-hosts"])),
+  const faults = [
+    ...Array<Fault>(Number(values.exits)).fill("mysqld exit"),
+    ...Array<Fault>(Number(values["lost-hosts"])).fill("Lost host"),
   ];
+  const standard = await measure(faults, { program, timing: "standard" });
+  const fast = await measure(faults, { program: [earlier.path], timing: "fast" });
+  const rows = [...standard].map(([fault, now]) => {
+    const before = fast.get(fault) ?? [];
+    const ratio = (median(now) / median(before)).toFixed(2);
+    return [fault, now.length, medianAndMax(now), medianAndMax(before), ratio];
+  });
   print(await conditions(await findMysqld(), "1 writer"));
   print(table(["Downtime, ms", "Runs", "Standard timing", `${earlier.name}, fast`, "Ratio"], rows));
-  for (const cluster of [standard, fast]) await cluster.assertNothingLost();
+}
+
+async function measure(
+  faults: readonly Fault[],
+  options: StartOptions,
+): Promise<ReadonlyMap<Fault, readonly number[]>> {
+  await using cluster = await startCluster({ ...options, hosts: "namespace" });
+  const results = new Map<Fault, readonly number[]>();
+  for (const fault of faults) {
+    const ms = await downtimeMs(cluster, fault);
+    results.set(fault, [...results.get(fault) ?? [], ms]);
+    print(`${options.timing}, ${fault}: ${ms} ms, load average ${Deno.loadavg()[0]?.toFixed(1)}`);
+  }
+  await cluster.assertNothingLost();
+  return results;
 }
 
 /** Returns when the cluster is healthy again. */

@@ -23,15 +23,18 @@ async function predicts(cluster: Cluster): Promise<void> {
     "CREATE TABLE xenon_demo.counter (id INT PRIMARY KEY, n INT)",
     "INSERT INTO xenon_demo.counter VALUES (1, 0)",
   );
+  assert.ok(await slow.catchUp(await primary.executed()));
   // Updates of one row are applied in sequence, so this delay sets the rate on any machine.
   await slow.sql("SET GLOBAL binlog_group_commit_sync_delay = 200000");
-  await primary.sql(...Array.from({ length: 60 }, () => update));
-  const prediction = await cluster.waitFor(async () => {
+  await primary.sql(...Array.from({ length: 100 }, () => update));
+  // The rate is measured over the last five seconds.
+  const applied = async () => Number((await slow.sql("SELECT n FROM xenon_demo.counter"))[0]?.n);
+  await cluster.waitFor(async () => await applied() >= 25);
+  const { crashMs = 0 } = await cluster.waitFor(async () => {
     await primary.sql(update);
     const away = (await primary.status())?.away;
     return away?.sentence.includes(slow.id) ? away : null;
   }, "status does not name the lagging replica");
-  const { crashMs = 0 } = prediction;
   const predictedAt = performance.now();
   await other.sql("STOP REPLICA IO_THREAD");
   await primary.sql(update);
@@ -40,7 +43,7 @@ async function predicts(cluster: Cluster): Promise<void> {
   assert.equal((await cluster.waitForPrimary({ except: primary })).id, slow.id);
   const ms = performance.now() - predictedAt;
   await slow.sql("SET GLOBAL binlog_group_commit_sync_delay = 0");
-  console.log(ms, prediction);
+  console.log(ms, crashMs);
   assert.ok(ms > crashMs / 2 && ms < crashMs * 2, `predicted ${crashMs} ms, but it took ${ms} ms`);
 }
 
