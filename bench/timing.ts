@@ -35,7 +35,10 @@ async function main(args: readonly string[]): Promise<void> {
     ...Array<Fault>(Number(values["lost-hosts"])).fill("Lost host"),
   ];
   const standard = await measure(faults, { program, timing: "standard" });
-  const fast = await measure(faults, { program: [earlier.path], timing: "fast" });
+  // A virtual IP needs a slightly longer timeout than the built-in one.
+  const edit = (config: string) =>
+    config.replace(/^election-timeout.*\n/m, "").replace("[raft]\n", "$&election-timeout = 1200\n");
+  const fast = await measure(faults, { program: [earlier.path], timing: "fast", edit });
   const rows = [...standard].map(([fault, now]) => {
     const before = fast.get(fault) ?? [];
     const ratio = (median(now) / median(before)).toFixed(2);

@@ -43,7 +43,6 @@ async function predicts(cluster: Cluster): Promise<void> {
   assert.equal((await cluster.waitForPrimary({ except: primary })).id, slow.id);
   const ms = performance.now() - predictedAt;
   await slow.sql("SET GLOBAL binlog_group_commit_sync_delay = 0");
-  console.log(ms, crashMs);
   assert.ok(ms > crashMs / 2 && ms < crashMs * 2, `predicted ${crashMs} ms, but it took ${ms} ms`);
 }
 
