@@ -37,9 +37,11 @@ async function predicts(cluster: Cluster): Promise<void> {
   }, "status does not name the lagging replica");
   const predictedAt = performance.now();
   await other.sql("STOP REPLICA IO_THREAD");
+  await other.waitForStatus(({ mysql }) => !mysql.receiverRunning);
   await primary.sql(update);
   await primary.signalServer("SIGKILL");
-  await other.sql("START REPLICA IO_THREAD");
+  await slow.waitForStatus(({ role }) => role === "LEADER");
+  await other.xenonOk("mysql", "release");
   assert.equal((await cluster.waitForPrimary({ except: primary })).id, slow.id);
   const ms = performance.now() - predictedAt;
   await slow.sql("SET GLOBAL binlog_group_commit_sync_delay = 0");
