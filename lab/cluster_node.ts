@@ -18,7 +18,7 @@ import { Connection, type Row } from "../mysql/client/client.ts";
 import type { ServerProcess } from "../mysql/server/server_process.ts";
 import { AgentClient } from "./agent_client.ts";
 import { AgentProcess } from "./agent_process.ts";
-import { nodeConfigText, type Timing } from "./node_config.ts";
+import { type NodeConfig, nodeConfigText, type Timing } from "./node_config.ts";
 import {
   connectAsRoot,
   createSandbox,
@@ -143,7 +143,8 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
       secretFile: this.secretFile(),
       logFile: this.logPath,
       timing,
-    }).replace("[raft]\n", witness ? "$&witness = true\n" : "$&") + this.hostConfig();
+      vip: this.vipConfig(),
+    }).replace("[raft]\n", witness ? "$&witness = true\n" : "$&");
     Deno.writeTextFileSync(this.configPath, edit?.(text, this) ?? text, { mode: 0o600 });
   }
 
@@ -366,9 +367,8 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     return [...program, "agent", "--config", this.configPath];
   }
 
-  /** Config sections that depend on the kind of host. */
-  protected hostConfig(): string {
-    return "";
+  protected vipConfig(): NodeConfig["vip"] {
+    return undefined;
   }
 
   /** Makes the server start on this node's host. */

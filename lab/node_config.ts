@@ -14,6 +14,7 @@ export interface NodeConfig {
   readonly secretFile: string;
   readonly logFile: string;
   readonly timing: Timing;
+  readonly vip?: { readonly address: string; readonly device: string } | undefined;
 }
 
 export const timings = {
@@ -30,12 +31,15 @@ export type Timing = keyof typeof timings;
 /** Values are generated paths and numbers, so they need no escaping. */
 export function nodeConfigText(config: NodeConfig): string {
   const text = (value: string) => JSON.stringify(value);
+  const { vip, timing } = config;
   return [
     "[server]",
     `endpoint = ${text(config.id)}`,
     "[raft]",
     `meta-datadir = ${text(config.stateDirectory)}`,
-    ...timings[config.timing].raft,
+    ...timings[timing].raft,
+    // The virtual IP must expire before an election, which the default timeout does not allow.
+    ...vip && timing === "fast" ? ["election-timeout = 1200"] : [],
     // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",
     "[mysql]",
@@ -55,6 +59,8 @@ export function nodeConfigText(config: NodeConfig): string {
     "[log]",
     `file = ${text(config.logFile)}`,
     'format = "json"',
+    ...vip ? ["[vip]", `address = "${vip.address}"`, `interface = "${vip.device}"`] : [],
+    ...vip ? timings[timing].vip : [],
     "",
   ].join("\n");
 }

@@ -1,6 +1,6 @@
 /** A node in its own network namespace, with faults of its host: power, disk and wall clock. */
 import { ClusterNode, type NodeSetup } from "../cluster_node.ts";
-import { timings } from "../node_config.ts";
+import type { NodeConfig } from "../node_config.ts";
 import type { Sandbox } from "../sandbox.ts";
 import { must } from "./cleanup.ts";
 import type { HostDisk } from "./disk.ts";
@@ -112,10 +112,8 @@ export class NamespaceNode extends ClusterNode {
     return this.host.command([...boot, ...this.#clockPrefix, ...super.agentCommand(program)]);
   }
 
-  protected override hostConfig(): string {
-    if (this.vip === null) return "";
-    const lines = [`address = "${this.vip}"`, `interface = "${hostInterface}"`];
-    return ["[vip]", ...lines, ...timings[this.setup.timing ?? "standard"].vip, ""].join("\n");
+  protected override vipConfig(): NodeConfig["vip"] {
+    return this.vip === null ? undefined : { address: this.vip, device: hostInterface };
   }
 
   protected override onHost(sandbox: Sandbox): Sandbox {
