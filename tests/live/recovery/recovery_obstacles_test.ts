@@ -60,8 +60,7 @@ Deno.test("backups and restores continue, and report what they leave out", async
     "a time after the last write restores all other tables, with the primary's settings",
     async () => {
       await primary.sql(...insertIntoEach, ...inserts(2));
-      for (const node of cluster.nodes) await node.sql("SET GLOBAL div_precision_increment = 12");
-      await primary.sql("ALTER TABLE shop.orders ADD part CHAR(40) AS (LENGTH(note) / 7) STORED");
+      await primary.sql("SET GLOBAL div_precision_increment = 12", ...inserts(1));
       await untilArchived(primary);
       const printed = await replica.xenonOk(
         "restore",
@@ -73,6 +72,7 @@ Deno.test("backups and restores continue, and report what they leave out", async
       assert.deepEqual(printed.match(/^Warning: .*/gm), [
         "Warning: these tables are restored EMPTY, because the backup lacks their rows: shop.in-MEMORY (MEMORY)",
       ]);
+      assert.match(printed, /the primary's settings changed/);
       const expected = new Map(await tableChecksums(primary)).set(
         "`shop`.`in-MEMORY`",
         "0 rows with checksum 0",
