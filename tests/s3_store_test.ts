@@ -1,5 +1,6 @@
 /** The S3 client against the rules that AWS documents. */
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { createAuthority, issueCertificate } from "../agent/tls/authority.ts";
 import { Repository } from "../backup/repository/repository.ts";
@@ -7,7 +8,7 @@ import { closeHttpsClients } from "../backup/repository/s3_store.ts";
 import { bucketUrl, settingsOf } from "../backup/repository/settings.ts";
 import { s3Error, S3Mock } from "../lab/s3_mock.ts";
 
-const data = randomBytes(300_000);
+const data = Buffer.from(randomBytes(300_000));
 
 async function storeOf(s3: S3Mock, more = {}) {
   return (await Repository.open(settingsOf({ ...s3.options(), ...more }), { create: true })).store;
@@ -57,7 +58,7 @@ Deno.test("transient errors and an expired token are retried, and a refusal is n
 Deno.test("a broken download continues where it stopped, unless the object has changed", async () => {
   await using s3 = new S3Mock();
   const store = await storeOf(s3);
-  for (const content of [data, randomBytes(data.length)]) {
+  for (const content of [data, Buffer.from(randomBytes(data.length))]) {
     await store.put("x", data);
     const statuses: number[] = [];
     s3.intercept = (_, serve) => {

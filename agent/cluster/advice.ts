@@ -109,7 +109,7 @@ function serverAdvice(
   if (name === "applier_failed" && leader === "") {
     const sentence =
       "if only this replica has the last writes, correct the cause of its applier's " +
-      "error and run START REPLICA SQL_THREAD there; a rebuild needs a primary";
+      "error and start the applier there; a rebuild needs a primary";
     return { name, sentence };
   }
   // During a pause, only a replica without a primary needs attention.

@@ -64,7 +64,7 @@ export async function extendIndex(
   }
   // Reusing a name limits the number of files where deleting is forbidden.
   const key = absorbed.pop() ?? `index/${crypto.randomUUID()}.json.zst`;
-  await store.put(key, zstdCompressSync(encodeRecord({ records })));
+  await store.put(key, new Uint8Array(zstdCompressSync(encodeRecord({ records }))));
   for (const key of absorbed) await store.remove(key);
 }
 

@@ -44,7 +44,9 @@ Deno.test("merging changes no plan and no search result, and needs fewer objects
   s3.requests = 0;
   await find(repository, { table: "absent" });
   assert.ok(s3.requests <= 6, `${s3.requests} requests`);
-  for (const key of archive.keys("index/")) await repository.store.put(key, randomBytes(99));
+  for (const key of archive.keys("index/")) {
+    await repository.store.put(key, new Uint8Array(randomBytes(99)));
+  }
   assert.deepEqual(await observe(), before);
 });
 
