@@ -40,9 +40,11 @@ Deno.test(skippable(title, whyNoSystemd()), async (test) => {
     "without an agent, and outside a cluster, a restart is only a restart": outsideCluster,
     "doctor --fix installs the drop-in for other units": fixUnits,
     "a stop under load switches over, loses nothing, and is not undone": stopUnderLoad,
+    "restarts, crashes and package upgrades of agents disconnect no client": restartAgents,
     "a restart switches over, and the server rejoins": restart,
     "the agent's own stop of the unit does not wait for itself": ownStop,
     "without a successor, a waiting commit is not reported as successful": noSuccessor,
+    "nor is it without an agent": noAgent,
   };
   for (const [name, step] of Object.entries(steps)) {
     if (!await test.step(name, () => step(host))) break;
@@ -101,6 +103,38 @@ async function stopUnderLoad(host: SystemdHost): Promise<void> {
   await makePrimary(host, first);
 }
 
+async function restartAgents(host: SystemdHost): Promise<void> {
+  const terms = async () =>
+    JSON.parse(await host.must(`${first.xenon} history -o json`)).changes.length;
+  const before = await terms();
+  const writing = host.run(
+    "until [ -e /root/done ]; do echo 'UPDATE shop.t SET n = -n WHERE ABS(n) = 1;'; sleep 0.05; done | " +
+      `${first.client} --skip-reconnect`,
+  );
+  const commands = [
+    "systemctl restart xenon",
+    "systemctl restart xenon agent-db2 agent-db3",
+    "systemctl kill --kill-whom=main --signal=KILL xenon",
+    "rm -f /usr/sbin/policy-rc.d; dpkg -i /root/xenon.deb",
+  ];
+  for (const [done, command] of commands.entries()) {
+    await host.must(command);
+    const log = () => Deno.readTextFileSync(host.path("/srv/mysql.log"));
+    await waitFor(
+      () => log().match(/resumed leading/g)?.length === done + 1,
+      () => `${command}: ${log().slice(-3_000)}`,
+    );
+    await host.must(`${first.xenon} cluster status --wait --timeout 100`);
+  }
+  await host.must("touch /root/done");
+  const written = await writing;
+  assert.ok(succeeded(written), written.stderrTail);
+  assert.equal(await terms(), before);
+  assert.match(await host.must(`${first.xenon} history disturbances`), /agent restarted/);
+  await host.must("systemctl stop xenon; systemctl start xenon");
+  await switchedFrom(host, first);
+}
+
 async function restart(host: SystemdHost): Promise<void> {
   await makePrimary(host, second);
   await host.must("systemctl restart db2");
@@ -121,8 +155,22 @@ async function ownStop(host: SystemdHost): Promise<void> {
 async function noSuccessor(host: SystemdHost): Promise<void> {
   await host.must(`${second.xenon} mysql start`);
   await makePrimary(host, first);
+  await stopWhileCommitWaits(host, 0);
+}
+
+async function noAgent(host: SystemdHost): Promise<void> {
+  await host.must(
+    `systemctl start db2 db3; ${second.xenon} cluster status --wait-leader --timeout 100 || [ $? = 3 ]
+    ${first.xenon} mysql start`,
+  );
+  await makePrimary(host, first);
+  await host.must(`${first.xenon} cluster pause; systemctl stop xenon`);
+  await stopWhileCommitWaits(host, -2);
+}
+
+async function stopWhileCommitWaits(host: SystemdHost, row: number): Promise<void> {
   await host.must("systemctl stop db2 db3");
-  const insert = host.run(`${first.client} -e 'INSERT shop.t VALUES (0)'`);
+  const insert = host.run(`${first.client} -e 'INSERT shop.t VALUES (${row})'`);
   await host.must(
     `until [ -n "$(${first.client} -e 'SELECT @@GLOBAL.gtid_owned')" ]; do sleep 0.1; done
     systemctl stop mysql`,
