@@ -6,7 +6,7 @@ import { ReplicationChecks } from "./replication.ts";
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 const { replication } = followerFacts;
 assert.ok(replication !== null);
-const reset = { executed: `${uuid}:60-70`, received: `${uuid}:1-70`, replication };
+const reset = { executed: `${uuid}:60-70`, received: `${uuid}:1-70`, owned: "", replication };
 
 Deno.test("a replica whose binary logs were reset is reported once that is certain", () => {
   const checks = new ReplicationChecks();
@@ -29,4 +29,11 @@ Deno.test("transactions that a delayed replica has not applied yet are not repor
   const delayed = { ...reset, replication: { ...replication, delaySeconds: 3600 } };
   checks.history(delayed, 0);
   assert.deepEqual(checks.history(delayed, 20_000), []);
+});
+
+Deno.test("a blocked applier that reports no lag, as on MySQL 5.7, is not reported", () => {
+  const checks = new ReplicationChecks();
+  const blocked = { ...reset, executed: `${uuid}:1-68`, owned: `${uuid}:69` };
+  checks.history(blocked, 0);
+  assert.deepEqual(checks.history(blocked, 20_000), []);
 });

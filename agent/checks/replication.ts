@@ -64,13 +64,13 @@ export class ReplicationChecks {
    * the rows but not their GTIDs, and can never be promoted.
    */
   history(
-    facts: Pick<ServerFacts, "executed" | "received" | "replication">,
+    facts: Pick<ServerFacts, "executed" | "received" | "owned" | "replication">,
     at: number,
   ): Finding[] {
     const { replication } = facts;
-    // A delayed replica can report no lag while it waits.
+    // A delayed replica can report no lag while it waits, and so can a blocked applier on 5.7.
     const idle = replication?.applier === "running" && replication.secondsBehind === 0 &&
-      replication.delaySeconds === 0;
+      replication.delaySeconds === 0 && facts.owned === "";
     const missing = idle
       ? gtidPositions.subtract(position(facts.received), position(facts.executed))
       : EMPTY_POSITION;
