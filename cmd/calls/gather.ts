@@ -5,6 +5,7 @@ import {
   gatherCluster,
   type Gathered,
   type MissingNode,
+  roundDeadlineMs,
 } from "../../agent/cluster/gather.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { CommandError } from "../exit.ts";
@@ -25,6 +26,15 @@ export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Prom
   // With the wrong secret every member refuses, and that is the error to report.
   if (local?.how === "refused" || seen.members.length < 2) throw missingLocal(cluster.local, local);
   return seen;
+}
+
+/**
+ * The status that a change starts from. If no member responds within the usual deadline, this host may
+ * be overloaded, so the members get the change's own deadline.
+ */
+export async function gatherForChange(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
+  const seen = await gatherCluster(cluster, roundDeadlineMs);
+  return seen.view === null ? await gatherAnywhere(cluster, deadlineMs) : seen;
 }
 
 /** The nodes that a command applies to: all members, the named ones, or by default the local node. */

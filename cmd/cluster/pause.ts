@@ -1,5 +1,4 @@
 /** `xenon cluster pause` and `resume`. The procedure is in agent/cluster/pause.ts. */
-import { roundDeadlineMs } from "../../agent/cluster/gather.ts";
 import {
   endPause,
   pauseLines,
@@ -8,7 +7,7 @@ import {
   startPause,
 } from "../../agent/cluster/pause.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
-import { gatherAnywhere } from "../calls/gather.ts";
+import { gatherForChange } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
@@ -35,7 +34,7 @@ export async function pauseFailovers(
   { world }: CommandContext,
 ): Promise<Outcome> {
   const forMs = durationUntil(until, world.date());
-  const seen = await gatherAnywhere(cluster, roundDeadlineMs);
+  const seen = await gatherForChange(cluster, changeDeadlineMs(common));
   const pause = { forMs, reason, date: world.date(), deadlineMs: changeDeadlineMs(common) };
   return printFacts(factsOf(await startPause(cluster, seen, pause)), { form, world });
 }
@@ -45,7 +44,7 @@ export async function resumeFailovers(
   { form, common }: ResumeRequest & { readonly common: CommonOptions },
   { world }: CommandContext,
 ): Promise<Outcome> {
-  const seen = await gatherAnywhere(cluster, roundDeadlineMs);
+  const seen = await gatherForChange(cluster, changeDeadlineMs(common));
   const options = { date: world.date(), deadlineMs: changeDeadlineMs(common) };
   return printFacts(factsOf(await endPause(cluster, seen, options)), { form, world });
 }

@@ -1,5 +1,4 @@
 /** `xenon cluster switchover`: confirmation and output. The procedure is in agent/cluster/switchover.ts. */
-import { roundDeadlineMs } from "../../agent/cluster/gather.ts";
 import {
   askCandidates,
   describePlan,
@@ -7,7 +6,7 @@ import {
   runSwitchover,
   type SwitchoverPlan,
 } from "../../agent/cluster/switchover.ts";
-import { gatherAnywhere } from "../calls/gather.ts";
+import { gatherForChange } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
@@ -36,7 +35,7 @@ export async function switchOver(
   { world, programs }: CommandContext,
 ): Promise<Outcome> {
   const { at, form } = request;
-  const seen = await gatherAnywhere(cluster, roundDeadlineMs);
+  const seen = await gatherForChange(cluster, changeDeadlineMs(request.common));
   if (request.cancel) {
     const { leader } = await askCandidates(cluster, seen);
     return await cancelSwitchover(cluster, leader, { ...request, world });

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { gatherForChange } from "./gather.ts";
+
+Deno.test("a change gives the agents its own deadline if none responds in the first round", async () => {
+  const [first = ""] = guideNodes;
+  let asked = 0;
+  const cluster = createFakeCluster({
+    get [first](): FakeNode {
+      return asked++ === 0 ? { kind: "hanging" } : { kind: "up", status: statusOf(first) };
+    },
+  });
+  const { result } = await cluster.finish(gatherForChange(cluster, 30_000));
+  assert.equal(result.view?.id, first);
+  assert.deepEqual(cluster.calls.slice(0, 2).map(({ deadlineMs }) => deadlineMs), [1500, 30_000]);
+});
