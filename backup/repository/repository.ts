@@ -284,7 +284,8 @@ export class Repository {
 
 function noRepository(location: string): NoRepository {
   return new NoRepository(
-    `${location} has no ${markerKey}: check the address, and that a shared directory is mounted`,
+    `${location} has no ${markerKey}: check the address, and that a shared directory is mounted; ` +
+      "a new repository appears a few seconds after it is configured on the primary",
   );
 }
 
