@@ -85,6 +85,11 @@ interface Others {
   readonly led?: boolean;
 }
 
+interface Polled extends Required<Others> {
+  /** Voters whose replies timed out. */
+  readonly late: readonly string[];
+}
+
 interface Waited {
   readonly deadMs: number;
   /** The result of `laterLeader` over all states so far. */
@@ -173,7 +178,7 @@ export class Rewind {
     let known = state();
     let verdict = mayStart(config, known, { deadMs, heard: [], later: this.#later });
     if (verdict === "wait" && !requested) {
-      const others = this.#withRecent(await this.#pollVoters());
+      const others = this.#withRecent(await this.#pollVoters(), now - deadMs);
       known = state();
       const { membership } = known.durable;
       if (membership !== null && others.able.length < quorum(membership).q) this.#tooFewAt = now;
@@ -214,12 +219,13 @@ export class Rewind {
   /**
    * Starting the server cannot be undone, so one late reply, or one between two phases of a
    * restart, must not end the wait. Such a voter counts as restarting for one more election
-   * timeout.
+   * timeout. If even its first reply is late, that timeout counts from `deadSince`.
    */
-  #withRecent(others: Required<Others>): Required<Others> {
+  #withRecent({ late, ...others }: Polled, deadSince: number): Required<Others> {
     const { clock, config } = this.#options;
     const now = clock.now();
     for (const id of [...others.able, ...others.restarting]) this.#expectedAt.set(id, now);
+    for (const id of late) if (!this.#expectedAt.has(id)) this.#expectedAt.set(id, deadSince);
     const recent = [...this.#expectedAt].flatMap(([id, at]) =>
       now - at < config.electionMs && !others.able.includes(id) ? id : []
     );
@@ -227,11 +233,12 @@ export class Rewind {
   }
 
   /** Polls the other voters, because no heartbeats arrive while there is no leader. */
-  async #pollVoters(): Promise<Required<Others>> {
+  async #pollVoters(): Promise<Polled> {
     const { config, peers, state } = this.#options;
 
     const { membership, lastLeader } = state().durable;
     const others = otherVoters(membership, config.id);
+    const late: string[] = [];
     const answers = await Promise.all(others.map(async (id) => {
       const answer = await callPeer(peers, id, {
         method: "node.status",
@@ -239,11 +246,13 @@ export class Rewind {
         deadlineMs: answerMs,
       });
       if ("ok" in answer) return [{ id, status: answer.ok as NodeStatus | null }];
+      if (answer.failed.kind === "timeout") late.push(id);
       // An agent whose status cannot be read may still vote.
       return answer.failed.kind === "decode" ? [{ id, status: null }] : [];
     }));
     const heard = answers.flat();
     return {
+      late,
       heard: heard.map(({ id }) => id),
       able: heard.flatMap(({ id, status }) => couldVote(id, status) ? id : []),
       restarting: heard.flatMap(({ id, status }) =>

@@ -119,6 +119,8 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
     return await rewind.startBlocker(false) !== null;
   };
   assert.equal(await waitsAfter(0, dead(false)), false, "nobody says that it comes");
+  assert.equal(await waitsAfter(0, null), true, "the first reply is late");
+  assert.equal(await waitsAfter(1_000, null), false, "no reply within the election timeout");
   assert.equal(await waitsAfter(0, dead(true)), true);
   assert.equal(await waitsAfter(20_000, dead(true)), true);
   assert.equal(await waitsAfter(100, alive), true, "their time for an election begins now");
