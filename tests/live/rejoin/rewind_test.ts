@@ -225,14 +225,8 @@ async function waitingCommits(
   await using root = await node.root();
   let told = 0;
   const sessions = await Promise.all(statements.map(() => node.root()));
-  const accounts = await root.query(
-    "SELECT DISTINCT user AS user FROM mysql.user WHERE user LIKE 'repl%'",
-    quick,
-  );
   await root.query("SET sql_log_bin = 0", quick);
-  for (const { user } of accounts) {
-    await root.query(`ALTER USER '${user}'@'%' ACCOUNT LOCK`, quick);
-  }
+  await root.query(`ALTER USER ${await replicationAccounts(node)} ACCOUNT LOCK`, quick);
   const dumps = await root.query(
     "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'",
     quick,
@@ -256,8 +250,17 @@ async function waitingCommits(
   };
 }
 
+async function replicationAccounts(node: ClusterNode): Promise<string> {
+  const rows = await node.sql(
+    "SELECT DISTINCT user AS user FROM mysql.user WHERE user LIKE 'repl%'",
+  );
+  return rows.map(({ user }) => `'${user}'@'%'`).join(", ");
+}
+
 async function followsAgain(cluster: Cluster, former: ClusterNode): Promise<void> {
-  await cluster.waitForPrimary({ except: former });
+  const primary = await cluster.waitForPrimary({ except: former });
+  // The cluster is not healthy while the accounts are locked on the former primary.
+  await primary.sql(`ALTER USER ${await replicationAccounts(primary)} ACCOUNT UNLOCK`);
   await cluster.waitHealthy();
   assert.equal((await former.status())?.role, "FOLLOWER");
 }
