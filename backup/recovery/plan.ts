@@ -31,6 +31,7 @@ import {
   withDamage,
 } from "../repository/catalog.ts";
 import { directoryOf, findDamage, readCatalog } from "../repository/catalog_reader.ts";
+import { usableSizes } from "../repository/damage_marks.ts";
 import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -301,7 +302,9 @@ async function measure(
   const doubtful = segments.filter(({ damaged }) => damaged).map(directoryOf);
   const sizes = new Map<string, number>();
   for (const directory of doubtful) {
-    for await (const { key, bytes } of repository.store.list(directory)) sizes.set(key, bytes);
+    for (const [key, bytes] of await usableSizes(repository.store, directory)) {
+      sizes.set(key, bytes);
+    }
   }
   let total = 0;
   for await (const { key, parts, bytes } of piecesOf(repository, segments, wanted)) {

@@ -132,12 +132,14 @@ export class TemporaryServer {
     return new ServerFailure(summary, this.lastErrors());
   }
 
-  /** Quotes the end of its log. */
+  /** Quotes the last lines of its log. A long line is cut after a word. */
   lastErrors(): string {
     const path = `${this.directory}/error.log`;
     const lines = Deno.readTextFileSync(path).trimEnd().split("\n");
     const errors = lines.filter((line) => line.includes("[ERROR]"));
-    const quoted = (errors.length > 0 ? errors : lines).slice(-3).join(" ").slice(-600);
+    const quoted = (errors.length > 0 ? errors : lines).slice(-3)
+      .map((line) => line.length > 600 ? `${line.slice(0, 600).replace(/\s+\S*$/, "")} ...` : line)
+      .join(" ");
     return `${quoted} (see ${path})`;
   }
 

@@ -12,6 +12,7 @@ import {
   splitSuperseded,
 } from "./catalog.ts";
 import { extendIndex, readIndex } from "./catalog_index.ts";
+import { markOf, setMark, usableSizes } from "./damage_marks.ts";
 import {
   backupSchema,
   claimSchema,
@@ -23,6 +24,7 @@ import {
   leaseSchema,
   type Part,
   segmentSchema,
+  WrongChecksum,
 } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import type { StoredObject } from "./store.ts";
@@ -155,7 +157,7 @@ export async function objectsOf(
     .flatMap(({ parts }, index) => keyed(keys.piece(item, index), parts));
 }
 
-/** Finds missing and truncated objects by listing, without downloading any data. */
+/** Finds missing, truncated and marked objects by listing, without downloading any data. */
 export async function findDamage(repository: Repository, catalog: Catalog): Promise<Damage> {
   const totals = new Map<string, { objects: number; bytes: number }>();
   for (const prefix of ["backups/", "binlog/"]) {
@@ -172,8 +174,7 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
     },
   );
   const checked = mapAhead(doubtful, requestsInFlight, async (item) => {
-    const stored = await Array.fromAsync(repository.store.list(directoryOf(item)));
-    const sizes = new Map(stored.map(({ key, bytes }) => [key, bytes]));
+    const sizes = await usableSizes(repository.store, directoryOf(item));
     const missing = (await objectsOf(repository, item)).filter(([key, part]) =>
       sizes.get(key) !== part.bytes
     );
@@ -187,27 +188,50 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
   };
 }
 
-/** Downloads every object and yields the result of comparing it with its checksum, and with the key file if any. */
+interface Verified {
+  readonly bytes: number;
+  readonly problem: string | null;
+  /** Why the result could not be recorded. */
+  readonly warning: string | null;
+}
+
+/**
+ * Downloads every object and yields the result of comparing it with its checksum, and with the key file if any.
+ * Marks the objects whose checksum is wrong, and removes the marks of intact ones.
+ */
 export async function* verifyObjects(
   repository: Repository,
   catalog: Catalog,
-): AsyncIterable<{ readonly bytes: number; readonly problem: string | null }> {
+): AsyncIterable<Verified> {
   for (const key of catalog.unreadable) {
-    yield { bytes: 0, problem: new DamagedObject(key, "is damaged: it cannot be decoded").message };
+    const { message } = new DamagedObject(key, "is damaged: it cannot be decoded");
+    yield { bytes: 0, problem: message, warning: null };
   }
+  const { store } = repository;
   for (const item of [...catalog.backups, ...catalog.segments]) {
+    const present = new Set(await Array.fromAsync(store.list(directoryOf(item)), ({ key }) => key));
     yield* mapAhead(await objectsOf(repository, item), 4, async ([key, part]) => {
+      const marked = present.has(markOf(key));
+      let warning: string | null = null;
       try {
-        const content = await repository.readPart(key, part);
+        const content = await repository.readPart(key, part).catch((error) => {
+          if (!(error instanceof WrongChecksum)) throw error;
+          // A second read rules out a faulty transfer.
+          return repository.readPart(key, part);
+        });
+        if (marked) warning = await setMark(store, key, false);
         // After a change of the key file, xenon 0.3.0 used keys that the catalog does not name.
         if (key.endsWith(".000000") && isReadable(item, repository.recipients)) {
           await repository.assertDecrypts(key, content);
         }
-        return { bytes: part.bytes, problem: null };
+        return { bytes: part.bytes, problem: null, warning };
       } catch (error) {
         if (!(error instanceof DamagedObject)) throw error;
-        const expired = await repository.store.get(recordKeyOf(item)) === null;
-        return { bytes: part.bytes, problem: expired ? null : error.message };
+        const expired = await store.get(recordKeyOf(item)) === null;
+        if (error instanceof WrongChecksum && !expired && !marked) {
+          warning = await setMark(store, key, true);
+        }
+        return { bytes: part.bytes, problem: expired ? null : error.message, warning };
       }
     });
   }

@@ -10,6 +10,7 @@
  *     catalog/leases/CLUSTER.json
  *     catalog/claim.json
  *     index/RANDOM.json.zst                     copies of the records
+ *     .../damaged.OBJECT.mark                   beside a data object whose checksum is wrong
  */
 import { createHash } from "node:crypto";
 import * as v from "valibot";
@@ -167,6 +168,12 @@ export class DamagedObject extends Error {
 
   constructor(readonly key: string, problem: string) {
     super(`The repository object ${key} ${problem}`);
+  }
+}
+
+export class WrongChecksum extends DamagedObject {
+  constructor(key: string) {
+    super(key, "is damaged: its checksum is wrong");
   }
 }
 

@@ -15,6 +15,7 @@ import {
   padded,
   type Part,
   sha256Of,
+  WrongChecksum,
 } from "./records.ts";
 import { S3Store } from "./s3_store.ts";
 import { describeLocation, type RepositorySettings } from "./settings.ts";
@@ -268,7 +269,7 @@ export class Repository {
     const content = await this.store.get(key);
     if (content === null) throw new DamagedObject(key, "is missing");
     if (sha256Of(content) === part.sha256) return content;
-    throw new DamagedObject(key, "is damaged: its checksum is wrong");
+    throw new WrongChecksum(key);
   }
 
   async #throttle(bytes: number): Promise<void> {

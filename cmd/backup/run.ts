@@ -145,13 +145,14 @@ async function verify(
     0,
   );
   let [objects, bytesDone, damaged] = [0, 0, 0];
-  for await (const { bytes, problem } of verifyObjects(repository, catalog)) {
+  for await (const { bytes, problem, warning } of verifyObjects(repository, catalog)) {
     if (screen.detached) {
       throw new CommandError("The verification was interrupted", { next: "run it again" });
     }
     objects++;
     if (problem !== null) screen.line(problem);
     if (problem !== null) damaged++;
+    if (warning !== null) screen.line(warning);
     screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
   }
   if (damaged === 0) {

@@ -82,6 +82,8 @@ export async function runRestoreCommand(
     const next = error instanceof ReplayFailure
       ? `add --skip ${error.transaction.gtid} to continue without it; or run ${remove}, ` +
         "and restore with --before, --only or --exclude"
+      : state?.phase === "replaying" && error instanceof DamagedObject
+      ? `run ${remove} and "xenon backup verify", then choose a target that xenon backup list shows`
       : state?.phase === "replaying"
       ? `repeat the command that started the restore (${state.request}) to continue it, or remove it with ${remove}`
       : error instanceof DamagedObject
