@@ -130,7 +130,8 @@ class History {
     await catchUp(this.servers[1], this.servers[0]);
     const digits = 1 + 9 * this.#random.below(3);
     for (const server of this.servers) {
-      await server.sql(`SET PERSIST div_precision_increment = ${digits}`);
+      // Open tables keep the old value in their generated columns, and then even a replica gets other rows.
+      await server.sql(`SET PERSIST div_precision_increment = ${digits}`, "FLUSH LOCAL TABLES");
     }
   }
 
