@@ -82,11 +82,14 @@ export class Fencer {
 
   /**
    * If the agent cannot log in at startup, the server is still recovering or the account is wrong.
-   * Neither is a reason to kill it.
+   * Neither is a reason to kill it, nor is a late response from a replica on an overloaded host.
    */
   async #isHarmless(): Promise<boolean> {
-    const look = await this.#options.database.poll(this.#options.requestMs());
-    const harmless = ["refused", "unreachable", "denied", "entering"];
-    return look.kind === "failed" && harmless.includes(look.reason);
+    const poll = await this.#options.database.poll(this.#options.requestMs());
+    if (poll.kind === "failed") {
+      return ["refused", "unreachable", "denied", "entering"].includes(poll.reason);
+    }
+    const { readOnly, superReadOnly, semiSyncSource } = poll.facts;
+    return readOnly && superReadOnly && !semiSyncSource.enabled;
   }
 }

@@ -85,7 +85,8 @@ class Stage {
       poll: () => {
         this.looked();
         const facts = { readOnly: !this.open, superReadOnly: !this.open };
-        return Promise.resolve({ kind: "seen", facts });
+        const semiSyncSource = { enabled: this.open };
+        return Promise.resolve({ kind: "seen", facts: { ...facts, semiSyncSource } });
       },
     },
     server: {
@@ -265,6 +266,16 @@ Deno.test("a starting agent waits five seconds for a slow server, and one for bl
     await stage.clock.advance(400);
     assert.ok(stage.done.includes("kill"));
   }
+});
+
+Deno.test("a starting agent does not kill a read-only replica that was slow to respond", async () => {
+  const stage = Object.assign(new Stage(), { closable: false, open: false });
+  const why = { name: "agent_started", witness: false } as const;
+  stage.interpreter.interpret({ kind: "fence", op: 1, why });
+  await settle();
+  await stage.clock.advance(6_000);
+  assert.ok(!stage.done.includes("kill"));
+  assert.equal(stage.kinds.at(-1), "opFailed", "the fence is retried");
 });
 
 Deno.test("a failing agent fences the server that it promoted", async () => {

@@ -131,7 +131,9 @@ async function replaceAgent(
   await node.stopAgent("SIGTERM");
   await node.startAgent(next);
   await cluster.waitHealthy();
-  assert.equal((await node.serverProcess())?.incarnation, server?.incarnation);
+  // A released agent may kill a busy replica when it starts, as the manual warns for rollbacks.
+  if (next !== program) return;
+  assert.equal((await node.serverProcess())?.incarnation, server?.incarnation, node.logTail());
 }
 
 /** A former primary may have unacknowledged commits, and is then rebuilt. */
