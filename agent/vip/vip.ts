@@ -201,7 +201,7 @@ export function renewalDue(renewals: Renewals, leadership: Leadership, now: numb
 /**
  * Decides what to do after an add or renew command. The command recreates an absent address, and a
  * host freeze may have delayed it until after the leader's lease ended. The address must then be
- * removed again: for good, or with "suspend" until the next confirmation.
+ * removed again: permanently, or with "suspend" until the next confirmation.
  */
 export function afterCommand(
   seen: { readonly wanted: boolean; readonly standing: LeaseFreshness },

@@ -134,7 +134,7 @@ export class AddressKeeper {
         const sure = leaseFreshness(this.#leadership(), now());
         const verdict = afterCommand({ wanted: this.#wanted, standing: sure });
         if (verdict === "keep" || flaws.addressBroughtBack) return;
-        if (verdict === "remove") this.#wanted = false;
+        if (verdict === "remove" || flaws.addressNotRestored) this.#wanted = false;
         host.remove();
       });
     });

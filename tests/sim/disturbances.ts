@@ -1,6 +1,6 @@
 /** Runs with the standard timing, whose faults must not change the primary. */
 import type { Fault } from "./faults.ts";
-import { fault } from "./injected_faults.ts";
+import { fault, passing } from "./injected_faults.ts";
 import type { Random } from "./random.ts";
 import type { RunOptions } from "./world.ts";
 
@@ -48,4 +48,10 @@ export const totalOutage: Disturbance = (dice, nodes) => {
   const kind = dice.pick(["isolate", "isolateAgent", "agentPause", "restart"] as const);
   const forMs = dice.between(4_200, 5_400);
   return nodes.map((node) => fault(kind, { at: stableFromMs, node, forMs }));
+};
+
+/** The leader is frozen during a renewal of the virtual IP, until just after its lease has ended. */
+export const lateRenewal: Disturbance = (dice) => {
+  const when = { on: "address", at: stableFromMs, count: 1 } as const;
+  return [passing("agentPause", when, standardTiming.leaseMs + dice.between(0, 200))];
 };

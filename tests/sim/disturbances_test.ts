@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
-import { shortDisturbances, slowRestart, stableRun, totalOutage } from "./disturbances.ts";
+import {
+  lateRenewal,
+  shortDisturbances,
+  slowRestart,
+  stableRun,
+  totalOutage,
+} from "./disturbances.ts";
 import { fault } from "./injected_faults.ts";
 import { run } from "./world.ts";
 
@@ -9,6 +15,7 @@ const disturbances = {
   "disturbances of up to 2 s": shortDisturbances,
   "a slow restart of the leader's agent": slowRestart,
   "an outage between all agents": totalOutage,
+  "a late renewal of the virtual IP": lateRenewal,
 };
 
 for (const [name, disturbance] of Object.entries(disturbances)) {

@@ -66,6 +66,8 @@ export interface Flaws {
   readonly addressTakenAtOnce: boolean;
   /** An address that a late command brought back is not removed again. */
   readonly addressBroughtBack: boolean;
+  /** An address that was removed while the leader's lease had expired is not renewed afterwards. */
+  readonly addressNotRestored: boolean;
 }
 
 export const noFlaws: Flaws = {
@@ -100,4 +102,5 @@ export const noFlaws: Flaws = {
   addressUnverified: false,
   addressTakenAtOnce: false,
   addressBroughtBack: false,
+  addressNotRestored: false,
 };

@@ -1,6 +1,12 @@
 /** Injected bugs in the rules that keep a primary through disturbances and agent restarts. */
 import { realCore } from "./core.ts";
-import { shortDisturbances, slowRestart, stableRun, totalOutage } from "./disturbances.ts";
+import {
+  lateRenewal,
+  shortDisturbances,
+  slowRestart,
+  stableRun,
+  totalOutage,
+} from "./disturbances.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./injected.ts";
 import { withDisk, withState } from "./injected_core.ts";
@@ -45,6 +51,12 @@ export const disturbanceBugs: readonly PlantedBug[] = [
       ),
     },
     ...needless,
+  },
+  {
+    name: "the virtual IP is not added again when the quorum returns",
+    plant: { ...stableRun(lateRenewal), flaws: { addressNotRestored: true } },
+    foundBy: ["liveness"],
+    seedsMax: 100,
   },
   {
     name: "the grace period never ends",
