@@ -54,6 +54,9 @@ case " $* " in
   *" agent "*)
     # A leader must restart within seconds on a busy host too; see agent/host/priority.ts.
     renice -10 -p $$ >/dev/null 2>&1 || :
+    {
+      read -r _ _ _ _ _ session _ </proc/$$/stat && [ "$session" = $$ ] && echo -10 >/proc/$$/autogroup
+    } 2>/dev/null || :
     # Deno's first analysis of a program takes 30 MB, which a long-running agent would never release.
     "$runtime" cache $options "$program" >/dev/null 2>&1 || :
     ;;
