@@ -57,7 +57,7 @@ const startsPerLine = 240;
 /** The replication threads of one server. */
 export class ReplicationThreads {
   readonly #memory: ThreadMemory;
-  /** Grows when a START or STOP begins or ends: a poll that overlaps one proves nothing. */
+  /** Grows when a START or STOP begins, ends or is noticed: a poll that overlaps one proves nothing. */
   #changes = 0;
   #active = 0;
   /** The agent sent a STOP whose end it has not seen. */
@@ -127,7 +127,11 @@ export class ReplicationThreads {
   }
 
   async #stop(threads: readonly ThreadName[], send: () => Promise<void>): Promise<void> {
-    const running = threads.filter((name) => this.#memory.read()?.[name] === "running");
+    // The agent stops a held receiver only if an operator has started it since the last poll.
+    const running = threads.filter((name) => {
+      const state = this.#memory.read()?.[name];
+      return state === "running" || state === "operator" && !threads.includes("applier");
+    });
     for (const name of running) this.#stoppedBy.set(name, "the agent had stopped it");
     for (const name of threads) this.#stopping.add(name);
     this.#set(running, "stopped");
@@ -177,6 +181,10 @@ export class ReplicationThreads {
     });
     const record = { ...next, ...Object.fromEntries(states) };
     for (const name of threadNames) this.#logChange(name, before, record);
+    // A poll on another connection may have read the older state.
+    if (threadNames.some((name) => before?.[name] === "stopped" && record[name] === "running")) {
+      this.#changes++;
+    }
     this.#write(record);
   }
 

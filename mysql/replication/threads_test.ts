@@ -80,6 +80,21 @@ Deno.test("a poll that began before a START of the agent proves no stop", async 
   ]);
 });
 
+Deno.test("a manual START ends a hold, even if an election stops the receiver before a poll", async () => {
+  const replica = running();
+  assert.ok(isReceiverHeld(replica.poll({ receiver: "stopped" })));
+  await replica.threads.track("STOP REPLICA IO_THREAD", () => Promise.resolve());
+  assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" })));
+});
+
+Deno.test("a poll that began before a manual START proves no stop", async () => {
+  const replica = running();
+  await replica.threads.track("STOP REPLICA IO_THREAD", () => Promise.resolve());
+  const { mark } = replica.threads;
+  replica.poll();
+  assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" }, 100, mark)));
+});
+
 Deno.test("a recreated channel gets the delay that the replica had", () => {
   const replica = running();
   const delayed = replica.poll({ delaySeconds: 3600 });
