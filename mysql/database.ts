@@ -140,6 +140,7 @@ export class MysqlDatabase implements AsyncDisposable {
       const facts = await within(deadlineMs, this.#executor.readFacts("look", deadlineMs), late);
       this.#lastPoll = facts;
       this.#sessions.warm();
+      this.#executor.guard.update(facts, poll.begunAt);
       const stalled = this.#sessions.stalls.since(poll.begunAt);
       const connection = await this.#sessions.get("look");
       const logins = await readPendingLogins(facts, connection, this.#settings.statementMs);
@@ -353,7 +354,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const unthrottle = async () =>
       await this.throttleCommits(0, await this.#executor.readFacts("look"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
-    await this.finish();
+    await Promise.all([this.finish(), this.#executor.guard.close()]);
     this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();

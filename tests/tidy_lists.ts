@@ -156,6 +156,7 @@ export const impureFiles: readonly string[] = [
   "mysql/operations/freeze.ts",
   "mysql/operations/prepare.ts",
   "mysql/operations/promote.ts",
+  "mysql/operations/shutdown_guard.ts",
   "mysql/operations/statement_runner.ts",
   "mysql/operations/unblock_commits.ts",
   "mysql/operations/wait_count.ts",

@@ -10,6 +10,7 @@ import type { Socket } from "node:net";
 import type { Connection as WireConnection, QueryError } from "mysql2";
 import { DatabaseError, detailsOf, shownMessage, shownSql } from "./client_error.ts";
 import { type ConnectOptions, openWire, type Wire } from "./client_wire.ts";
+import { sendUnreadDump } from "./unread_dump.ts";
 import { after, pause } from "../../lib/real_clock.ts";
 
 export type { ConnectOptions, Endpoint } from "./client_wire.ts";
@@ -32,6 +33,8 @@ export type Row = Readonly<Record<string, string | number | null | Uint8Array>>;
 export interface ChangeResult {
   readonly affectedRows: number;
 }
+
+type Send = (done: (error: QueryError | null, result?: unknown) => void) => void;
 
 /** More queued statements than this indicate a missing await. */
 const queueMax = 32;
@@ -89,6 +92,20 @@ export class Connection implements AsyncDisposable {
     return { affectedRows: result.affectedRows ?? 0 };
   }
 
+  /**
+   * Requests the binary log from the start of a file, and stops reading after the first event. The
+   * connection can then only be destroyed.
+   */
+  async startUnreadDump(file: string, { deadlineMs }: QueryOptions): Promise<void> {
+    // The driver's stream is the TLS session, if there is one.
+    const { stream } = this.#wire as WireConnection & { readonly stream: Socket };
+    await this.#command(
+      "COM_BINLOG_DUMP",
+      deadlineMs,
+      (done) => sendUnreadDump({ stream, socket: this.#socket }, file, done),
+    );
+  }
+
   /** Closes the socket immediately. Pending statements are rejected as lost. */
   destroy(): void {
     // First, so that pending statements get this error instead of a TLS error.
@@ -110,7 +127,12 @@ export class Connection implements AsyncDisposable {
     return this.close();
   }
 
-  #run(sql: string, options: QueryOptions): Promise<unknown> {
+  #run(sql: string, { deadlineMs, values = [] }: QueryOptions): Promise<unknown> {
+    const query = { sql, values: [...values] };
+    return this.#command(sql, deadlineMs, (done) => this.#wire.query(query, done));
+  }
+
+  #command(sql: string, deadlineMs: number, send: Send): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     if (!this.usable) {
       reject(lost(`Cannot run "${shownSql(sql)}": the connection to ${this.target} is closed`));
@@ -121,14 +143,14 @@ export class Connection implements AsyncDisposable {
       reject(new RangeError(`Cannot run "${shownSql(sql)}": ${reason}`));
       return promise;
     }
-    const cancel = after(options.deadlineMs, () => this.#timeOut(sql, options.deadlineMs));
+    const cancel = after(deadlineMs, () => this.#timeOut(sql, deadlineMs));
     const fail = (reason: DatabaseError) => {
       cancel();
       this.#waiting.delete(fail);
       reject(reason);
     };
     this.#waiting.add(fail);
-    this.#wire.query({ sql, values: [...options.values ?? []] }, (error, result) => {
+    send((error, result) => {
       if (error !== null) return fail(this.#failure(sql, error));
       cancel();
       this.#waiting.delete(fail);

@@ -69,6 +69,7 @@ export class Sessions implements AsyncDisposable {
   readonly #kept = new Map<SessionName, Connection>();
   readonly #opening = new Map<SessionName, Promise<Connection>>();
   readonly #fresh = new Set<Connection>();
+  readonly #dedicated = new Set<Connection>();
   readonly #closing = new Set<Promise<void>>();
   readonly #orphans = new Set<number>();
   readonly #waiting = new Set<number>();
@@ -110,8 +111,8 @@ export class Sessions implements AsyncDisposable {
 
   /** The session IDs of all open connections. */
   get ids(): ReadonlySet<number> {
-    const living = [...this.#kept.values(), ...this.#fresh].filter(({ usable }) => usable);
-    return new Set(living.map(({ id }) => id));
+    const all = [...this.#kept.values(), ...this.#fresh, ...this.#dedicated];
+    return new Set(all.filter(({ usable }) => usable).map(({ id }) => id));
   }
 
   /** Whether this login is waiting for the greeting, for no longer than a DNS lookup can take. */
@@ -196,6 +197,15 @@ export class Sessions implements AsyncDisposable {
     }
   }
 
+  /** Like `fresh`, but a fence leaves it open. The caller destroys it. */
+  async dedicated(): Promise<Connection> {
+    const connection = await this.fresh();
+    this.#fresh.delete(connection);
+    this.#dedicated.add(connection);
+    connection.closed.then(() => this.#dedicated.delete(connection));
+    return connection;
+  }
+
   /** Keeps connections free for the agent and the replicas until the promotion has ended. */
   async keepRoomFor(promotion: () => Promise<void>): Promise<void> {
     this.#promoting = true;
@@ -254,6 +264,7 @@ export class Sessions implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#disposed = true;
     this.#ending.abort();
+    for (const connection of this.#dedicated) connection.destroy();
     const all = [...this.#kept.values(), ...this.#fresh];
     this.#kept.clear();
     this.#fresh.clear();

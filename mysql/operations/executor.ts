@@ -9,6 +9,7 @@ import type { Sessions } from "../client/sessions.ts";
 import type { DatabaseSettings, Leadership } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
+import { ShutdownGuard } from "./shutdown_guard.ts";
 import { type RunnerOptions, StatementRunner } from "./statement_runner.ts";
 import { WorkQueue } from "./work_queue.ts";
 
@@ -18,6 +19,7 @@ const reconcileCommitMs = 1_000;
 export class Executor {
   readonly queue = new WorkQueue();
   readonly log: BinaryLogEnd;
+  readonly guard: ShutdownGuard;
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   /** The queue's change counter at the time each set of facts was read. */
@@ -28,6 +30,7 @@ export class Executor {
     this.#settings = settings;
     this.#sessions = sessions;
     this.log = new BinaryLogEnd(sessions);
+    this.guard = new ShutdownGuard(settings, sessions);
   }
 
   /** The most recent result of `readFacts`. */
@@ -69,7 +72,8 @@ export class Executor {
     const readAt = this.queue.changes;
     const connection = await this.#sessions.get(name, deadlineMs);
     const from = { connection, log: this.log, sessions: this.#sessions };
-    const read = await pollServer(from, deadlineMs ?? this.#settings.statementMs);
+    const pollMs = deadlineMs ?? this.#settings.statementMs;
+    const read = await this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
     const seen = name === "look" && this.queue.workedSince(readAt)
       ? isReadOnlyForClients(read)
       : read;

@@ -35,6 +35,9 @@ export interface Acknowledger {
   readonly ofCluster: boolean;
 }
 
+/** Replicas request semi-sync with the value 1, and the shutdown guard with this one. */
+export const guardMarker = "2";
+
 /** A receiver announces itself in user variables, which have other names in older versions. */
 const announced = (names: readonly string[]) =>
   `MAX(IF(variable.VARIABLE_NAME IN (${names.map((name) => quoteString(name)).join(", ")}), ` +

@@ -2,6 +2,7 @@
  * Reads a server's replication state, whether or not xenon set it up. The queries are read-only and
  * need neither GTIDs nor a plugin.
  */
+import { guardMarker } from "./acknowledgers.ts";
 import { dialectOf } from "../sql/dialect.ts";
 import { formatLine, parse } from "../gtid.ts";
 import { enumValue, flag, flagOf, integer, integerOrNull, type Row, text } from "../sql/rows.ts";
@@ -213,7 +214,8 @@ export async function readReaders(
   query: Query,
   version: Version,
 ): Promise<readonly BinlogReader[]> {
-  const sessions = await query(readersQuery);
+  const sessions = (await query(readersQuery))
+    .filter((row) => text(row, "semi_sync", "") !== guardMarker);
   if (sessions.length === 0) return [];
   const registered = (await query(showReplicas(version))).map(renamed);
   // Without performance_schema no session shows its UUID, and the registered replicas are paired in order.

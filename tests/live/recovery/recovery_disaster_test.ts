@@ -88,7 +88,7 @@ async function failOverWithRewind(scene: Scene): Promise<void> {
   // The replicas lose their connections and cannot open new ones, so the next commit reaches none of them.
   await root.query("SET GLOBAL max_connections = 1", limits);
   const dumps =
-    "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'";
+    "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump GTID'";
   for (const { id } of await root.query(dumps, limits)) await root.query(`KILL ${id}`, limits);
   await waitFor(async () => (await root.query(dumps, limits)).length === 0);
   const waiting = client.query(`INSERT INTO ${tableName} VALUES (${rewoundNumber})`, limits).catch(
