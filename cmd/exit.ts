@@ -52,9 +52,11 @@ const detailsMax = 100;
 /** Turns anything thrown by a command into its outcome. */
 export function explain(error: unknown): Outcome {
   if (error instanceof CommandError) {
+    const next = `; next: ${error.next}`;
+    const room = Math.max(lineLengthMax - next.length, lineLengthMax / 2);
     return failure(
       error.code,
-      `${withCauses(error).replace(/\.$/, "")}; next: ${error.next}`,
+      oneLine(withCauses(error).replace(/\.$/, ""), room) + next,
       error.details,
     );
   }
@@ -74,15 +76,15 @@ export function failure(
   reason: string,
   details: readonly string[] = [],
 ): Outcome {
-  const shown = details.slice(0, detailsMax).map(oneLine);
+  const shown = details.slice(0, detailsMax).map((detail) => oneLine(detail));
   if (details.length > detailsMax) shown.push(`and ${details.length - detailsMax} more`);
   const lines = [...shown, `xenon: ${oneLine(reason)}`];
   return { code, stdout: "", stderr: `${lines.join("\n")}\n` };
 }
 
-function oneLine(text: string): string {
+function oneLine(text: string, lengthMax = lineLengthMax): string {
   const line = text.replace(/\s+/g, " ").trim();
-  return line.length > lineLengthMax ? `${line.slice(0, lineLengthMax - 3)}...` : line;
+  return line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
 }
 
 /** Appends the causes, because errors such as "fetch failed" have their reason only there. */

@@ -44,3 +44,8 @@ Deno.test("explain() prints a limited number of details above the error line", (
   assert.equal(lines[0], "a.toml:1:1 wrong indeed");
   assert.deepEqual(lines.slice(-2), ["and 3 more", "xenon: Cannot use it; next: correct it"]);
 });
+
+Deno.test("a long message is shortened, and its next step is kept", () => {
+  const { stderr } = explain(new CommandError("x".repeat(5000), { next: "add --skip" }));
+  assert.match(stderr, /x\.\.\.; next: add --skip\n$/);
+});
