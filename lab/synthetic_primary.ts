@@ -7,7 +7,7 @@ import { type BackupRecord, keys } from "../backup/repository/records.ts";
 import type { Repository } from "../backup/repository/repository.ts";
 import { eventType, headerBytes, magic } from "../mysql/binary_log/events.ts";
 
-const uuid = "aaaaaaaa-0000-4000-8000-000000000000";
+export const uuid = "aaaaaaaa-0000-4000-8000-000000000000";
 const uuidBytes = Uint8Array.fromHex(uuid.replaceAll("-", ""));
 
 export class SyntheticPrimary implements Disposable {
@@ -33,32 +33,14 @@ export class SyntheticPrimary implements Disposable {
   }
 
   rotate(): void {
-    const { length } = this.transactions;
-    const previous = length === 0
-      ? [int64(0)]
-      : [int64(1), uuidBytes, ...[1, 1, length + 1].map(int64)];
     this.#paths.push(`${this.directory}/binlog.${this.#paths.length}`);
-    this.#append([
-      Uint8Array.from(magic),
-      event(eventType.formatDescription, [Buffer.alloc(100)]),
-      event(eventType.previousGtids, previous),
-    ]);
+    this.#append(logHeader(this.transactions.length));
   }
 
   /** Returns the GTID. */
-  commit(sql = "UPDATE shop.orders SET paid = 1"): string {
+  commit(sql?: string): string {
     const number = this.transactions.length + 1;
-    const gtid = [
-      Buffer.alloc(1),
-      uuidBytes,
-      int64(number),
-      Buffer.alloc(17),
-      int64(this.now * 1_000),
-    ];
-    const query = [Buffer.alloc(14), Buffer.from(sql)];
-    this.transactions.push(
-      this.#append([event(eventType.gtid, gtid), event(eventType.query, query)]),
-    );
+    this.transactions.push(this.#append(transaction(number, this.now, sql)));
     return `${uuid}:${number}`;
   }
 
@@ -114,11 +96,26 @@ export class SyntheticPrimary implements Disposable {
     await repository.write(keys.backup(name), record);
   }
 
-  #append(events: readonly Uint8Array[]): Uint8Array {
-    const bytes = Buffer.concat(events);
+  #append(bytes: Uint8Array): Uint8Array {
     Deno.writeFileSync(this.#paths.at(-1)!, bytes, { append: true });
     return bytes;
   }
+}
+
+/** The start of a file that follows this many transactions. */
+export function logHeader(earlier: number): Uint8Array {
+  const previous = earlier === 0 ? [int64(0)] : [int64(1), uuidBytes, ...[1, 1, earlier + 1].map(int64)];
+  return Buffer.concat([
+    Uint8Array.from(magic),
+    event(eventType.formatDescription, [Buffer.alloc(100)]),
+    event(eventType.previousGtids, previous),
+  ]);
+}
+
+export function transaction(number: number, at: number, sql = "UPDATE shop.orders SET paid = 1"): Uint8Array {
+  const gtid = [Buffer.alloc(1), uuidBytes, int64(number), Buffer.alloc(17), int64(at * 1_000)];
+  const query = [Buffer.alloc(14), Buffer.from(sql)];
+  return Buffer.concat([event(eventType.gtid, gtid), event(eventType.query, query)]);
 }
 
 function event(type: number, body: readonly Uint8Array[]): Uint8Array {

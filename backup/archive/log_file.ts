@@ -46,16 +46,17 @@ export class LogFile implements Disposable {
   /** The magic number, the format description and the set of previous GTIDs. */
   readonly header: Uint8Array;
   readonly previous: GtidSet = emptySet;
-  readonly #file: Deno.FsFile;
-  #window = new Uint8Array();
+  readonly #source: Deno.FsFile | Uint8Array;
+  #window: Uint8Array = new Uint8Array();
   #windowStart = 0;
   #uuid = { bytes: new Uint8Array(), text: "" };
 
-  constructor(path: string) {
+  /** With `content`, no file is opened, and `path` appears only in errors. */
+  constructor(path: string, content?: Uint8Array) {
     this.path = path;
-    this.#file = Deno.openSync(path);
+    const source = this.#source = content ?? Deno.openSync(path);
     try {
-      this.size = this.#file.statSync().size;
+      this.size = source instanceof Uint8Array ? source.length : source.statSync().size;
       this.#checkMagic();
       let end = magic.length;
       for (const event of this.events(end)) {
@@ -68,13 +69,13 @@ export class LogFile implements Disposable {
       // The event's checksum is computed without this flag, so clearing it keeps the event valid.
       if (end > magic.length) this.header[magic.length + flagsOffset]! &= ~inUseFlag;
     } catch (error) {
-      this.#file.close();
+      this[Symbol.dispose]();
       throw error;
     }
   }
 
   [Symbol.dispose](): void {
-    this.#file.close();
+    if (!(this.#source instanceof Uint8Array)) this.#source.close();
   }
 
   /** The format description ends with the checksum algorithm and its own checksum of four bytes. */
@@ -164,11 +165,13 @@ export class LogFile implements Disposable {
     return this.#window.subarray(0, length);
   }
 
-  #read(start: number, length: number): Uint8Array<ArrayBuffer> {
+  #read(start: number, length: number): Uint8Array {
+    const source = this.#source;
+    if (source instanceof Uint8Array) return source.subarray(start, start + length);
     const bytes = new Uint8Array(length);
-    this.#file.seekSync(start, Deno.SeekMode.Start);
+    source.seekSync(start, Deno.SeekMode.Start);
     for (let done = 0; done < length;) {
-      const read = this.#file.readSync(bytes.subarray(done));
+      const read = source.readSync(bytes.subarray(done));
       if (read === null) throw new Error(`${this.path} was truncated while it was being read`);
       done += read;
     }

@@ -9,11 +9,14 @@ import { directoryOf } from "../repository/catalog_reader.ts";
 import { removeDirectory } from "../repository/expire.ts";
 import { DamagedObject, keys, type Piece, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { inParts } from "../repository/streams.ts";
 import type { MergeGroup } from "./merge_plan.ts";
 import { downloadPieces, newSegmentName, type OpenPiece, piecesOf } from "./pieces.ts";
 import { indexedStatements, StatementIndex } from "./statement_index.ts";
 
 const pieceBytesMax = 64 * 2 ** 20;
+/** Each call of the compressor has a fixed cost, so small pieces are joined first. */
+const compressionBytes = 2 ** 18;
 
 /** The pieces to copy, with the next one already open. */
 interface Sources {
@@ -103,7 +106,7 @@ async function storePiece(
       sources.current = (await sources.rest.next()).value;
     }
   }
-  const parts = await repository.upload(key, content(), recipients);
+  const parts = await repository.upload(key, inParts(content(), compressionBytes), recipients);
   for await (const chunk of repository.download(key, parts)) read.update(chunk);
   if (!read.digest().equals(written.digest())) {
     throw new DamagedObject(key, "differs from its sources");

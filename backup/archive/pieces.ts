@@ -1,4 +1,4 @@
-/** Reads archived pieces back: their records, and their content as temporary files. */
+/** Reads archived pieces back: their records, and their content. */
 import {
   contains,
   count,
@@ -33,6 +33,10 @@ export interface OpenPiece {
 }
 
 const downloadsInFlight = 4;
+/** An archive that is not merged yet has more pieces than fit in memory. */
+const piecesPerBatch = 1_000;
+/** For a smaller piece, a stream and a temporary file cost more than its content. */
+const inMemoryBytesMax = 2 ** 18;
 
 /** The number of earlier transactions sorts the segments for a restore with stock tools. */
 export function newSegmentName(before: GtidSet): string {
@@ -100,7 +104,19 @@ export async function* openPieces(
   pieces: Iterable<StoredPiece> | AsyncIterable<StoredPiece>,
   parentDirectory?: string,
 ): AsyncGenerator<OpenPiece> {
-  const pending = joinRepeated(await Array.fromAsync(pieces));
+  const batch: StoredPiece[] = [];
+  for await (const piece of pieces) {
+    if (batch.push(piece) === piecesPerBatch) yield* openBatch(repository, batch.splice(0), parentDirectory);
+  }
+  yield* openBatch(repository, batch, parentDirectory);
+}
+
+async function* openBatch(
+  repository: Repository,
+  pieces: readonly StoredPiece[],
+  parentDirectory?: string,
+): AsyncGenerator<OpenPiece> {
+  const pending = joinRepeated(pieces);
   let done = 0;
   try {
     for await (const opened of downloadPieces(repository, pending, parentDirectory)) {
@@ -118,7 +134,7 @@ export async function* openPieces(
       return merged === undefined ? [piece] : [...selectPieces(merged, piece.gtids)];
     });
     if (moved[0] === pending[done]) throw error;
-    yield* openPieces(repository, moved, parentDirectory);
+    yield* openBatch(repository, moved, parentDirectory);
   }
 }
 
@@ -146,13 +162,16 @@ export async function* downloadPieces(
   try {
     const downloads = mapAhead(pieces, downloadsInFlight, async (piece, index) => {
       repository.assertKeysFor([piece]);
+      if (piece.bytes <= inMemoryBytesMax) {
+        return { piece, path: piece.key, content: await repository.downloadSmall(piece.key, piece.parts) };
+      }
       const path = `${directory}/${index}`;
       await Deno.writeFile(path, ReadableStream.from(repository.download(piece.key, piece.parts)));
       return { piece, path };
     });
-    for await (const { piece, path } of downloads) {
-      using file = new LogFile(path);
-      await Deno.remove(path);
+    for await (const { piece, path, content } of downloads) {
+      using file = new LogFile(path, content);
+      if (content === undefined) await Deno.remove(path);
       yield { piece, file };
     }
   } finally {

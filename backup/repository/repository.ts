@@ -1,5 +1,6 @@
 /** An open repository: records, and data that is compressed, optionally encrypted and split into parts. */
 import { Buffer } from "node:buffer";
+import { zstdDecompressSync } from "node:zlib";
 import type * as v from "valibot";
 import { pause } from "../../lib/real_clock.ts";
 import { type Encrypted, keysNeeded } from "./catalog.ts";
@@ -203,6 +204,12 @@ export class Repository {
   /** The stream that `upload` stored. */
   download(name: string, parts: readonly Part[]): Chunks {
     return decompress(throughPrograms(this.#decrypt(), this.#getParts({ name, parts })));
+  }
+
+  /** Like `download`, for data that fits in memory. */
+  async downloadSmall(name: string, parts: readonly Part[]): Promise<Bytes> {
+    const chunks = await Array.fromAsync(throughPrograms(this.#decrypt(), this.#getParts({ name, parts })));
+    return new Uint8Array(zstdDecompressSync(Buffer.concat(chunks)));
   }
 
   /** Feeds stored data to a program. `onPart` receives the size of each part that was read. */
