@@ -10,16 +10,22 @@ import { has } from "../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../mysql/version.ts";
 import { grantToSeeAllTables } from "./xtrabackup/grants.ts";
 
-/** Length limit of each list. One entry is enough to refuse a copy. */
+/** Length limit of each list that is sent to another agent. One entry is enough to refuse a copy. */
 export const entriesMax = 500;
 
 const shortText = v.pipe(v.string(), v.maxLength(4_096));
 const listOf = <Entry extends v.GenericSchema>(entry: Entry) =>
   v.pipe(v.array(entry), v.maxLength(entriesMax), v.readonly());
 
+export const engineTableSchema = v.object({
+  schema: shortText,
+  name: shortText,
+  engine: shortText,
+});
+
 export const inventorySchema = v.object({
   /** Tables outside InnoDB. Those that no method copies come first. */
-  tables: listOf(v.object({ schema: shortText, name: shortText, engine: shortText })),
+  tables: listOf(engineTableSchema),
   encryptedTables: listOf(v.object({ schema: shortText, name: shortText })),
   encryptedTablespaces: listOf(shortText),
   /** Names of the variables for log encryption that are ON. */
@@ -55,11 +61,11 @@ export const xtrabackupEngines: readonly string[] = ["MYISAM", "MRG_MYISAM", "AR
 const encryptionFlag = 8_192;
 
 /** Queries on the data dictionary. Each row is one JSON array in the column `entry`, for `inventoryOf`. */
-export function dictionaryQueries(version: Version): readonly string[] {
+export function dictionaryQueries(version: Version, { complete = false } = {}): readonly string[] {
   const select = (columns: string, rest: string) =>
     `SELECT CAST(JSON_ARRAY(${columns}) AS CHAR CHARACTER SET utf8mb4) AS entry ` +
     `FROM information_schema.${rest}`;
-  const limit = `LIMIT ${entriesMax}`;
+  const limit = complete ? "" : `LIMIT ${entriesMax}`;
   const copied = xtrabackupEngines.map((engine) => `'${engine}'`).join(", ");
   const modern = has(version, "the table INNODB_TABLESPACES");
   const spaces = modern ? "INNODB_TABLESPACES" : "INNODB_SYS_TABLESPACES";
@@ -99,15 +105,16 @@ export function inventoryOf(entries: readonly string[]): Inventory {
 const logsQuery = "SHOW GLOBAL VARIABLES WHERE Value = 'ON' AND Variable_name IN " +
   "('innodb_redo_log_encrypt', 'innodb_undo_log_encrypt', 'binlog_encryption')";
 
-/** Reads the inventory of a running server. */
+/** Reads the inventory of a running server. `complete` lists all tables, beyond `entriesMax`. */
 export async function readInventory(
   ask: (sql: string) => Promise<readonly Row[]>,
+  { complete = false } = {},
 ): Promise<Inventory> {
   const [self = {}] = await ask("SELECT CURRENT_USER() AS account, VERSION() AS version");
   const read = parseVersion(text(self, "version"));
   if (!read.ok) throw new Error(read.because);
   const rows: Row[] = [];
-  for (const sql of dictionaryQueries(read.version)) rows.push(...await ask(sql));
+  for (const sql of dictionaryQueries(read.version, { complete })) rows.push(...await ask(sql));
   const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
   return {
     ...inventoryOf(rows.map((row) => text(row, "entry"))),

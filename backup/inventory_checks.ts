@@ -6,6 +6,8 @@ import { entriesMax, type Inventory, xtrabackupEngines } from "./inventory.ts";
 export interface CopyKind {
   readonly method: CopyMethodName;
   readonly purpose: "rebuild" | "backup";
+  /** True for a backup that includes its keyring. */
+  readonly storesKeys?: boolean;
 }
 
 const shownMax = 8;
@@ -34,7 +36,7 @@ export function listed(names: readonly string[]): string {
   const shown = names.slice(0, shownMax).join(", ");
   const more = names.length - shownMax;
   if (more <= 0) return shown;
-  return `${shown} and ${names.length >= entriesMax ? "at least " : ""}${more} more`;
+  return `${shown} and ${names.length === entriesMax ? "at least " : ""}${more} more`;
 }
 
 function grantProblem({ missingGrant }: Inventory): string | null {
@@ -58,9 +60,12 @@ function engineProblem(inventory: Inventory, method: CopyMethodName): string | n
     `convert ${tables.length === 1 ? "the table" : "each table"} ${how}${other}`;
 }
 
-/** A clone re-encrypts with a key of the receiving host, which a backup would have to store beside the data. */
-function encryptionProblem(inventory: Inventory, { method, purpose }: CopyKind): string | null {
-  if (method === "clone" && purpose === "rebuild") return null;
+/** A clone re-encrypts with a key of the receiving host, which a backup has to store beside the data. */
+function encryptionProblem(
+  inventory: Inventory,
+  { method, purpose, storesKeys }: CopyKind,
+): string | null {
+  if (method === "clone" && (purpose === "rebuild" || storesKeys)) return null;
   const { encryptedTables, encryptedTablespaces, encryptedLogs } = inventory;
   const names = [
     ...encryptedTables.map(({ schema, name }) => `${schema}.${name}`),
@@ -72,7 +77,8 @@ function encryptionProblem(inventory: Inventory, { method, purpose }: CopyKind):
   if (names.length === 0) return null;
   const remedy = purpose === "rebuild"
     ? "use --method=clone"
-    : "use mysqldump or a backup tool that manages keys, or turn the encryption off";
+    : "it is backed up only by clone, with a file keyring, into a [repository] that was created with a key-file; " +
+      "otherwise use a backup tool that manages keys, or turn the encryption off";
   return `encrypted data (${listed(names)}) would be unreadable without the keyring: ${remedy}`;
 }
 

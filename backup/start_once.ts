@@ -38,7 +38,10 @@ export async function startOnce(options: StartOnce): Promise<Started> {
   const { dataDirectory, workDirectory } = options;
   const initFile = `${workDirectory}/questions.sql`;
   const version = await versionOf(options.mysqld);
-  const queries = ["SELECT @@GLOBAL.gtid_executed", ...dictionaryQueries(version)];
+  const queries = [
+    "SELECT @@GLOBAL.gtid_executed",
+    ...dictionaryQueries(version, { complete: true }),
+  ];
   const resultFile = (index: number) => `${workDirectory}/answer-${index}`;
   // Without escapes, the line breaks of a GTID set stay as they are.
   const lines = queries.map((sql, index) =>

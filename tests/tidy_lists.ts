@@ -78,6 +78,7 @@ export const impureFiles: readonly string[] = [
   "backup/files/copy_files.ts",
   "backup/files/directory.ts",
   "backup/files/real_directories.ts",
+  "backup/keyring.ts",
   "backup/local/idle_tables.ts",
   "backup/local/restore.ts",
   "backup/local/take_backup.ts",

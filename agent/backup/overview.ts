@@ -1,5 +1,6 @@
 /** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
 import type { RoundResult } from "../../backup/archive/archiver.ts";
+import { entriesMax } from "../../backup/inventory.ts";
 import { isUnreadable, listedRanges } from "../../backup/recovery/ranges.ts";
 import {
   type Catalog,
@@ -60,7 +61,10 @@ export function overviewOf(
     id,
     history: { number, reason, createdAt },
     ranges: ranges.slice(-listedMax),
-    backups: backups.slice(-listedMax),
+    backups: backups.slice(-listedMax).map((one) => ({
+      ...one,
+      excluded: one.excluded?.slice(0, entriesMax),
+    })),
     lastDrill,
     gap: formatLine(subtract(unavailable, newest?.gtids ?? emptySet)),
     missingObjects: [...new Set([...catalog.unreadable, ...damage.objects])].slice(0, listedMax),

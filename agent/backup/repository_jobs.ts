@@ -2,6 +2,8 @@
 import * as v from "valibot";
 import { makeOpenDirectory } from "../../lib/directories.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
+import { readInventory } from "../../backup/inventory.ts";
+import { uncopiedTables } from "../../backup/inventory_checks.ts";
 import { backupsIn } from "../../backup/local/directory.ts";
 import type { BackupOptions } from "../../backup/local/request.ts";
 import { decodeManifest, manifestName } from "../../backup/local/manifest.ts";
@@ -102,7 +104,14 @@ async function copy(options: RepositoryJobOptions, task: JobTask, staging: strin
     host: local ? { ...base.host, self: "" } : base.host,
     retention: { keepCount: 0, keepDays: 0 },
     reserveBytes: reservedBytes,
-    watchTables: (tables) => watchTables((sql) => query(options, sql), local ? tables : []),
+    storesKeys: settingsIn(options.config).keyFile !== null,
+    watchTables: async (method) => {
+      const ask = (sql: string) => query(options, sql);
+      const tables = local
+        ? uncopiedTables(await readInventory(ask, { complete: true }), method)
+        : [];
+      return await watchTables(ask, tables);
+    },
   }, {
     ...task,
     wish: { to: staging, from: local ? base.host.self : null, method: "auto" },

@@ -6,23 +6,18 @@
  */
 import { Buffer } from "node:buffer";
 import { realDirectories } from "../../backup/files/real_directories.ts";
-import type { Owner } from "../../backup/ports.ts";
 import { tablespaceRoots } from "../../backup/files/tablespaces.ts";
 import { below } from "../../mysql/server/server_paths.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { isRecord, parseJson } from "../rpc/json.ts";
-import type { Isolation, IsolationRequest } from "../../backup/ports.ts";
+import type { Isolation, IsolationRequest, KeyringFile, Owner } from "../../backup/ports.ts";
 import { writeAtomically } from "../../lib/atomic_file.ts";
 
 const components = ["component_keyring_file", "component_keyring_encrypted_file"];
+const filePlugin = "keyring_file.so";
 const pluginVariables = ["keyring_file_data", "keyring_encrypted_file_data"];
 /** A temporary server reads no option file of the host, and needs these to find its own installation. */
 const installation = ["basedir", "lc_messages_dir"];
-
-interface KeyringFile {
-  readonly real: string;
-  readonly own: string;
-}
 
 /** Prepares the files of a temporary server below `workDirectory`. `variables` are those of the real server. */
 export async function isolateScratch(
@@ -33,11 +28,17 @@ export async function isolateScratch(
   const root = `${workDirectory}/isolated`;
   await realDirectories.removeTree(`${root}/plugins`);
   await realDirectories.make(root, owner);
-  const files = [
-    ...await copyPlugins(variables, root, owner),
-    ...pluginVariables.filter((name) => variables.has(name))
-      .map((name) => ({ real: below(data, variables.get(name) ?? ""), own: `${root}/${name}` })),
+  const componentFiles = await copyPlugins(variables, root, { owner, sharesKeys });
+  const keyrings = [
+    ...componentFiles,
+    ...pluginVariables.map((name) => {
+      const path = variables.get(name);
+      return { name, real: path === undefined ? null : below(data, path), own: `${root}/${name}` };
+    }),
   ];
+  const files = keyrings.flatMap(({ real, own }) => real === null ? [] : [{ real, own }]);
+  const usesPlugin = await realDirectories.realPath(`${root}/plugins/${filePlugin}`) !== null &&
+    (variables.has("keyring_file_data") || componentFiles.every(({ real }) => real === null));
   const seeds = await Promise.all(files.map(async ({ real, own }) => {
     const keys = sharesKeys ? await readKeys(real) : Buffer.alloc(0);
     // The server that verifies a backup reuses the keyring of the server that received it.
@@ -57,6 +58,8 @@ export async function isolateScratch(
       `--plugin-dir=${root}/plugins`,
       ...pluginVariables.map((name) => option(name, `${root}/${name}`)),
     ],
+    keyringOptions: usesPlugin ? [`--early-plugin-load=${filePlugin}`] : [],
+    keyrings,
     manifest: await realDirectories.read(`${data}/mysqld.my`),
     async storeKeys() {
       for (const [index, seed] of sharesKeys ? seeds.entries() : []) {
@@ -71,7 +74,7 @@ export async function isolateScratch(
 async function copyPlugins(
   variables: ServerVariables,
   root: string,
-  owner: Owner,
+  { owner, sharesKeys }: Pick<IsolationRequest, "owner" | "sharesKeys">,
 ): Promise<readonly KeyringFile[]> {
   const from = variables.get("plugin_dir");
   if (from === undefined) throw new Error("Cannot start a temporary server: plugin_dir is unknown");
@@ -87,10 +90,11 @@ async function copyPlugins(
     const isLocal = global["read_local_config"] === true;
     const config = isLocal ? await readConfig(`${data}/${component}.cnf`) : global;
     const own = `${root}/${component}`;
-    const text = JSON.stringify({ read_only: false, ...config, path: own });
+    const readOnly = sharesKeys && config["read_only"] === true;
+    const text = JSON.stringify({ ...config, read_only: readOnly, path: own });
     await realDirectories.write(`${root}/plugins/${component}.cnf`, text, owner);
     const { path } = config;
-    if (typeof path === "string") files.push({ real: below(data, path), own });
+    files.push({ name: component, real: typeof path === "string" ? below(data, path) : null, own });
   }
   return files;
 }
@@ -101,7 +105,7 @@ async function readConfig(path: string): Promise<Readonly<Record<string, unknown
 }
 
 /** The private keyring began as a copy of the real one, so it holds the old keys and the new one. */
-async function storeKeys({ real, own }: KeyringFile, seed: Buffer, owner: Owner): Promise<void> {
+async function storeKeys({ real, own }: { readonly real: string; readonly own: string }, seed: Buffer, owner: Owner): Promise<void> {
   const keys = await readKeys(own);
   if (keys.equals(seed)) return;
   if (!(await readKeys(real)).equals(seed)) {

@@ -9,6 +9,7 @@ import { Sender } from "../jobs/sender.ts";
 import { createXtrabackupMethod } from "../jobs/xtrabackup_method.ts";
 import type { CopyMethod } from "../../backup/copy_method.ts";
 import { fixedOptions } from "../../backup/fixed_settings.ts";
+import { loadKeys, saveKeys } from "../../backup/keyring.ts";
 import { Receiving } from "../../backup/xtrabackup/receiving.ts";
 import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
 import type { BackupOptions } from "../../backup/local/request.ts";
@@ -104,12 +105,16 @@ export function backupOptions(
       const isolation = await isolateScratch(variables, request);
       const options = [
         ...isolation.options,
+        ...isolation.keyringOptions,
         ...fixedOptions(settings, variables),
         // Crash recovery may update full-text indexes.
         ...startOptions(settingsOfHost(variables)),
       ];
       const memoryBytes = checkMemoryBytes;
-      return await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+      const data = { isolation, directory: copy.dataDirectory, owner };
+      await loadKeys(data);
+      const started = await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+      return { ...started, hasKeys: await saveKeys(data) !== null };
     },
   };
 }

@@ -5,7 +5,7 @@ import { formatLine, parse } from "../../mysql/gtid.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { copyMethodNames } from "../copy_method.ts";
 import { settingsSchema } from "../fixed_settings.ts";
-import { inventorySchema } from "../inventory.ts";
+import { engineTableSchema } from "../inventory.ts";
 
 export const manifestName = "manifest.json";
 /** The subdirectory of a backup that holds the server's files. */
@@ -22,7 +22,7 @@ const path = v.pipe(
 );
 
 /** The tables outside InnoDB whose rows a backup lacks. */
-export const excludedSchema = inventorySchema.entries.tables;
+export const excludedSchema = v.pipe(v.array(engineTableSchema), v.readonly());
 
 const manifestSchema = v.object({
   /** A later format is refused. */

@@ -1,6 +1,5 @@
 /** Requests, options and checkpoints of local backups and restores. */
 import * as v from "valibot";
-import type { EngineTable } from "../../mysql/facts/engines.ts";
 import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
@@ -33,14 +32,16 @@ export interface BackupOptions {
   readonly directories: Directories;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
-  /** Verifies that a server starts on the copy; see backup/start_once.ts. */
+  /** Verifies that a server starts on the copy; see backup/start_once.ts. Adds the keyring that the copy needs. */
   readonly startOnce: (
     copy: Pick<StartOnce, "dataDirectory" | "workDirectory" | "signal"> & {
       readonly owner: Owner;
       /** Of the donor; null if its agent does not report them. */
       readonly settings: FixedSettings | null;
     },
-  ) => Promise<Started>;
+  ) => Promise<Started & { readonly hasKeys?: boolean }>;
+  /** True if the backup will be encrypted as a whole, so that it may hold the keys of encrypted tablespaces. */
+  readonly storesKeys?: boolean;
   /** The version of this host's mysqld, which verifies the copy. */
   readonly serverVersion: () => Promise<string>;
   readonly limits: CopyLimits;
@@ -51,7 +52,7 @@ export interface BackupOptions {
    * With this, tables that the method cannot copy do not prevent the backup. Those that it cannot add either are
    * listed in the manifest as excluded.
    */
-  readonly watchTables?: (tables: readonly EngineTable[]) => Promise<CopyIdleTables>;
+  readonly watchTables?: (method: CopyMethod["name"]) => Promise<CopyIdleTables>;
   readonly now: () => Date;
 }
 

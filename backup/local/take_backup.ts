@@ -6,7 +6,7 @@
  * The step IDs ("S1") are stored in the job journal and shown in JSON.
  */
 import { makeOpenDirectory } from "../../lib/directories.ts";
-import { describeTable, type EngineTable } from "../../mysql/facts/engines.ts";
+import { describeTable } from "../../mysql/facts/engines.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import {
   backupDirectoryProblem,
@@ -29,7 +29,7 @@ import type { CopyDonor, CopyMethod, CopyRequest } from "../copy_method.ts";
 import { chooseDonor } from "../donor.ts";
 import { syncDirectory } from "../files/directory.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
-import { entriesMax, type Inventory } from "../inventory.ts";
+import type { Inventory } from "../inventory.ts";
 import { inventoryProblems, listed, uncopiedTables } from "../inventory_checks.ts";
 import {
   dataName,
@@ -61,8 +61,6 @@ interface Backup {
   readonly settings: FixedSettings | null;
   /** The donor's GTID set when it was selected. */
   readonly wanted: string;
-  /** The donor's tables whose rows the method does not copy. */
-  readonly uncopied: readonly EngineTable[];
 }
 
 /** Returns the job's final message. A failure or a cancel leaves no files behind. */
@@ -81,7 +79,7 @@ async function make(options: BackupOptions, backup: Backup, task: BackupTask): P
     await task.remember({ step: "S2", memo: { part: backup.part } });
     await options.directories.make(backup.copy.workDirectory, backup.copy.owner);
     task.report(`Writing the backup to ${backup.part} until it is verified`);
-    const addTables = await options.watchTables?.(backup.uncopied);
+    const addTables = await options.watchTables?.(backup.method.name);
     const gtids = await copyAndPrepare(backup, task);
     const manifest = await verify(options, { backup, task, gtids, addTables });
     await finish(options, backup, manifest);
@@ -149,8 +147,7 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
   task.report(`Donor: ${id} (${choice.why}); method: ${method.method.name}`);
-  const uncopied = inventory === null ? [] : uncopiedTables(inventory, method.method.name);
-  return { ...draft, method: method.method, uncopied };
+  return { ...draft, method: method.method };
 }
 
 /**
@@ -212,12 +209,15 @@ async function chooseMethod(
   return { method: null, problems: reasons };
 }
 
-function copyProblems({ watchTables }: BackupOptions, inventory: Inventory, { name }: CopyMethod) {
-  // A list that was cut off cannot name every excluded table.
-  const tolerated = watchTables !== undefined && inventory.tables.length < entriesMax;
-  return inventoryProblems(tolerated ? { ...inventory, tables: [] } : inventory, {
+function copyProblems(
+  { watchTables, storesKeys = false }: BackupOptions,
+  inventory: Inventory,
+  { name }: CopyMethod,
+) {
+  return inventoryProblems(watchTables ? { ...inventory, tables: [] } : inventory, {
     method: name,
     purpose: "backup",
+    storesKeys,
   });
 }
 
@@ -289,7 +289,8 @@ async function verify(
     signal,
   });
   // The donor's tables may have changed since the preflight, and older agents do not report them.
-  const problems = copyProblems(options, started.inventory, backup.method);
+  const storesKeys = options.storesKeys === true && started.hasKeys === true;
+  const problems = copyProblems({ ...options, storesKeys }, started.inventory, backup.method);
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
   const { set } = gtidsOfCopy(started.executed, gtids);
   const missing = missingFrom(set, backup.wanted);

@@ -20,6 +20,7 @@ import { has } from "../../mysql/capabilities.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
 import { syncDirectory } from "../files/directory.ts";
+import { assertDecryptable, installKeys, loadKeys } from "../keyring.ts";
 import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
 import { persistedSettings } from "../rebuild/persisted.ts";
 import type { Isolate, Owner } from "../ports.ts";
@@ -279,7 +280,8 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
 async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<TemporaryServer> {
   const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
   const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
-  const options = [...isolation.options, ...fixedOptions(plan.backup.settings, host.variables)];
+  await loadKeys({ isolation, directory: `${work}/${dataName}`, owner });
+  const options = [...isolation.options, ...isolation.keyringOptions, ...fixedOptions(plan.backup.settings, host.variables)];
   const start = { mysqld: host.mysqld, directory: work, owner, options, memoryBytes, signal };
   const { skip = emptySet, tables = allTables } = run.request;
   const stages = stagesOf(plan, host.variables);
@@ -300,6 +302,7 @@ async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<Te
       const isLast = index === stages.length - 1;
       if (!isLast && contains(await executedOn(connection), gtids)) continue;
       await applyFilter(connection, tables, plan.backup.excluded ?? []);
+      await assertDecryptable(connection, isolation);
       const before = bytesDone;
       const progress = (bytes: number) =>
         reporter.progress("replay", bytesDone = before + bytes, plan.logBytes);
@@ -370,11 +373,15 @@ async function prepareFirstStart(
   await syncDirectory(data, { deep: true });
 }
 
-async function moveIntoPlace({ work, directory, owner }: Run): Promise<null> {
+async function moveIntoPlace({ work, directory, owner, host, reporter }: Run): Promise<null> {
   const data = `${work}/${dataName}`;
   for (const name of await realDirectories.list(data) ?? []) {
     await realDirectories.move(name, data, directory);
   }
+  const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
+  const isHostData = await realDirectories.realPath(host.variables.get("datadir") ?? "") === directory;
+  const installed = await installKeys({ isolation, directory, owner }, isHostData);
+  if (installed !== null) reporter.report(installed);
   if (Deno.uid() === 0) await Deno.chown(directory, owner.uid, owner.gid);
   await Deno.chmod(directory, 0o750);
   await syncDirectory(directory, { deep: false });

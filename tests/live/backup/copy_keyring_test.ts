@@ -1,31 +1,18 @@
-/** Encrypted tables with component_keyring_file: rebuilds keep them readable, and backups refuse them. */
+/** Encrypted tables with component_keyring_file: rebuilds keep them readable, and local backups refuse them. */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../lab/cluster.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { connectAsRoot, runStatements } from "../../../lab/sandbox.ts";
-import { argumentsOf } from "../../../mysql/server/server_process.ts";
-import { beforeFirstStart, namesIn, refusal } from "./copy_steps.ts";
+import { namesIn, refusal } from "./copy_steps.ts";
+import { withKeyringComponent } from "./keyring_component.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
-import { LabServer, TemporaryDirectory } from "../support/lab.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
 import { patienceMs } from "../rebuild/rebuild_jobs.ts";
 import { assertSameData } from "../../../lab/safety.ts";
 
 Deno.test("temporary servers leave the keyring of the real server alone", async (test) => {
   using installation = new TemporaryDirectory();
-  const { mysqld, basedir, plugins } = await installOwnProgram(installation.path);
-  const manifest = '{"components": "file://component_keyring_file"}';
-  // The templates of the test servers are initialised without a manifest.
-  const edit = beforeFirstStart((directory) => {
-    Deno.writeTextFileSync(`${installation.path}/mysqld.my`, manifest);
-    Deno.mkdirSync(`${directory}/plugins`);
-    for (const name of namesIn(plugins)) {
-      Deno.symlinkSync(`${plugins}/${name}`, `${directory}/plugins/${name}`);
-    }
-    const config = JSON.stringify({ path: `${directory}/keyring`, read_only: false });
-    Deno.writeTextFileSync(`${directory}/plugins/component_keyring_file.cnf`, config);
-    return [`basedir=${basedir}`, `plugin_dir=${directory}/plugins`];
-  });
+  const { mysqld, edit } = await withKeyringComponent(installation.path);
   await using cluster = await startCluster({ mysqld, edit });
   const primary = await cluster.waitForPrimary();
   const [replica, other] = cluster.nodes.filter((node) => node !== primary);
@@ -74,23 +61,3 @@ async function restart(cluster: Cluster, node: Cluster["nodes"][number]): Promis
   await cluster.waitHealthy();
 }
 
-/** A manifest must be beside the server program, so the test needs its own copy of that program. */
-async function installOwnProgram(directory: string) {
-  await using server = await LabServer.start();
-  const [row = {}] = await runStatements(
-    connectAsRoot(server.sandbox),
-    "SELECT @@basedir AS basedir, @@plugin_dir AS plugins",
-  );
-  const basedir = String(row["basedir"]);
-  const words = argumentsOf((await server.sandbox.server.identify())?.pid ?? 0);
-  // An unpacked server runs through its own loader, whose arguments come first.
-  const at = words.findIndex((word) => word.endsWith("/mysqld"));
-  Deno.copyFileSync(words[at] ?? "", `${directory}/mysqld`);
-  const command = [...words.slice(0, at), `${directory}/mysqld`].map((word) => `'${word}'`);
-  Deno.mkdirSync(`${directory}/bin`);
-  const script = `#!/bin/sh\nexport LD_LIBRARY_PATH='${basedir}/lib'\nexec ${
-    command.join(" ")
-  } "$@"\n`;
-  Deno.writeTextFileSync(`${directory}/bin/mysqld`, script, { mode: 0o755 });
-  return { mysqld: `${directory}/bin/mysqld`, basedir, plugins: String(row["plugins"]) };
-}

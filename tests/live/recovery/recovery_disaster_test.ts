@@ -15,7 +15,7 @@ import { Connection } from "../../../mysql/client/client.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { restoredAt } from "./recovery_lab.ts";
-import { clientFileIn, copyBack, patienceMs, shell, untilRepository } from "./repository_steps.ts";
+import { clientFileIn, copyBack, patienceMs, shell, untilArchived, untilRepository } from "./repository_steps.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
 const weed = await findS3Server("seaweedfs");
@@ -70,14 +70,6 @@ Deno.test({
 async function moreWrites({ ledger }: Scene, count = 50): Promise<void> {
   const wanted = ledger.acknowledged.length + count;
   await waitFor(() => ledger.acknowledged.length >= wanted);
-}
-
-async function untilArchived(primary: ClusterNode) {
-  const executed = parse((await primary.status())?.mysql.executed ?? "");
-  return await untilRepository(
-    primary,
-    ({ overview }) => contains(parse(overview?.covered ?? ""), executed),
-  );
 }
 
 async function failOverWithRewind(scene: Scene): Promise<void> {

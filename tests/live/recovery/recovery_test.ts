@@ -6,15 +6,14 @@ import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
-import { clientFileIn, copyBack, patienceMs, untilRepository } from "./repository_steps.ts";
+import { clientFileIn, copyBack, patienceMs, repositorySection, untilArchived, untilRepository } from "./repository_steps.ts";
 import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 
 const limits = { deadlineMs: patienceMs };
 
 Deno.test("a dropped table comes back from the repository", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) =>
-    `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
+  const edit = (config: string) => config + repositorySection(repository.path);
   await using cluster = await startCluster({ edit });
   const primary = await cluster.waitForPrimary();
   const replica = cluster.nodes.find((node) => node !== primary)!;
@@ -41,9 +40,7 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   const before = await tableChecksums(primary);
   await connection.query(`DROP TABLE ${tableName}`, limits);
   await connection.query("INSERT INTO xenon_demo.probes VALUES ()", limits);
-  const [row] = await connection.query("SELECT @@GLOBAL.gtid_executed AS executed", limits);
-  const executed = String(row?.["executed"]).replaceAll("\n", "");
-  await untilRepository(primary, ({ overview }) => overview?.covered === executed);
+  await untilArchived(primary);
 
   await t.step("find names the DROP, and restore returns the state before it", async () => {
     const found = await replica.xenonOk(

@@ -1,4 +1,4 @@
-/** Repositories that the code of xenon 0.3.0 has written. */
+/** Repositories that xenon 0.3.0 has written, or still uses. */
 import assert from "node:assert/strict";
 import { piecesOf } from "../../../backup/archive/pieces.ts";
 import { listedRanges } from "../../../backup/recovery/ranges.ts";
@@ -6,12 +6,17 @@ import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_r
 import { Repository } from "../../../backup/repository/repository.ts";
 import { connectToRestored } from "../../../backup/recovery/temporary_server.ts";
 import type { ArchivedServer } from "../../../lab/archived_server.ts";
-import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
+import { cacheDirectory, findMysqld, fromSource, program } from "../../../lab/checkout.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { tableChecksums } from "../../../lab/safety.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { count } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { switchOverTo } from "../support/switchover.ts";
 import { createTable, inserts, latest, RecoveryLab, requestFor } from "./recovery_lab.ts";
-import { shell } from "./repository_steps.ts";
+import { repositorySection, restoreOn, shell, untilBackups, untilRepository, writeArchived } from "./repository_steps.ts";
 import { find, maintainAt, mergeAll } from "./synthetic_archive.ts";
 
 const commit = "0ab5bc68";
@@ -23,13 +28,17 @@ const missing = known
   : "this checkout lacks xenon 0.3.0; run: git fetch --unshallow";
 const checksum = "CHECKSUM TABLE shop.orders";
 
-async function importRelease(
-  directory: string,
-): Promise<{ Repository: typeof Repository; ArchivedServer: typeof ArchivedServer }> {
+async function unpackRelease(directory: string): Promise<void> {
   await shell(
     `mkdir ${directory}; cd ${directory}; git -C ${root} archive ${commit} | tar -x; ln -s ${root}node_modules`,
     "",
   );
+}
+
+async function importRelease(
+  directory: string,
+): Promise<{ Repository: typeof Repository; ArchivedServer: typeof ArchivedServer }> {
+  await unpackRelease(directory);
   return {
     ...await import(`${directory}/backup/repository/repository.ts`),
     ...await import(`${directory}/lab/archived_server.ts`),
@@ -96,4 +105,62 @@ async function upgrade(encrypted: boolean): Promise<void> {
   await using connection = await connectToRestored(clientFile!);
   assert.deepEqual(await connection.query(checksum, limits), await server.sql(checksum));
   await assert.rejects(old.Repository.open(settings), /has format 2 .* upgrade xenon/);
+}
+
+Deno.test({ ...skippable("agents of 0.3.0 and of this version share a repository", missing), fn: mixAgents });
+
+async function mixAgents(t: Deno.TestContext): Promise<void> {
+  using sources = new TemporaryDirectory();
+  using repository = new TemporaryDirectory();
+  await unpackRelease(`${sources.path}/old`);
+  const old = fromSource(`${sources.path}/old/main.ts`);
+  const edit = (config: string) => config + repositorySection(repository.path);
+  await using cluster = await startCluster({ edit, timing: "guide", bootstrap: false });
+  const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  first.agentProgram = old;
+  await cluster.startAgents();
+  await first.xenonOk("cluster", "add", `${second.id},${third.id}`);
+  const promote = async (node: ClusterNode) => {
+    if (await cluster.waitHealthy() !== node) await switchOverTo(cluster, node);
+  };
+  const replaceAgent = async (next: readonly string[]) => {
+    await first.stopAgent("SIGTERM");
+    await first.startAgent(next);
+    return await cluster.waitHealthy();
+  };
+  const format = () => JSON.parse(Deno.readTextFileSync(`${repository.path}/repository.json`)).format;
+  const verifyWithOld = () => run([...old, "--config", first.configPath, "backup", "verify"], limits);
+
+  await t.step("both versions archive in turn, and the format stays 1", async () => {
+    await promote(first);
+    await untilBackups(first, 1);
+    await writeArchived(first, ...createTable, ...inserts(2));
+    await promote(second);
+    await writeArchived(second, ...inserts(2));
+    await untilRepository(second, ({ maintenance }) => maintenance?.error === null);
+    await promote(first);
+    await writeArchived(first, ...inserts(2));
+    assert.equal(format(), 1);
+    assert.match((await verifyWithOld()).stdoutTail, /all intact/);
+  });
+
+  await t.step("after the last upgrade, an old primary changes nothing in format 2", async () => {
+    await writeArchived(await replaceAgent(program), ...inserts(2));
+    await cluster.waitFor(() => format() === 2);
+    await replaceAgent(old);
+    await promote(first);
+    await untilRepository(first, ({ error }) => /has format 2 .* upgrade xenon/.test(error ?? ""));
+    const files = () => shell(`find ${repository.path} -type f -exec md5sum {} + | sort`, "");
+    const before = await files();
+    await first.sql(...inserts(2));
+    assert.match((await first.xenon(["backup", "now"])).stderrTail, /has format 2/);
+    assert.match((await verifyWithOld()).stderrTail, /has format 2/);
+    assert.equal(await files(), before);
+  });
+
+  await t.step("the writes under every primary are restored", async () => {
+    await promote(second);
+    await writeArchived(second, ...inserts(2));
+    assert.deepEqual((await restoreOn(third, "--latest")).checksums, await tableChecksums(second));
+  });
 }

@@ -5,7 +5,11 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { backupStatusSchema, type RepositoryStatus } from "../../../agent/backup/wire_backup.ts";
+import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { tableChecksums } from "../../../lab/safety.ts";
 import { run, succeeded } from "../../../lib/process.ts";
+import { contains, parse } from "../../../mysql/gtid.ts";
+import { restoredAt } from "./recovery_lab.ts";
 
 export const patienceMs = 120_000;
 
@@ -40,6 +44,45 @@ export async function untilRepository(
     },
     () => `${isMet} is not met by ${JSON.stringify(last)}\n${node.log().slice(-2_000)}`,
   );
+}
+
+export function untilBackups(primary: ClusterNode, count: number): Promise<RepositoryStatus> {
+  return untilRepository(primary, ({ overview, running }) => overview?.backups.length === count && !running);
+}
+
+/** Bootstraps a cluster of one node whose server is running, and waits for its first backup. */
+export async function bootstrapAlone(cluster: Cluster): Promise<ClusterNode> {
+  const node = cluster.nodes[0]!;
+  await cluster.startAgents();
+  await node.xenonOk("cluster", "add", node.id, "--alone", "--wait");
+  await untilBackups(node, 1);
+  return node;
+}
+
+export async function writeArchived(primary: ClusterNode, ...statements: readonly string[]): Promise<void> {
+  await primary.sql(...statements);
+  await untilArchived(primary);
+}
+
+export async function untilArchived(primary: ClusterNode): Promise<RepositoryStatus> {
+  const executed = parse(await primary.executed());
+  return await untilRepository(primary, ({ overview }) => contains(parse(overview?.covered ?? ""), executed));
+}
+
+/** Without schedules, so that the time of day does not matter. */
+export function repositorySection(directory: string): string {
+  return `[repository]\nurl = "${directory}"\narchive-interval = 500\nschedule = ""\ndrill-schedule = ""\n`;
+}
+
+/** Runs `xenon restore`, reads the table checksums, and removes the temporary server. */
+export async function restoreOn(node: ClusterNode, ...options: readonly string[]) {
+  const directory = `${node.setup.directory}/restore`;
+  try {
+    const printed = await node.xenonOk("restore", "--dir", directory, ...options);
+    return { printed, checksums: await tableChecksums(restoredAt(clientFileIn(printed))) };
+  } finally {
+    await removeRestore(directory);
+  }
 }
 
 /** Runs the command that `xenon restore` printed for copying a table back. */
