@@ -100,7 +100,8 @@ export class RaftSender {
   #timeoutMs(message: Message): Millis {
     const { config, requestMs } = this.#options;
     if (message.kind === "heartbeat" || message.kind === "preVote") return requestMs();
-    return message.kind === "takeover" ? config.transferMs + requestMs() : config.electionMs;
+    // A refusal can follow the drain, so this waits as long as the operator's request does.
+    return message.kind === "takeover" ? 2 * config.transferMs : config.electionMs;
   }
 }
 

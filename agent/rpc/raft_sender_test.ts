@@ -10,16 +10,22 @@ import { encodeEnvelope } from "./wire_raft.ts";
 const b = "b:8801" as NodeId;
 const resign: Message = { kind: "resign", term: 1 };
 const takeover: Message = { kind: "takeover", term: 1 };
+const timeout = { failed: { kind: "timeout", because: "it is silent" } } as const;
 
 class Fixture {
   readonly logged: string[] = [];
   readonly posted: Event[] = [];
-  answer: PeerAnswer = { failed: { kind: "timeout", because: "it is silent" } };
+  answer: PeerAnswer = timeout;
+  /** The time that the peer takes to answer. */
+  answerMs = 0;
   readonly #sender = new RaftSender({
     config: { id: "a:8801", electionMs: 1_000, transferMs: 5_000 },
     clock: { now: () => 1 },
     store: { current: { durable: { membership: null, member: "m" } } },
-    peers: { call: () => Promise.resolve(this.answer) },
+    peers: {
+      call: (_to: string, _call: unknown, { deadlineMs }: { deadlineMs: number }) =>
+        Promise.resolve(this.answerMs < deadlineMs ? this.answer : timeout),
+    },
     log: { write: (_level: string, sentence: string) => void this.logged.push(sentence) },
     requestMs: () => 100,
     post: (event: Event) => void this.posted.push(event),
@@ -73,4 +79,11 @@ Deno.test("an unreachable or busy peer is not logged", async () => {
   await fixture.send(resign, { failed: busy });
   assert.deepEqual(fixture.logged, []);
   assert.deepEqual(fixture.posted.map(({ kind }) => kind), ["peerGone"]);
+});
+
+Deno.test("the reply to a takeover request arrives after a long drain", async () => {
+  const fixture = new Fixture();
+  fixture.answerMs = 9_000;
+  await fixture.send(takeover, good);
+  assert.deepEqual(fixture.posted.map(({ kind }) => kind), ["received"]);
 });
