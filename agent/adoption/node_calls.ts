@@ -1,4 +1,5 @@
 /** How the agent that runs `cluster add` reads and instructs the nodes, its own included. */
+import type { Position } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
 import { wait } from "../../lib/clock.ts";
@@ -21,8 +22,8 @@ export class NotCaughtUp extends Error {
 const readMs = 10_000;
 const stepMs = 25_000;
 const pollMs = 200;
-/** How many polls one run of `cluster add` waits for a replica. */
-const pollsMax = 25;
+/** How long one request of `cluster add` waits for a replica. The command then repeats it. */
+const catchUpMs = 5_000;
 
 /** A node that cannot be read, for example with an agent of an older version, has no server in the result. */
 export function readTopology(caller: Caller, ids: readonly string[]): Promise<Topology> {
@@ -59,7 +60,8 @@ export async function runStep(
 }
 
 /**
- * Waits until `needed` of the replicas have received, or applied, what the primary had executed a moment before.
+ * Waits until `needed` of the replicas have received what the primary had executed a moment before.
+ * With `applied`, they must have applied what it had executed at the start.
  *
  * @throws {NotCaughtUp} after some seconds.
  */
@@ -72,8 +74,14 @@ export async function untilCaughtUp(
     readonly applied: boolean;
   },
 ): Promise<void> {
-  for (let polls = 1; needed > 0; polls++) {
-    const goal = position((await readServer(caller, primary)).gtidExecuted);
+  let expired = false;
+  using cleanup = new DisposableStack();
+  cleanup.defer(caller.clock.after(catchUpMs, () => expired = true));
+  let goal: Position | null = null;
+  while (needed > 0) {
+    if (goal === null || !applied) {
+      goal = position((await readServer(caller, primary)).gtidExecuted);
+    }
     await wait(caller.clock, pollMs);
     const behind: string[] = [];
     for (const id of replicas) {
@@ -85,7 +93,7 @@ export async function untilCaughtUp(
       if (!gtidPositions.contains(held, goal)) behind.push(id);
     }
     if (replicas.length - behind.length >= needed) return;
-    if (polls === pollsMax) {
+    if (expired) {
       throw new NotCaughtUp(`${behind.join(", ")} has not caught up with ${primary} yet`);
     }
   }
