@@ -161,7 +161,7 @@ export class Connection implements AsyncDisposable {
 
   #timeOut(sql: string, deadlineMs: number): void {
     const what = `Cannot run "${shownSql(sql)}" on ${this.target}`;
-    this.#failAll("timeout", `${what}: no answer within ${deadlineMs} ms`);
+    this.#failAll("timeout", `${what}: no answer within ${Math.round(deadlineMs)} ms`);
     this.#socket.destroy();
   }
 
