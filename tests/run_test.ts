@@ -106,6 +106,13 @@ Deno.test("each skip is listed with its command, and an unexpected one fails in 
   assert.deepEqual(inCi.end, [1, 2, "1 passed, 1 failed, 2 skipped"]);
 });
 
+Deno.test("property tests have a fixed seed, except in the full suite", async () => {
+  using sample = new Sample(`\nimport fc from "fast-check";
+    Deno.test("a", () => fc.assert(fc.property(fc.nat(), () => false)));`);
+  assert.match((await sample.run()).text, /seed: 1,/);
+  assert.match((await sample.run([], { THOROUGH: "1" })).text, /seed: (?!1,)/);
+});
+
 Deno.test("a process that reports no failure and no test counts as failed", () => {
   const ends = [
     ["running 3 tests\n", false],

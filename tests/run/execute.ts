@@ -1,6 +1,8 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { portsVariable } from "../../lab/sandbox.ts";
+import { thorough } from "../live/support/thorough.ts";
 import { readResult, type Result } from "./result.ts";
 import { exclusive, type Job, rootless } from "./suite.ts";
 
@@ -70,9 +72,16 @@ async function commandOf(job: Job, temporary: string, flags: readonly string[]):
     ...[Deno.execPath(), "test", "--quiet", "--no-prompt", ...flags],
     // tests/static_test.ts checks the types of all files at once.
     ...["--no-check", "--sanitize-ops", "--sanitize-resources"],
+    ...!thorough && paths.some(usesFastCheck) ? [`--preload=${root}tests/run/fixed_seed.ts`] : [],
     // Pure files get no permission, so that any use of the disk or the network fails.
     ...part === "pure" ? [combine(paths, temporary)] : ["-A", ...paths],
   ];
+}
+
+/** Other jobs skip the preload, which takes time for each file. */
+function usesFastCheck(path: string): boolean {
+  const file = resolve(root, path);
+  return existsSync(file) && /^import .* from "fast-check"/m.test(Deno.readTextFileSync(file));
 }
 
 /** Pure files can share one isolate, which loads each module once instead of once per file. */
