@@ -68,7 +68,7 @@ export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDis
     this.nodes = Array.from({ length: options.size ?? defaultSize }, () => this.#newNode());
   }
 
-  /** Starts the servers and agents, bootstraps the cluster and waits until it is healthy. */
+  /** Starts the servers and agents, and waits for a healthy cluster with the writers' tables. */
   async start(): Promise<void> {
     const { report = () => {}, mysqld } = this.#options;
     const [first, ...others] = this.nodes;
@@ -86,6 +86,10 @@ export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDis
     report(`${primary.id} is the primary and writable (MySQL at ${primary.mysql})`);
     await primary.sql(...workloadSchema(this.account));
     await this.waitHealthy();
+    const executed = await primary.executed();
+    for (const node of this.nodes) {
+      if (!await node.catchUp(executed)) throw new Deno.errors.TimedOut(await this.describe());
+    }
   }
 
   async startServers(

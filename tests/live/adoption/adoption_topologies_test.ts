@@ -64,7 +64,7 @@ Deno.test("empty hosts are rebuilt if the binary logs lack some of the live serv
         outputOf(result);
         return rebuilt;
       }
-      assert.match(result.stderrTail, /2 of 3 tables in schema "shop"/);
+      assert.match(result.stderrTail, /1 of 2 tables in schema "shop"/);
       await node.xenonOk(...command.split(" "));
       rebuilt.push(node);
     }

@@ -6,11 +6,9 @@ import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
 
-const statementMs = 5_000;
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
 await testWithHosts(
@@ -64,11 +62,7 @@ await testWithHosts(
     await test.step("the corrected nodes bootstrap a cluster", async () => {
       const result = await add(ids);
       assert.match(result.stdoutTail, /^Bootstrapped cluster /, describeResult(result));
-      await waitFor(
-        async () =>
-          (await Promise.all(cluster.nodes.map((node) => node.isWritable()))).includes(true),
-        "there is no primary",
-      );
+      await cluster.waitForPrimary();
       for (const node of cluster.nodes) assert.deepEqual(await trialAccounts(node), []);
     });
   },
@@ -84,22 +78,13 @@ function refusal(result: ProcessResult): string {
 async function restart(node: NamespaceNode): Promise<void> {
   await node.signalServer("SIGTERM");
   assert.ok(await node.serverGone());
-  await node.startServer();
-  await known(node);
+  await node.waitForStatus(({ mysql }) => mysql.state !== "ALIVE");
+  await node.sandbox.server.start();
+  await node.waitUntilReady();
 }
 
-/** Waits until the agent has polled its server. */
-async function known(node: NamespaceNode): Promise<void> {
-  await waitFor(async () => {
-    const sentence = (await node.status())?.sentence ?? "MySQL is unknown";
-    return sentence.includes("MySQL is") ? null : true;
-  }, () => node.logTail());
-}
-
-async function trialAccounts(node: NamespaceNode): Promise<readonly unknown[]> {
-  await using connection = await node.root();
-  const sql = "SELECT User FROM mysql.user WHERE User LIKE 'xenon%trial%'";
-  return await connection.query(sql, { deadlineMs: statementMs });
+function trialAccounts(node: NamespaceNode): Promise<readonly unknown[]> {
+  return node.sql("SELECT User FROM mysql.user WHERE User LIKE 'xenon%trial%'");
 }
 
 /** The second server listens only on loopback, and the third is a copy of the first. */

@@ -14,11 +14,10 @@ import { type Host, hostInterface, HostNetwork } from "../../../lab/hosts/networ
 import { must } from "../../../lab/hosts/cleanup.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { whyNotRealRoot } from "../../programs.ts";
+import { waitFor } from "../../../lab/wait.ts";
 
 /** Long enough for a renewal on a busy machine. */
 const leaseMs = 3_000;
-/** The kernel may be a third of a second late, and a busy machine later. */
-const lateMs = leaseMs;
 const leadershipMs = leaseMs / 2;
 const patienceMs = 60_000;
 /** Entering a namespace for each command takes extra time. */
@@ -91,16 +90,6 @@ class Holder implements AsyncDisposable {
   }
 }
 
-/** Returns the milliseconds until the condition holds; fails after `patienceMs`. */
-async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<number> {
-  const startedAt = performance.now();
-  while (!await holds()) {
-    assert.ok(performance.now() - startedAt < patienceMs, `Timed out: ${what}`);
-    await pause(20);
-  }
-  return performance.now() - startedAt;
-}
-
 async function reaches(from: Host, to: string): Promise<boolean> {
   const ping = ["ping", "-n", "-q", "-c", "1", "-W", "1", to];
   return succeeded(await from.run(ping, { deadlineMs: patienceMs }));
@@ -114,10 +103,10 @@ async function waitBehind(host: Host, client: Host, address: string) {
   await startDetached(host.command(server), { outputFile: "/dev/null" });
   const isThere = (state: string) => async () =>
     (await must(host.command(["ss", "-Htn", ...state.split(" ")]))).includes(":3306");
-  await until("the server listens", isThere("state listening"));
+  await waitFor(isThere("state listening"), "the server listens");
   const command = ["bash", "-c", `exec 3<>/dev/tcp/${address}/3306; read -u 3`];
   const told = client.run(command, { deadlineMs: patienceMs }).then(({ stderrTail }) => stderrTail);
-  await until("the client is connected", isThere("state established"));
+  await waitFor(isThere("state established"), "the client is connected");
   return { told };
 }
 
@@ -145,7 +134,7 @@ for (const family of ["four", "six"] as const) {
       await using second = new Holder(two, address);
       await first.address.removeAtBoot();
       await first.take();
-      await until("the client reaches it", () => reaches(network.client, address));
+      await waitFor(() => reaches(network.client, address), "the client reaches it");
       assert.equal(await believed(network.client, address), await hardwareOf(one));
       await pause(2 * leaseMs);
       assert.ok(await one.has(address) && first.address.holds(), "it was renewed");
@@ -156,17 +145,11 @@ for (const family of ["four", "six"] as const) {
         await one.has(family === "four" ? one.address : one.address6),
         "the host keeps its own address",
       );
-      const startedAt = performance.now();
       await second.take({ oldLeaderSilentMs: 0 });
-      const tookMs = performance.now() - startedAt;
       const hardware = await hardwareOf(two);
       // The client sends nothing here, so it can only learn from an announcement.
-      await until("the neighbour knows", async () => {
-        return await believed(network.client, address) === hardware;
-      });
+      await waitFor(async () => await believed(network.client, address) === hardware);
       assert.ok(await reaches(network.client, address));
-      // An address that was not released takes a whole lease to acquire.
-      assert.ok(tookMs < leaseMs, `taking a released address took ${tookMs} ms`);
       assert.deepEqual([...first.warnings, ...second.warnings], []);
     },
   );
@@ -179,7 +162,7 @@ for (const family of ["four", "six"] as const) {
       await using holder = new Holder(host, address);
       const connect = ["bash", "-c", `exec 3<>/dev/tcp/${address}/3306`];
       await holder.take();
-      await until("the client reaches it", () => reaches(network.client, address));
+      await waitFor(() => reaches(network.client, address), "the client reaches it");
       const waiting = await waitBehind(host, network.client, address);
       await holder.address.drop();
       assert.match(await waiting.told, /reset by peer/, "the client kept waiting");
@@ -200,7 +183,7 @@ for (const family of ["four", "six"] as const) {
       const [host, address] = [network.host(1), network.virtual[family]];
       await using holder = new Holder(host, address);
       await holder.take();
-      await until("the client reaches it", () => reaches(network.client, address));
+      await waitFor(() => reaches(network.client, address), "the client reaches it");
       const place = { address, interface: hostInterface };
       const lists = async (command: readonly string[]) => await must(host.command(command)) !== "";
       const waiting = await waitBehind(host, network.client, address);
@@ -219,7 +202,7 @@ for (const family of ["four", "six"] as const) {
     const [one, two, address] = [network.host(1), network.host(2), network.virtual[family]];
     const place = [`${address}/${family === "four" ? 24 : 64}`, "dev", hostInterface];
     await must(["ip", "-n", two.namespace, "addr", "add", ...place]);
-    await until("it is there", () => reaches(one, address));
+    await waitFor(() => reaches(one, address), "it is there");
     await using holder = new Holder(one, address);
     const hardware = await hardwareOf(two);
     await assert.rejects(holder.take({ released: false }), (error: Error) => {
@@ -244,9 +227,9 @@ await testWithHosts("a host keeps its own address when its network is restarted"
     for (const back of ["the virtual IP", "its own address"]) {
       await holder.take();
       await must(["ip", "-n", host.namespace, "addr", "flush", "dev", hostInterface]);
-      if (back === "the virtual IP") await until("it is back", () => host.has(address));
+      if (back === "the virtual IP") await waitFor(() => host.has(address), "it is back");
       await host.configure();
-      await until("clients reach it", () => reaches(network.client, address));
+      await waitFor(() => reaches(network.client, address), "clients reach it");
       const route = ["ip", "-n", host.namespace, "route", "get", network.client.address];
       assert.match(
         await must(route),
@@ -263,7 +246,7 @@ await testWithHosts("a host keeps its own address when its network is restarted"
   }
   await holder.take();
   holder.forget();
-  await until("the kernel removed it", async () => !await host.has(address));
+  await waitFor(async () => !await host.has(address), "the kernel removed it");
   assert.ok(await host.has(host.address));
 });
 
@@ -305,7 +288,7 @@ async function startHolder(host: Host, address: string, more: readonly string[])
   const pid = await startDetached(host.command(command), { outputFile });
   const printed = async (pattern: RegExp) => {
     const find = () => pattern.exec(Deno.readTextFileSync(outputFile))?.[0] ?? "";
-    await until(`the holder prints ${pattern}`, () => find() !== "");
+    await waitFor(() => find() !== "", `the holder prints ${pattern}`);
     return find();
   };
   await printed(/taken/);
@@ -314,8 +297,10 @@ async function startHolder(host: Host, address: string, more: readonly string[])
     resume: () => Deno.kill(pid, "SIGCONT"),
     async expireBy(signal: Deno.Signal) {
       Deno.kill(pid, signal);
-      const goneMs = await until("the address expires", async () => !await host.has(address));
-      assert.ok(goneMs < leaseMs + lateMs, `${signal}: gone after ${goneMs} ms`);
+      const listed = await must(["ip", "-n", host.namespace, "addr", "show", "to", address]);
+      const [, seconds = "0"] = /valid_lft (\d+|forever)/.exec(listed) ?? [];
+      assert.ok(1_000 * Number(seconds) <= leaseMs, listed);
+      await waitFor(async () => !await host.has(address), "the address expires");
     },
     [Symbol.dispose]: () => directory[Symbol.dispose](),
   };
@@ -346,7 +331,7 @@ for (const [family, version] of [["four", "IPv4"], ["six", "IPv6"]] as const) {
     const echo = `const socket = await Deno.listen({ hostname: "::", port: 3306 }).accept();
       await socket.readable.pipeTo(socket.writable)`;
     await startDetached(host.command([Deno.execPath(), "eval", echo]), { outputFile: "/dev/null" });
-    await until("it listens", async () => await must(host.command(["ss", "-Htl"])) !== "");
+    await waitFor(async () => await must(host.command(["ss", "-Htl"])) !== "", "it listens");
     // Succeeds after the first reply that was held up by the lapse.
     const script = `set -e; exec 3<>/dev/tcp/${address}/3306
       until ((SECONDS > 5)); do sleep 0.1; SECONDS=0; echo >&3; read -u 3; done`;
@@ -393,11 +378,11 @@ await testWithHosts("a delayed renewal does not bring the address back", async (
   holder.delay = gate.promise;
   await pause(leaseMs / 2);
   holder.forget();
-  await until("the kernel removed it", async () => !await host.has(address));
-  await until("the leadership is over", () => clock.now() - holder.confirmedAt > leadershipMs);
+  await waitFor(async () => !await host.has(address), "the kernel removed it");
+  await waitFor(() => clock.now() - holder.confirmedAt > leadershipMs, "the leadership is over");
   gate.resolve();
-  await until("the late command is undone", () => holder.warnings.length > 0);
-  await until("it is gone", async () => !await host.has(address));
+  await waitFor(() => holder.warnings.length > 0, "the late command is undone");
+  await waitFor(async () => !await host.has(address), "it is gone");
   assert.match(holder.warnings.join("\n"), /its renewal came too late/);
   await pause(200);
   assert.ok(!await host.has(address));

@@ -3,12 +3,11 @@
 import assert from "node:assert/strict";
 import { completionScripts, type Shell } from "../../../cmd/completion/scripts.ts";
 import { type Agents, main, withAgents } from "../../fakes/agents.ts";
-import { pause } from "../../../lib/real_clock.ts";
 import { skippable, whyMissing } from "../../programs.ts";
+import { waitFor } from "../../../lab/wait.ts";
 
 /** Each TAB starts xenon from source, possibly on a busy machine. */
 const tabMsMax = 60_000;
-const pollMs = 20;
 
 /** How each shell starts without user settings, and loads the script. */
 const starts: Readonly<Record<Shell, string>> = {
@@ -136,13 +135,10 @@ async function openTerminal(child: Deno.ChildProcess, load: string): Promise<Ter
     keyboard.releaseLock();
   }
   async function shows(text: string): Promise<void> {
-    const endsAt = performance.now() + tabMsMax;
-    while (!visible(screen.slice(looked)).includes(text)) {
-      if (performance.now() > endsAt) {
-        assert.fail(`Never saw ${JSON.stringify(text)} in ${JSON.stringify(screen.slice(looked))}`);
-      }
-      await pause(pollMs);
-    }
+    await waitFor(
+      () => visible(screen.slice(looked)).includes(text),
+      () => `Never saw ${JSON.stringify(text)} in ${JSON.stringify(screen.slice(looked))}`,
+    );
   }
   // The marker is split so that it appears only in the output, not in the echo.
   await press(`${load}; echo lo''aded\n`);

@@ -1,20 +1,18 @@
 /** The server and account commands of the real program, on a real cluster. */
 import assert from "node:assert/strict";
-import { program } from "../../../lab/checkout.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
-import { describeResult, type ProcessResult, run } from "../../../lib/process.ts";
+import { describeResult, type ProcessResult } from "../../../lib/process.ts";
 
-const commandMs = 90_000;
 const quick = { deadlineMs: 10_000 } as const;
 const passwords = ["geheim 'eins'", "geheim \\zwei", "geheim drei", "geheim vier"] as const;
 
 Deno.test("an operator manages the servers and accounts of a real cluster", async (test) => {
-  await using cluster = await openLab();
+  await using cluster = await startPurgingCluster();
   await accounts(test, cluster);
   await settings(test, cluster);
   await reload(test, cluster);
@@ -26,7 +24,7 @@ Deno.test("an operator manages the servers and accounts of a real cluster", asyn
   await nobodyLeads(test, cluster);
 });
 
-function openLab(): Promise<Cluster> {
+function startPurgingCluster(): Promise<Cluster> {
   const purge = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
   const edit = (config: string) => config.replace(/purge-binlog-.*/, purge);
   return startCluster({ edit });
@@ -143,7 +141,7 @@ async function reload(test: Deno.TestContext, cluster: Cluster): Promise<void> {
     await edit('slave-sysvars = "long_query_time=0.25"\nno-such-key = 1\n');
     node.signalAgent("SIGHUP");
     const refused = /no-such-key: Unknown key.*keeps the previous settings/s;
-    await waitFor(async () => refused.test(await logOf(node)));
+    await waitFor(() => refused.test(node.log()));
     assert.match(failureOf(await xenon(leader, ["config", "reload"])), /no-such-key: Unknown key/);
 
     await edit('slave-sysvars = "long_query_time=0.25"\n', 'level = "DEBUG"\n');
@@ -158,16 +156,12 @@ async function reload(test: Deno.TestContext, cluster: Cluster): Promise<void> {
       const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
       return Number(row?.t) === 0.25;
     }, "the follower's variable is set");
-    assert.match(await logOf(leader), /"level":"DEBUG"/);
+    assert.match(leader.log(), /"level":"DEBUG"/);
     for (const [path, text] of files) await Deno.writeTextFile(path, text);
     leader.signalAgent("SIGHUP");
     node.signalAgent("SIGHUP");
     assert.equal((await cluster.waitForPrimary()).id, leader.id);
   });
-}
-
-function logOf({ logPath }: ClusterNode): Promise<string> {
-  return Deno.readTextFile(logPath);
 }
 
 async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> {
@@ -189,7 +183,7 @@ async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> 
     assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not restarted after a crash/);
     assert.match(await succeed(node, ["mysql", "kill"]), /start it with "xenon mysql start"/);
     await restartAgent(node);
-    await settled(node, (status) => /; MySQL is down/.test(status.sentence));
+    await node.waitForStatus((status) => /; MySQL is down/.test(status.sentence));
     const status = JSON.parse(await succeed(node, ["mysql", "status"]));
     assert.deepEqual([status.monitor, status.mysqld_running], ["OFF", false]);
     assert.equal(await node.serverProcess(), null);
@@ -227,7 +221,9 @@ async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void
     const log = await Deno.readTextFile(leader.sandbox.errorLog);
     assert.doesNotMatch(log, /Forced shutdown/, "no client saw a commit that the replicas lack");
     await restartAgent(leader);
-    await settled(leader, ({ sentence }) => /an operator stopped MySQL: start it/.test(sentence));
+    await leader.waitForStatus(({ sentence }) =>
+      /an operator stopped MySQL: start it/.test(sentence)
+    );
     assert.equal(await leader.serverProcess(), null);
     const held = await cluster.nodes.find((node) => node !== leader)?.status();
     assert.equal(held?.mysqld.monitor, "ON");
@@ -263,7 +259,7 @@ async function binaryLogs(test: Deno.TestContext, cluster: Cluster): Promise<voi
     const leader = await cluster.waitForPrimary();
     await rotate(leader, 4);
     const because = new RegExp(`binary logs are kept: the position of ${away.id} is unknown`);
-    await settled(leader, ({ sentence }) => because.test(sentence));
+    await leader.waitForStatus(({ sentence }) => because.test(sentence));
     const before = await countLogs(leader);
     assert.ok(before >= 6, `there are ${before} binary logs`);
     await succeed(leader, ["raft", "disablepurgebinlog"]);
@@ -281,19 +277,16 @@ async function semiSync(test: Deno.TestContext, cluster: Cluster): Promise<void>
   await test.step("unchecked semi-sync causes a warning, and is repaired once the check is enabled", async () => {
     const leader = await cluster.waitForPrimary();
     await succeed(leader, ["raft", "disablechecksemisync"]);
-    await settled(leader, ({ sentence }) => /disabled the semi-sync check/.test(sentence));
+    await leader.waitForStatus(({ sentence }) => /disabled the semi-sync check/.test(sentence));
     await using connection = await leader.root();
     const { semiSyncSource } = dialectOf(leader.sandbox.version);
     await connection.query(`SET GLOBAL ${semiSyncSource.enabled} = OFF`, quick);
-    await settled(
-      leader,
-      ({ sentence, margin }) =>
-        /WRITES ARE NOT SAFE: semi-sync is OFF/.test(sentence) && /NOT SAFE/.test(margin.sentence),
+    await leader.waitForStatus(({ sentence, margin }) =>
+      /WRITES ARE NOT SAFE: semi-sync is OFF/.test(sentence) && /NOT SAFE/.test(margin.sentence)
     );
     await succeed(leader, ["raft", "enablechecksemisync"]);
-    await settled(
-      leader,
-      ({ sentence, mysql }) => mysql.semiSync.source && !/semi-sync/.test(sentence),
+    await leader.waitForStatus(({ sentence, mysql }) =>
+      mysql.semiSync.source && !/semi-sync/.test(sentence)
     );
   });
 }
@@ -304,7 +297,7 @@ async function emptyCopy(test: Deno.TestContext, cluster: Cluster): Promise<void
     await node.resetDataDirectory();
     const because =
       /the primary has purged binary logs that this server needs \(13114: .*rebuildme/;
-    await settled(node, ({ sentence }) => because.test(sentence));
+    await node.waitForStatus(({ sentence }) => because.test(sentence));
   });
 }
 
@@ -314,23 +307,13 @@ async function nobodyLeads(test: Deno.TestContext, cluster: Cluster): Promise<vo
     const [one, two] = await followersOf(cluster);
     leader.signalAgent("SIGKILL");
     two.signalAgent("SIGKILL");
-    await settled(one, ({ leader }) => leader === "");
+    await one.waitForStatus(({ leader }) => leader === "");
     const refused = await xenon(one, ["mysql", "getuser"]);
     assert.match(failureOf(refused), /Cannot list the accounts: there is no leader/);
     const silent = await xenon(two, ["mysql", "createuser", "x", "%", "-", "NO"], "geheim");
     assert.match(failureOf(silent), /Cannot reach the agent at "127\.0\.0\.1:\d+"/);
     assert.doesNotMatch(describeResult(silent), /geheim/);
   });
-}
-
-type Status = NonNullable<Awaited<ReturnType<ClusterNode["status"]>>>;
-
-async function settled(node: ClusterNode, holds: (status: Status) => boolean): Promise<void> {
-  let last: Status | null = null;
-  await waitFor(async () => {
-    last = await node.status();
-    return last !== null && holds(last);
-  }, () => `${node.name} says: ${JSON.stringify(last)}`);
 }
 
 async function followersOf(cluster: Cluster): Promise<readonly [ClusterNode, ClusterNode]> {
@@ -341,10 +324,9 @@ async function followersOf(cluster: Cluster): Promise<readonly [ClusterNode, Clu
 }
 
 async function restartAgent(node: ClusterNode): Promise<void> {
-  node.signalAgent("SIGKILL");
-  await waitFor(() => node.agentAlive ? null : true);
+  await node.stopAgent("SIGKILL");
   await node.startAgent();
-  await settled(node, () => true);
+  await node.waitForAgent();
 }
 
 function xenon(
@@ -352,8 +334,7 @@ function xenon(
   words: readonly string[],
   stdin?: string,
 ): Promise<ProcessResult> {
-  const command = [...program, "--config", node.configPath, ...words];
-  return run(command, { deadlineMs: commandMs, ...(stdin === undefined ? {} : { stdin }) });
+  return node.xenon(words, stdin === undefined ? {} : { stdin });
 }
 
 async function succeed(

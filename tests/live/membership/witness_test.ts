@@ -30,6 +30,7 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
   assert.match(replaced, new RegExp(`${witness.id} is no longer the witness, and leaves`));
   await second.waitForStatus((status) => status.quorum.n === 3 && status.witness === other.id);
   await workload.waitForWrites();
+  await cluster.waitHealthy();
   await cluster.assertNothingLost();
 
   await settingForAll([leader, second, other]);

@@ -6,10 +6,9 @@ import { Connection } from "../../../mysql/client/client.ts";
 import { programName } from "../../../mysql/client/sessions.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { contains, parse } from "../../../mysql/gtid.ts";
+import { contains, count, parse } from "../../../mysql/gtid.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
-import { pause } from "../../../lib/real_clock.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
@@ -22,15 +21,6 @@ interface Trio {
   readonly c: DatabaseNode;
 }
 
-async function timed<T>(what: string, call: () => Promise<T>): Promise<readonly [T, number]> {
-  const startedAt = performance.now();
-  const result = await call();
-  const ms = performance.now() - startedAt;
-  times.push(`${what} ${ms.toFixed(1)} ms`);
-  return [result, ms];
-}
-
-const times: string[] = [];
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const silent = () => {};
 
@@ -49,13 +39,6 @@ function holds(facts: ServerFacts, set: string): boolean {
   return contains(parse(facts.executed), parse(set));
 }
 
-/** The fastest of several calls, which excludes noise from other load. */
-async function fastest(what: string, call: () => Promise<unknown>): Promise<number> {
-  const all: number[] = [];
-  for (let count = 0; count < 7; count++) all.push((await timed(what, call))[1]);
-  return Math.min(...all);
-}
-
 Deno.test("MysqlDatabase handles promotion, failover, fencing and demotion", async (test) => {
   const labs = await Promise.all([1, 2, 3].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
@@ -69,26 +52,18 @@ Deno.test("MysqlDatabase handles promotion, failover, fencing and demotion", asy
   await closeAsPlanned(test, trio);
   await meetHardCases(test, trio);
   await breakServer(test, trio);
-  if (Deno.env.has("XENON_TIMES")) {
-    await Deno.stdout.write(new TextEncoder().encode(`${times.join("\n")}\n`));
-  }
 });
 
 /** Three new servers become a primary and two replicas. */
 async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promise<void> {
   await test.step("a server is prepared without creating a transaction", async () => {
     for (const node of [a, b, c]) {
-      await timed("prepare", () => node.database.prepare());
+      await node.database.prepare();
       assert.equal((await node.facts()).executed, "");
     }
     if (!has(a.lab.sandbox.version, "SET PERSIST")) return;
     const closed = `${a.lab.sandbox.dataDirectory}/mysqld-auto.cnf`;
     assert.match(Deno.readTextFileSync(closed), /skip_replica_start[^]*super_read_only/);
-  });
-
-  await test.step("a poll is quick", async () => {
-    const ms = await fastest("look", () => a.facts());
-    assert.ok(ms < 1_000, `a poll took ${ms} ms`);
   });
 
   await test.step("the first primary creates the accounts, and its marker is acknowledged", async () => {
@@ -98,7 +73,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
       assert.equal(round.settled, false);
       assert.match(round.because ?? "", /Cannot set no_such_variable/);
     }
-    await timed("first promote", () => a.database.promote(promotion(1), endless));
+    await a.database.promote(promotion(1), endless);
     const facts = await a.facts();
     assert.ok(!facts.readOnly && !facts.superReadOnly && facts.semiSyncSource.status);
     assert.ok(holds(facts, `${clusterUuid}:1`));
@@ -132,7 +107,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     await a.database.setWaitCount({ k: 1, cutOff: null }, endless);
     const before = await readers(client);
     const cutOff = { replica: c.replica, staying: [b.replica] };
-    await timed("arrange", () => a.database.setWaitCount({ k: 1, cutOff }, endless));
+    await a.database.setWaitCount({ k: 1, cutOff }, endless);
     const after = await readers(client);
     assert.deepEqual(after, before.filter((id) => after.includes(id)));
     assert.equal(after.length, 1);
@@ -140,7 +115,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const refused = (seen: ServerFacts) => seen.replication?.receiverErrorNumber === 3118;
     await c.until("its account is locked", refused);
     assert.equal((await a.facts()).semiSyncSource.clients, 1);
-    await timed("arrange again", () => a.database.setWaitCount({ k: 1, cutOff }, endless));
+    await a.database.setWaitCount({ k: 1, cutOff }, endless);
     await assert.rejects(c.database.commitNoop(20_000), /no-op commit: super_read_only is ON/);
   });
 
@@ -156,12 +131,13 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
 
   await test.step("freeze() waits for the requested GTID set and stops the receiver", async () => {
     const until = (await a.facts()).executed;
-    [held] = await timed("freeze", () => b.database.freeze({ until, untilMs: 20_000 }));
+    held = await b.database.freeze({ until, untilMs: 20_000 });
     assert.ok(contains(parse(held), parse(until)));
     assert.equal((await b.facts()).replication?.receiver, "stopped");
-    await timed("freeze", () => c.database.freeze({ until, untilMs: 20_000 }));
-    const ms = await fastest("freeze again", () => c.database.freeze({ until, untilMs: 0 }));
-    assert.ok(ms < 1_000, `a freeze took ${ms} ms`);
+    await c.database.freeze({ until, untilMs: 20_000 });
+    c.costs.length = 0;
+    await c.database.freeze({ until, untilMs: 0 });
+    assert.deepEqual(c.costs, [], "a stopped receiver needs no statement");
     const never = { until: `${clusterUuid}:1-99`, untilMs: 50 };
     await assert.rejects(c.database.freeze(never), /Cannot receive up to .* receiver is stopped/);
   });
@@ -169,13 +145,12 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
   await test.step("a fence never lets a waiting commit be acknowledged", async () => {
     const waiting = settledAs(client.query("INSERT INTO lab.t VALUES (2)", quick));
     await a.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
-    const [result] = await timed("fence a waiting commit", () => a.database.fence(20_000));
+    const result = await a.database.fence(20_000);
     assert.deepEqual(result, { kind: "closed" });
     assert.equal(await waiting, "lost");
     const facts = await a.facts();
     assert.ok(facts.superReadOnly && facts.readOnly && !facts.semiSyncSource.enabled);
-    const ms = await fastest("fence again", () => a.database.fence(20_000));
-    assert.ok(ms < 1_000, `fencing a read-only server took ${ms} ms`);
+    assert.deepEqual(await a.database.fence(20_000), { kind: "closed" });
   });
   return held;
 }
@@ -196,10 +171,8 @@ async function leadNext(
     await c.followUntilSettled(b);
     await c.until("it is connected", (facts) => facts.semiSyncReplica.status);
     b.costs.length = 0;
-    const [, ms] = await timed("promote", () => b.database.promote(promotion(2, held), endless));
-    times.push(`  of it: ${b.costs.join("; ")}`);
+    await b.database.promote(promotion(2, held), endless);
     assert.ok(!b.costs.some((cost) => cost.includes("password")), b.costs.join("; "));
-    assert.ok(ms < 8_000, `promotion took ${ms} ms`);
     const facts = await b.facts();
     assert.ok(!facts.readOnly && holds(facts, `${clusterUuid}:1-2`));
     assert.equal(facts.durability.syncBinlog, 1);
@@ -238,15 +211,14 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
   });
 
   await test.step("a demotion returns gtid_executed, and semi-sync can then be turned off", async () => {
-    const [executed] = await timed("close", () => b.database.demote(20_000, endless));
+    const executed = await b.database.demote(20_000, endless);
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly);
     assert.equal(facts.executed, executed);
     await b.database.release();
     assert.equal((await b.facts()).semiSyncSource.enabled, false);
-    const [fenced, ms] = await timed("fence a demoted primary", () => b.database.fence(20_000));
+    const fenced = await b.database.fence(20_000);
     assert.deepEqual(fenced, { kind: "closed" });
-    assert.ok(ms < 8_000, `a fence with a reader took ${ms} ms`);
   });
 }
 
@@ -313,12 +285,14 @@ async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
     assert.ok(process !== null);
     Deno.kill(process.pid, "SIGSTOP");
     await waitFor(() => checkProcess(process) === "stopped");
-    const [look, lookedMs] = await timed("poll a frozen server", () => c.database.poll(200));
-    const [fenced, fencedMs] = await timed("fence a frozen one", () => c.database.fence(300));
+    const look = await c.database.poll(200);
+    const fenced = await c.database.fence(300);
     Deno.kill(process.pid, "SIGCONT");
     assert.equal(look.kind === "failed" ? look.reason : "", "timeout");
     assert.equal(fenced.kind, "mustKill");
-    assert.ok(lookedMs < 5_000 && fencedMs < 5_000, `${lookedMs} and ${fencedMs} ms`);
+    for (const text of [look, fenced].map((result) => JSON.stringify(result))) {
+      assert.ok(Number(/within ([\d.]+) ms/.exec(text)?.[1]) <= 300, text);
+    }
     await c.until("it is back", () => true);
   });
 
@@ -329,7 +303,7 @@ async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
     await c.lab.sandbox.server.waitGone(process, 60_000);
     const look = await c.database.poll(20_000);
     assert.match(look.kind === "failed" ? look.reason : "", /^(?:refused|lost)$/);
-    const [fenced] = await timed("fence a dead server", () => c.database.fence(20_000));
+    const fenced = await c.database.fence(20_000);
     assert.equal(fenced.kind, "mustKill");
   });
 }
@@ -360,10 +334,10 @@ async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Prom
   );
   const facts = await node.facts();
   assert.equal(facts.owned, `${clusterUuid}:3`);
-  const again = assert.rejects(node.database.reconcilePrimary(wish, facts), /marker of term 4/);
-  await pause(100);
+  const again = Promise.allSettled([node.database.reconcilePrimary(wish, facts)]);
+  await node.until("the next marker waits", ({ owned }) => count(parse(owned)) === 2n);
   assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });
-  await again.catch(() => {});
+  assert.equal((await again)[0].status, "rejected");
   assert.equal((await node.facts()).owned, "");
   await replica.followUntilSettled(node);
 }

@@ -10,12 +10,14 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { openOfflineBinlog } from "../../../agent/rewind/offline_binlog.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
-import { formatLine, parse } from "../../../mysql/gtid.ts";
+import { count, formatLine, ofSource, parse } from "../../../mysql/gtid.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import { LabServer } from "../support/lab.ts";
 import { thoroughStep } from "../support/thorough.ts";
+import { assertSameData } from "../../../lab/safety.ts";
+import { ownedOf } from "../../../mysql/facts/decode.ts";
 
 const patienceMs = 60_000;
 const statementMs = 10_000;
@@ -223,6 +225,7 @@ async function waitingCommits(
   statements: readonly string[],
 ): Promise<AsyncDisposable & { readonly told: () => number }> {
   await using root = await node.root();
+  const uuid = await uuidOf(node);
   let told = 0;
   const sessions = await Promise.all(statements.map(() => node.root()));
   await root.query("SET sql_log_bin = 0", quick);
@@ -238,9 +241,12 @@ async function waitingCommits(
   }
   await waitFor(async () => {
     const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", quick);
-    const owned = String(row?.["owned"] ?? "").match(/#/g) ?? [];
-    return owned.length >= statements.length;
+    const owned = parse(ownedOf(String(row?.["owned"])));
+    // The agent's no-op commits wait too, under another UUID.
+    return count(ofSource(owned, uuid)) >= statements.length;
   }, "all commits are waiting");
+  // A commit gets its GTID before it is written. This statement waits for that write.
+  await root.query("SHOW BINARY LOGS", quick);
   return {
     told: () => told,
     async [Symbol.asyncDispose]() {
@@ -292,25 +298,15 @@ async function readBinaryLog(path: string): Promise<string> {
   return result.stdoutTail;
 }
 
-/** Every server holds the same transactions and the same rows. */
+/** Every server has the same rows, in intact tables. */
 async function sameEverywhere(cluster: Cluster): Promise<void> {
-  const leader = await cluster.waitHealthy();
-  await using root = await leader.root();
-  const [row] = await root.query("SELECT @@GLOBAL.gtid_executed AS executed", quick);
-  const seen = await Promise.all(cluster.nodes.map(async (node) => {
-    await using there = await node.root();
-    await there.query("SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 30)", {
-      deadlineMs: patienceMs,
-      values: [String(row?.["executed"])],
-    });
-    const names = ["plain", "wide", "altered", "dropped", "emptied"].map((name) => `shop.${name}`);
-    const sums = await there.query(`CHECKSUM TABLE ${names.join(", ")}`, quick);
-    const checks = await there.query(`CHECK TABLE ${names.join(", ")}`, quick);
-    const made = await there.query("SHOW TABLES IN shop", quick);
+  await cluster.waitHealthy();
+  await assertSameData(cluster.nodes);
+  const names = ["plain", "wide", "altered", "dropped", "emptied"].map((name) => `shop.${name}`);
+  for (const node of cluster.nodes) {
+    const checks = await node.sql(`CHECK TABLE ${names.join(", ")}`);
     assert.deepEqual(new Set(checks.map((check) => check["Msg_text"])), new Set(["OK"]));
-    return JSON.stringify([sums, made]);
-  }));
-  assert.equal(new Set(seen).size, 1, seen.join("\n"));
+  }
 }
 
 Deno.test("the end of a binary log is parsed as its server reports it", async () => {

@@ -88,14 +88,9 @@ async function crashWithReadersAhead(
 ): Promise<void> {
   await using root = await primary.root();
   await root.query("SET sql_log_bin = 0", quick);
-  for (
-    const { user } of await root.query(
-      "SELECT user AS user FROM mysql.user WHERE user LIKE 'repl%'",
-      quick,
-    )
-  ) {
-    await root.query(`ALTER USER '${user}'@'%' ACCOUNT LOCK`, quick);
-  }
+  const users = await primary.sql("SELECT user AS user FROM mysql.user WHERE user LIKE 'repl%'");
+  const accounts = users.map(({ user }) => `'${user}'@'%'`).join(", ");
+  await root.query(`ALTER USER ${accounts} ACCOUNT LOCK`, quick);
   primary.signalAgent("SIGKILL");
   const members = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER LIKE 'repl%'";
   for (const { id } of await root.query(members, quick)) {
@@ -107,7 +102,9 @@ async function crashWithReadersAhead(
   await waitFor(received);
   await primary.kill();
   await waiting;
-  await cluster.waitForPrimary({ except: primary });
+  const next = await cluster.waitForPrimary({ except: primary });
+  // The cluster is not healthy while the accounts are locked on the former primary.
+  await next.sql(`ALTER USER ${accounts} ACCOUNT UNLOCK`);
   await primary.startAgent();
   await cluster.waitHealthy();
 }
