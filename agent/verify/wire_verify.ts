@@ -1,7 +1,7 @@
 /** The request, checkpoint and result of a verification, and the `verify.*` methods. */
 import * as v from "valibot";
 import { differenceKinds } from "../../mysql/verify/compare_table.ts";
-import { lockKinds, rangesMax } from "../../mysql/verify/compared_server.ts";
+import { lockKinds, snapshotRangesMax } from "../../mysql/verify/compared_server.ts";
 
 const text = v.string();
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
@@ -40,7 +40,7 @@ export const operations = {
   split: operation({ table, range, rows: between(1, 2 ** 48) }, v.nullable(list(range))),
   snapshot: operation({ after: text, waitMs: between(1, lagMsMax) }, v.nullable(position)),
   checksums: operation(
-    { table, ranges: v.pipe(v.array(range), v.maxLength(rangesMax)) },
+    { table, ranges: v.pipe(v.array(range), v.maxLength(snapshotRangesMax)) },
     v.nullable(list(v.object({ rows: count, sum: text }))),
   ),
   lock: operation({ table, range, kind: v.picklist(lockKinds) }, v.nullable(v.boolean())),
@@ -137,6 +137,8 @@ export const suspicionSchema = v.object({
   /** It still replicates with one of them. */
   skipping: v.boolean(),
   differs: v.boolean(),
+  /** The suspect member from which it was rebuilt. */
+  donor: v.exactOptional(text),
 });
 
 export const recordParams = v.object({

@@ -26,9 +26,9 @@ const stringType = /^(var)?(char|binary)\b/;
  * Duplicate rows would cancel each other in an XOR. CRC32 is linear, so values that are swapped
  * between rows could cancel too; the second CRC32, of the first one's digits, prevents that.
  */
-export function checksumQuery(table: Table, range: KeyRange): string {
+export function checksumQuery(table: Table, range: KeyRange, part = 0): string {
   const row = `CONCAT_WS(',', ${table.columns.map(columnValue).join(", ") || "''"})`;
-  return `SELECT COUNT(*) AS count, IFNULL(SUM(CRC32(CRC32(${row}))), 0) AS sum ` +
+  return `SELECT ${part} AS part, COUNT(*) AS count, IFNULL(SUM(CRC32(CRC32(${row}))), 0) AS sum ` +
     fromRange(table, range);
 }
 

@@ -15,6 +15,7 @@ import {
   type GtidPosition,
   type LockKind,
   rangesMax,
+  snapshotRangesMax,
   type TableSummary,
   type TableVersion,
 } from "./compared_server.ts";
@@ -70,7 +71,7 @@ const narrowMax = 100;
 /** Also the most rows that are locked individually. */
 const wideRows = 10_000;
 /** A range that grows while it is divided must not be divided forever. */
-const depthMax = 12;
+const depthMax = 16;
 /** How long writes may wait for the replicas to catch up. */
 const lockedWaitMs = 500;
 const attemptsMax = 5;
@@ -189,6 +190,17 @@ interface Reading {
   readonly conclusive: boolean;
 }
 
+interface Unequal extends Reading {
+  /** How many readings led to this one. */
+  readonly depth: number;
+  /** The same range was unequal in the previous reading. */
+  readonly repeated: boolean;
+}
+
+function differs({ unequal }: Reading, replica: Replica): boolean {
+  return unequal.some(({ id }) => id === replica.id);
+}
+
 class RowComparison {
   readonly #comparison: Comparison;
   readonly #table: TableVersion;
@@ -214,27 +226,73 @@ class RowComparison {
     };
   }
 
+  /** Decides on the unequal ranges in key order. Steps that affect no writer come first. */
   async #resolveAll(readings: readonly Reading[], depth: number): Promise<Difference[]> {
+    const queue: Unequal[] = readings.filter(({ unequal }) => unequal.length > 0)
+      .map((reading) => ({ ...reading, depth, repeated: false }));
     const differences: Difference[] = [];
-    for (const reading of readings) {
-      if (reading.unequal.length > 0) differences.push(...await this.#resolve(reading, depth));
+    for (let next = queue[0]; next !== undefined; next = queue[0]) {
+      if (this.#needsReading(next)) {
+        queue.unshift(...await this.#readAgain(queue.splice(0, rangesMax)));
+      } else {
+        differences.push(...await this.#resolve(next));
+        queue.shift();
+      }
     }
     return differences;
   }
 
-  /** Decides on an unequal range, trying the steps in the order of their effect on writers. */
-  async #resolve(first: Reading, depth: number): Promise<Difference[]> {
-    let reading = first;
-    const undecided = () => !reading.conclusive && reading.unequal.length > 0;
-    const small = first.primaryRows <= (this.#differingRanges < narrowMax ? narrowRows : wideRows);
-    const rowLocks = this.#transactional && first.primaryRows <= wideRows;
-    if (small && undecided()) [reading = first] = await this.#read([first.range], first.unequal);
-    if (small && rowLocks && undecided()) reading = await this.#readLocked(reading, "rowsNoWait");
-    if ((!small || undecided()) && depth < depthMax) {
-      const parts = await this.#divide(reading);
-      if (parts.length > 1) {
-        return await this.#resolveAll(await this.#read(parts, reading.unequal), depth + 1);
+  #isSmall({ primaryRows }: Reading): boolean {
+    return primaryRows <= (this.#differingRanges < narrowMax ? narrowRows : wideRows);
+  }
+
+  #needsReading(one: Unequal): boolean {
+    return this.#isSmall(one) ? !one.conclusive && !one.repeated : one.depth < depthMax;
+  }
+
+  /**
+   * Reads small ranges again and large ones in parts, and returns those that stay unequal. They
+   * share one snapshot, because each snapshot waits for the replicas.
+   */
+  async #readAgain(batch: readonly Unequal[]): Promise<Unequal[]> {
+    const partsEach = Math.min(rangesMax, Math.floor(snapshotRangesMax / batch.length));
+    const planned: { readonly whole: Unequal; readonly parts: readonly KeyRange[] }[] = [];
+    for (const whole of batch) {
+      if (!this.#needsReading(whole)) planned.push({ whole, parts: [] });
+      else if (this.#isSmall(whole)) planned.push({ whole, parts: [whole.range] });
+      else {
+        const parts = await this.#divide(whole, partsEach);
+        planned.push({ whole: parts.length > 0 ? whole : { ...whole, depth: depthMax }, parts });
       }
+    }
+    const ranges = planned.flatMap(({ parts }) => parts);
+    const replicas = this.#comparison.replicas.filter((one) =>
+      batch.some((of) => differs(of, one))
+    );
+    const readings = ranges.length === 0 ? [] : await this.#read(ranges, replicas);
+    return planned.flatMap(({ whole, parts }) =>
+      parts.length === 0 ? [whole] : readings.splice(0, parts.length).map((reading) => ({
+        ...reading,
+        unequal: reading.unequal.filter((replica) => differs(whole, replica)),
+        depth: whole.depth + 1,
+        repeated: parts.length === 1,
+      }))
+    ).filter(({ unequal }) => unequal.length > 0);
+  }
+
+  /** Locks a range that writes keep unequal, trying the locks in the order of their effect. */
+  async #resolve(first: Unequal): Promise<Difference[]> {
+    let reading: Reading = first;
+    const undecided = () => !reading.conclusive && reading.unequal.length > 0;
+    const rowLocks = this.#transactional && first.primaryRows <= wideRows;
+    if (this.#isSmall(first) && rowLocks && undecided()) {
+      reading = await this.#readLocked(reading, "rowsNoWait");
+    }
+    const parts = undecided() && first.depth < depthMax
+      ? await this.#divide(reading, rangesMax)
+      : [];
+    if (parts.length > 0) {
+      return await this.#resolveAll(await this.#read(parts, reading.unequal), first.depth + 1);
     }
     for (let attempt = 0; attempt < attemptsMax && undecided(); attempt++) {
       // Writes must not be blocked for a replica that lags.
@@ -250,10 +308,11 @@ class RowComparison {
     }));
   }
 
-  /** The last part extends to the end of the range, even if rows were inserted meanwhile. */
-  async #divide({ range, primaryRows }: Reading): Promise<readonly KeyRange[]> {
-    if (primaryRows <= 1) return [range];
-    const parts = await this.#split(range, Math.ceil(primaryRows / rangesMax));
+  /** Empty if it cannot be divided. The last part also takes rows that were inserted meanwhile. */
+  async #divide({ range, primaryRows }: Reading, count: number): Promise<readonly KeyRange[]> {
+    if (primaryRows <= 1) return [];
+    const parts = (await this.#split(range, Math.ceil(primaryRows / count))).slice(0, count);
+    if (parts.length === 1) return [];
     return parts.map((part) => part === parts.at(-1) ? { ...part, through: range.through } : part);
   }
 

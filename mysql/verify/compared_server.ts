@@ -31,8 +31,9 @@ export interface TableVersion extends TableName {
 export const lockKinds = ["rowsNoWait", "rows", "table"] as const;
 export type LockKind = typeof lockKinds[number];
 
-/** The most ranges in one call. */
+/** The most ranges in one split or statement, and in one snapshot. */
 export const rangesMax = 16;
+export const snapshotRangesMax = 64;
 export const tablesPerPage = 2_000;
 
 export interface Operations {

@@ -79,7 +79,9 @@ export class ComparisonSession implements ComparedServer, AsyncDisposable {
     if (!this.#inSnapshot) throw new Error("The comparison's snapshot has ended");
     return await this.#withTable(version, async (table) => {
       const checksums: Checksum[] = [];
-      for (const range of ranges) checksums.push(await this.#reader.checksum(table, range));
+      for (let at = 0; at < ranges.length; at += rangesMax) {
+        checksums.push(...await this.#reader.checksums(table, ranges.slice(at, at + rangesMax)));
+      }
       return checksums;
     });
   }

@@ -28,6 +28,10 @@ export function isTableChanged(error: unknown): boolean {
   return error instanceof DatabaseError && changedErrors.includes(error.errno);
 }
 
+function checksumOf(row: Row): Checksum {
+  return { rows: integer(row, "count"), sum: text(row, "sum") };
+}
+
 export class TableReader {
   #described: { readonly signature: string; readonly table: Table } | null = null;
 
@@ -115,7 +119,13 @@ export class TableReader {
 
   async checksum(table: Table, range: KeyRange): Promise<Checksum> {
     const [row = {}] = await this.scan(table, checksumQuery(table, range));
-    return { rows: integer(row, "count"), sum: text(row, "sum") };
+    return checksumOf(row);
+  }
+
+  /** One statement, because a round trip costs more than a small range. */
+  async checksums(table: Table, ranges: readonly KeyRange[]): Promise<readonly Checksum[]> {
+    const selects = ranges.map((range, part) => checksumQuery(table, range, part));
+    return (await this.scan(table, `${selects.join(" UNION ALL ")} ORDER BY part`)).map(checksumOf);
   }
 
   /** Runs a query with key values. Those are user data, so its error quotes neither it nor MySQL. */
