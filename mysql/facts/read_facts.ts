@@ -8,7 +8,7 @@ import type { Sessions } from "../client/sessions.ts";
 import { applierHasFailed, type ServerFacts } from "./facts.ts";
 import { factQueries, namedSemiSyncQuery, shortPoll } from "./queries.ts";
 import { parse } from "../gtid.ts";
-import { flag, rowsOf, text } from "../sql/rows.ts";
+import { flag, integer, rowsOf, text } from "../sql/rows.ts";
 import { parseVersion } from "../version.ts";
 import { ownedOf, readFacts } from "./decode.ts";
 
@@ -78,9 +78,10 @@ function isUnknownVariable(error: unknown): boolean {
   return error instanceof DatabaseError && error.errno === 1193;
 }
 
-const workerQuery = "SELECT LAST_ERROR_MESSAGE AS message FROM " +
+/** With ORDER BY, MySQL 5.7 returns no row for a stopped worker. */
+const workerQuery = "SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message FROM " +
   "performance_schema.replication_applier_status_by_worker WHERE CHANNEL_NAME = '' AND " +
-  "LAST_ERROR_NUMBER <> 0 ORDER BY LAST_ERROR_NUMBER LIMIT 1";
+  "LAST_ERROR_NUMBER <> 0";
 
 /** The replica status only reports that a worker failed; the worker's row has the cause. */
 async function withWorker(
@@ -89,7 +90,8 @@ async function withWorker(
 ): Promise<ServerFacts> {
   const { replication } = facts;
   if (replication === null || !applierHasFailed(replication)) return facts;
-  const [row] = rowsOf(await query(workerQuery));
+  const [row] = rowsOf(await query(workerQuery))
+    .toSorted((one, other) => integer(one, "number") - integer(other, "number"));
   const workerError = row === undefined ? "" : text(row, "message", "");
   return { ...facts, replication: { ...replication, workerError } };
 }

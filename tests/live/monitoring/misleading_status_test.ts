@@ -106,9 +106,10 @@ async function rowValues(cluster: Cluster): Promise<void> {
   await replica.sql("SET GLOBAL super_read_only = 0", insert, "SET GLOBAL super_read_only = 1")
     .finally(() => replica.signalAgent("SIGCONT"));
   await primary.sql(insert);
-  await replica.waitForStatus(({ troubles }) =>
+  const { troubles } = await replica.waitForStatus(({ troubles }) =>
     troubles.some(({ name }) => name === "applier_stopped")
   );
+  assert.ok(JSON.stringify(troubles).includes(marker), JSON.stringify(troubles));
   const revealing = async (role: string) => {
     const token = (await primary.xenonOk("token", "create", role, "--role", role)).trim();
     const replies = await Array.fromAsync(readEverything(primary, { node: replica, token }));
