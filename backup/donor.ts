@@ -62,7 +62,7 @@ export function chooseDonor(
   const able = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
   const trusted = able.filter(({ seen }) => !seen?.suspect);
   const fit = trusted.length > 0 ? trusted : able;
-  const caveat = trusted.length > 0 ? "" : '; its data is suspect, so run "xenon cluster verify"';
+  const caveat = trusted.length > 0 ? "" : "; its data is suspect, and so is the copy";
   const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);
   if (best !== undefined) {
@@ -98,6 +98,10 @@ export function problemOf(
   }
   const behind = seen.secondsBehind ?? 0;
   return behind > secondsBehindMax ? refuse(`it is ${behind} s behind the primary`) : null;
+}
+
+export function isSuspect(members: readonly DonorCandidate[], id: string): boolean {
+  return members.some((member) => member.id === id && member.seen?.suspect === true);
 }
 
 /** A node without contact to the leader may have diverged without knowing it. */

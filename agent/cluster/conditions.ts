@@ -93,6 +93,9 @@ function fullTolerance(gathered: Gathered): string | null {
   const leader = leaderOf(gathered);
   if (leader === undefined) return noPrimary;
   const { margin, quorum } = leader;
+  // Waiting clears no suspicion, and removing its cause can take a rolling restart.
+  const causes = new Set(margin.reasons.map(({ name }) => name));
+  if (causes.size === 1 && causes.has("data_suspect")) return null;
   return margin.losses >= quorum.n - quorum.q ? null : margin.sentence;
 }
 

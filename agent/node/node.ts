@@ -91,6 +91,11 @@ export class Node {
     this.#parts.health.found(source, findings);
   }
 
+  /** Records that the rebuilt server is a copy of a suspect donor. */
+  markSuspect(serverUuid: string, donor: string): Promise<void> {
+    return this.#parts.suspicion.inherit(serverUuid, donor);
+  }
+
   /** Polls MySQL now. */
   hurry(): void {
     this.#parts.watch.hurry();

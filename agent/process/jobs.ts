@@ -121,6 +121,7 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
       calls: createCopyCalls(peers),
       tools,
     }),
+    markSuspect: (serverUuid, donor) => node.markSuspect(serverUuid, donor),
     directories: realDirectories,
     ticker: tickerOf(clock),
     methods: copyMethods(parts, tools),

@@ -49,7 +49,13 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
     const name = blocker(config, state, { voter, answers: present.includes(voter.id) });
     return name === null ? [] : [{ name, node: voter.id }];
   });
-  const healthy = n - unable.length;
+  // A suspect voter still votes and acknowledges, but may lack rows as the primary.
+  const suspect = others
+    .filter(({ id }) => state.replies[id]?.suspect && !unable.some(({ node }) => node === id))
+    .map(({ id }) => ({ name: "data_suspect", node: id }));
+  const suspects = suspect.length + Number(state.server.suspect ?? false);
+  const health = `${n - unable.length - suspects}/${n} voters healthy` +
+    (suspects > 0 ? `, ${suspects} suspect` : "");
   const acknowledging =
     ackers(membership).filter(({ id }) =>
       id !== config.id && present.includes(id) && acknowledges(config, state, id)
@@ -57,31 +63,31 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
   const extra = extraVotes(state, present);
   const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
   if (acknowledging < k) {
-    const sentence =
-      `${healthy}/${n} voters healthy; commits need ${counted(k, "acknowledgement")}, ` +
+    const sentence = `${health}; commits need ${counted(k, "acknowledgement")}, ` +
       `and ${counted(acknowledging, "replica")} can acknowledge now`;
     return { losses: 0, sentence, reasons: [...unsettled, ...unable] };
   }
-  const left = toleratedFailures(membership, healthy) - extra;
+  const left = toleratedFailures(membership, n - unable.length) - extra;
   const neverPrimary = others.filter(({ id }) => isNeverPrimary(state, id))
     .map(({ id }) => ({ name: state.replies[id]?.unfitName ?? "", node: id }));
-  const out = [...unable, ...neverPrimary].map(({ node }) => node);
+  const passedOver = [...neverPrimary, ...suspect];
+  const out = [...unable, ...passedOver].map(({ node }) => node);
   const writers = others.filter(({ id, kind }) => kind === "voter" && !out.includes(id)).length;
-  const limited = neverPrimary.length > 0 && writers < left;
+  const limited = passedOver.length > 0 && writers < left;
   const servers =
     ackers(membership).filter(({ id }) => !unable.some(({ node }) => node === id)).length;
   const tolerates = limited && writers === 0
-    ? "no other node may become writable"
+    ? `no other node ${suspect.length > 0 ? "is known to have all data" : "may become writable"}`
     : describeTolerance(limited ? writers : left, servers - 1 - k);
   const note = extra > 0 ? " (the member list is not settled yet)" : "";
   return {
     losses: Math.max(0, limited ? writers : left),
-    sentence: `${asynchronous}${healthy}/${n} voters healthy; ${tolerates}${note}`,
+    sentence: `${asynchronous}${health}; ${tolerates}${note}`,
     reasons: [
       ...k === 0 ? [{ name: "asynchronous", node: null }] : [],
       ...unsettled,
       ...unable,
-      ...limited ? neverPrimary : [],
+      ...limited ? passedOver : [],
     ],
   };
 }

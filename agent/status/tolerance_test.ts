@@ -9,6 +9,7 @@ type Answer = {
   unfitName?: string;
   trouble?: string;
   from?: string | null;
+  suspect?: true;
   silent?: true;
   witness?: true;
   unsettled?: true;
@@ -32,6 +33,7 @@ function marginWith(
       unfit: answer?.unfit ?? null,
       unfitName: answer?.unfitName,
       trouble: answer?.trouble ?? null,
+      suspect: answer?.suspect,
       receivingFrom,
       acknowledges,
       unsettled: answer?.unsettled,
@@ -62,6 +64,16 @@ const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
 
 const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
   "all are healthy": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
+  "one is suspect": [
+    { b: { suspect: true }, c: {} },
+    1,
+    "2/3 voters healthy, 1 suspect; tolerates 1 failure",
+  ],
+  "every successor is suspect": [
+    { b: { suspect: true }, c: { suspect: true } },
+    0,
+    "1/3 voters healthy, 2 suspect; no other node is known to have all data",
+  ],
   "one is unreachable, whatever its last reply was": [
     { b: {}, c: null },
     0,

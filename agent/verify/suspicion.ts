@@ -1,6 +1,6 @@
 /**
- * Whether this server is suspect: it has replicated with a setting that skips changes, or a
- * verification found a difference. That lasts until it is verified or rebuilt.
+ * Whether this server is suspect: it has replicated with a setting that skips changes, a
+ * verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
  */
 import { messageOf } from "../../lib/message_of.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
@@ -62,6 +62,12 @@ export class SuspicionTracker {
     this.observe(null);
   }
 
+  /** The server with this UUID has replaced the previous one, and is a copy of a suspect donor. */
+  inherit(serverUuid: string, donor: string): Promise<void> {
+    this.#serverUuid = serverUuid;
+    return this.#change(serverUuid, { donor });
+  }
+
   async #recordSettings({ serverUuid, replication, skipSettings, filters }: ServerFacts) {
     const active = replication?.applier === "running"
       ? [...skipSettings.map(({ name }) => name), ...filters]
@@ -81,9 +87,11 @@ export class SuspicionTracker {
   }
 }
 
-function findingOf({ settings, skipping, differs }: Suspicion): Finding {
+function findingOf({ settings, skipping, differs, donor }: Suspicion): Finding {
   const cause = differs
     ? "a verification found differing data"
+    : settings.length === 0 && donor !== undefined
+    ? `it was rebuilt from ${donor}, which was suspect`
     : `it has replicated with ${settings.join(", ")} and may lack changes`;
   const fix = differs
     ? 'see "xenon cluster verify --last", then rebuild it, or repair it and verify again'

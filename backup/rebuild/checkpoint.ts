@@ -62,6 +62,8 @@ const checkpointSchema = v.object({
   keepOld: v.boolean(),
   /** The node is a cluster member, so the rebuild ends by waiting for replication. */
   member: v.boolean(),
+  /** The donor was suspect before or after the copy. */
+  suspect: v.exactOptional(v.boolean()),
   /** The GTID set that the copy method reported. */
   gtids: v.nullable(v.string()),
 });

@@ -19,7 +19,7 @@ import type {
   CopyMethod,
   CopyRequest,
 } from "../copy_method.ts";
-import { chooseDonor, type DonorCandidate, type DonorChoice } from "../donor.ts";
+import { chooseDonor, type DonorCandidate, type DonorChoice, isSuspect } from "../donor.ts";
 import { fixedProblems } from "../fixed_settings.ts";
 import type { Inventory } from "../inventory.ts";
 import { inventoryProblems } from "../inventory_checks.ts";
@@ -296,6 +296,7 @@ function initialCheckpoint(
     // Data that could not be checked for errant transactions is never deleted.
     keepOld: keepOld || local.reusedGtids === true || (extra === null && found.holdsData),
     member: survey.member,
+    suspect: isSuspect(survey.members, id),
     gtids: null,
   };
 }

@@ -5,7 +5,7 @@
 import { parseVersion } from "../../mysql/version.ts";
 import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
 import type { CopyControl, CopyLimits, CopyMethod } from "../copy_method.ts";
-import { problemOf } from "../donor.ts";
+import { isSuspect, problemOf } from "../donor.ts";
 import { inventoryProblems, listed } from "../inventory_checks.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import {
@@ -37,6 +37,7 @@ export interface RebuildOptions {
   readonly keepOld: boolean;
   /** Unix time in milliseconds, for mysqld-auto.cnf. */
   readonly date: () => number;
+  readonly markSuspect: (serverUuid: string, donor: string) => Promise<void>;
 }
 
 /** Timeout for replication to start, and again for catching up. */
@@ -187,7 +188,9 @@ async function copy(
   const startedAt = begunAt ?? ticker.now();
   const copied = await method.copy(request, controlOf(run.task));
   task.report(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
-  at = { ...at, gtids: copied.gtids };
+  // An unreachable primary is no reason to discard the copy.
+  const { members } = await run.options.host.survey(at.donor.id).catch(() => ({ members: [] }));
+  at = { ...at, gtids: copied.gtids, suspect: at.suspect || isSuspect(members, at.donor.id) };
   if (method.prepare === undefined) {
     task.report("The new data needs no prepare phase");
   } else {
@@ -236,8 +239,18 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
     host.hurry();
     run.task.report("The agent manages MySQL again; automatic restarts are resumed");
   }
+  if (at.suspect) await markSuspect(run, at);
   await follow(run, at);
   return await finish(run, at);
+}
+
+/** Replaces the old server's record, so it runs only once a rollback is impossible. */
+async function markSuspect({ options, task }: Run, checkpoint: RebuildCheckpoint): Promise<void> {
+  const path = `${dataOf(checkpoint).folder}/auto.cnf`;
+  const [, uuid] = /^server-uuid=(\S+)/m.exec(await options.directories.read(path) ?? "") ?? [];
+  if (uuid === undefined) throw new Error(`Cannot read the new server's UUID from ${path}`);
+  await options.markSuspect(uuid, checkpoint.donor.id);
+  task.report('This node is suspect like its donor: run "xenon cluster verify"');
 }
 
 /** Starts the new server, verifies its data and resets its replication state. */

@@ -147,6 +147,7 @@ export function methodOf(
 export function optionsOf(node: FakeNode, method = methodOf(node)): RebuildOptions {
   return {
     host: node.host(),
+    markSuspect: (uuid, donor) => Promise.resolve(void node.calls.push(`suspect ${uuid} ${donor}`)),
     directories: node.disk,
     ticker: { now: () => 0, wait: (_ms, signal) => Promise.resolve(signal.throwIfAborted()) },
     methods: [method],

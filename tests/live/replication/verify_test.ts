@@ -12,7 +12,7 @@ const steps = {
   "bad input is refused, and a member that is not compared is no success": badInput,
   "a difference is named and makes the member suspect until it is repaired": difference,
   "a run waits for lag, and resumes after a cancel and an agent restart": resumes,
-  "a replica that skipped changes is not promoted, and a rebuild clears it": skippedChanges,
+  "a replica that skipped changes is not promoted, and only a good donor clears it": skippedChanges,
   "the primary starts scheduled runs": scheduled,
 };
 
@@ -181,8 +181,19 @@ async function skippedChanges(cluster: Cluster): Promise<void> {
   await primary.startAgent();
   await cluster.waitHealthy();
   assert.deepEqual((await verify(other)).differing, [replica.id]);
-  await replica.xenonOk("mysql", "rebuildme", "--yes");
-  await replica.waitForStatus(({ suspect }) => suspect === null);
+  assert.match(
+    await other.xenonOk("cluster", "status", "--wait"),
+    /2\/3 voters healthy, 1 suspect/,
+  );
+  await primary.xenonOk("mysql", "rebuildme", "--yes", `--from=${replica.id}`);
+  assert.equal((await primary.status())?.suspect?.donor, replica.id);
+  await other.waitForStatus(({ margin }) =>
+    margin.losses === 0 && /2 suspect/.test(margin.sentence)
+  );
+  for (const node of [replica, primary]) {
+    await node.xenonOk("mysql", "rebuildme", "--yes");
+    await node.waitForStatus(({ suspect }) => suspect === null);
+  }
   await cluster.assertNothingLost();
 }
 
