@@ -115,23 +115,32 @@ export async function planRestore(
     transactions: Number(count(wanted)),
     logBytes,
     ...await edgesOf(repository, lineage, gtids),
-    warnings: warningsOf(catalog, { ...route, gtids }, request),
+    warnings: warningsOf({ catalog, lineage }, { ...route, gtids }, request),
   };
 }
 
 function warningsOf(
-  catalog: Catalog,
+  { catalog, lineage }: { readonly catalog: Catalog; readonly lineage: Lineage },
   { backup, gtids }: Pick<Plan, "backup" | "gtids">,
   { skip = emptySet, tables = allTables }: PlanRequest,
 ): readonly string[] {
   const empty = (backup.excluded ?? []).map(describeTable).join(", ");
+  const complete = empty === ""
+    ? undefined
+    : lineage.backups.findLast((one) =>
+      !one.excluded?.length && contains(gtids, one.gtids) &&
+      contains(chainFrom(one.gtids, lineage.segments).gtids, gtids)
+    );
+  const remedy = complete === undefined
+    ? ""
+    : `. To restore them too, use --backup ${complete.name}`;
   const selection = describeSelection(tables).join(" ");
   const drill = failedDrills(catalog, backup, gtids).at(-1);
   return [
     backup.server === undefined &&
     "this backup has no record of the server's settings, so this host's option file and time zone are used",
     empty !== "" &&
-    `these tables are restored EMPTY, because the backup lacks their rows: ${empty}`,
+    `these tables are restored EMPTY, because the backup lacks their rows: ${empty}${remedy}`,
     !isEmpty(skip) && `the changes of ${formatLine(skip)} are left out`,
     selection !== "" && `not all tables are restored (${selection})`,
     drill !== undefined && `a drill failed on these transactions: ${drill.message}`,

@@ -1,6 +1,7 @@
 /** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
 import { makeOpenDirectory } from "../../lib/directories.ts";
 import type { Connection } from "../../mysql/client/client.ts";
+import { describeTable } from "../../mysql/facts/engines.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import {
   contains,
@@ -20,6 +21,8 @@ import { has } from "../../mysql/capabilities.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
 import { syncDirectory } from "../files/directory.ts";
+import { readInventory } from "../inventory.ts";
+import { listed } from "../inventory_checks.ts";
 import { assertDecryptable, installKeys, loadKeys } from "../keyring.ts";
 import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
 import { persistedSettings } from "../rebuild/persisted.ts";
@@ -102,18 +105,23 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await checkHost(run, plan, state);
   await realDirectories.make(run.work, run.owner);
   await stopServerIn(run.work);
+  const continued = state?.phase === "replaying";
   if (state?.phase === "replaying") reporter.report("Continuing the interrupted restore");
   else state = await download(run, plan);
   const server = await replayInto(run, plan, state);
   reporter.report("The GTID set of the restored data matches the plan");
   await using connection = await server.connect();
+  const stages = stagesOf(plan, host.variables);
+  if (continued || stages.length > 1 || run.result === "datadir") {
+    await reportMemoryTables(connection, plan, reporter);
+  }
   if (run.result === "server") {
     await connection.query("SET GLOBAL super_read_only = ON", limits);
     await writeState(run.work, { ...state, phase: "done" });
     return server.clientFile;
   }
   await realDirectories.removeFile(`${run.work}/${dataName}/mysqld-auto.cnf`);
-  const { settings } = stagesOf(plan, host.variables).at(-1)!;
+  const { settings } = stages.at(-1)!;
   await restorePersisted(connection, settings, { host: host.variables, report: reporter.report });
   if (
     !isEmpty(request.skip ?? emptySet) || describeSelection(request.tables ?? allTables).length > 0
@@ -128,6 +136,25 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await prepareFirstStart(run, server);
   await writeState(run.work, { ...state, phase: "moving" });
   return await moveIntoPlace(run);
+}
+
+/** The plan has already named those of the backup. */
+async function reportMemoryTables(
+  connection: Connection,
+  { backup }: Plan,
+  reporter: RestoreReporter,
+): Promise<void> {
+  const { tables } = await readInventory((sql) => connection.query(sql, limits));
+  const named = new Set(backup.excluded?.map(describeTable));
+  const names = tables.filter(({ engine }) => engine === "MEMORY").map(describeTable).filter((
+    name,
+  ) => !named.has(name));
+  if (names.length === 0) return;
+  reporter.report(
+    `Warning: this restore restarts the server, which empties ${
+      listed(names).replace(/\p{Cc}/gu, " ")
+    }`,
+  );
 }
 
 function describeRequest({ request, result }: Run): string {
@@ -281,7 +308,11 @@ async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<Te
   const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
   const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
   await loadKeys({ isolation, directory: `${work}/${dataName}`, owner });
-  const options = [...isolation.options, ...isolation.keyringOptions, ...fixedOptions(plan.backup.settings, host.variables)];
+  const options = [
+    ...isolation.options,
+    ...isolation.keyringOptions,
+    ...fixedOptions(plan.backup.settings, host.variables),
+  ];
   const start = { mysqld: host.mysqld, directory: work, owner, options, memoryBytes, signal };
   const { skip = emptySet, tables = allTables } = run.request;
   const stages = stagesOf(plan, host.variables);
@@ -379,7 +410,8 @@ async function moveIntoPlace({ work, directory, owner, host, reporter }: Run): P
     await realDirectories.move(name, data, directory);
   }
   const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
-  const isHostData = await realDirectories.realPath(host.variables.get("datadir") ?? "") === directory;
+  const isHostData =
+    await realDirectories.realPath(host.variables.get("datadir") ?? "") === directory;
   const installed = await installKeys({ isolation, directory, owner }, isHostData);
   if (installed !== null) reporter.report(installed);
   if (Deno.uid() === 0) await Deno.chown(directory, owner.uid, owner.gid);

@@ -190,3 +190,9 @@ Deno.test("a restore that was interrupted during its download keeps the parts", 
   await assert.rejects(lab.run(options), /interrupted/);
   assert.equal(downloads, 1);
 });
+
+Deno.test("a restore of more pieces than it holds in memory continues after a merge", async () => {
+  await using archive = new SyntheticArchive();
+  const repository = await archive.begin(1_050);
+  await archive.assertRestores(repository, () => mergeAll(repository));
+});

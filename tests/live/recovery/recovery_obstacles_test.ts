@@ -1,120 +1,163 @@
 /** Backups and restores of a cluster that has tables outside InnoDB, is idle, or has unlogged rows. */
 import assert from "node:assert/strict";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { entriesMax } from "../../../backup/inventory.ts";
 import { formatTime } from "../../../backup/recovery/target.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { contains, parse } from "../../../mysql/gtid.ts";
+import { count, parse, subtract } from "../../../mysql/gtid.ts";
+import { withoutSsh } from "../backup/copy_steps.ts";
+import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { createTable, inserts, restoredAt } from "./recovery_lab.ts";
-import { clientFileIn, untilRepository } from "./repository_steps.ts";
+import { createTable, inserts } from "./recovery_lab.ts";
+import {
+  bootstrapAlone,
+  patienceMs,
+  repositorySection,
+  restoreOn,
+  untilBackups,
+  writeArchived,
+} from "./repository_steps.ts";
 
 const engines = ["MyISAM", "ARCHIVE", "CSV", "MEMORY"];
 const insertIntoEach = engines.map((engine) => `INSERT INTO shop.\`in-${engine}\` VALUES (1), (2)`);
-
-async function untilArchived(primary: ClusterNode): Promise<void> {
-  const [row] = await primary.sql("SELECT @@GLOBAL.gtid_executed AS executed");
-  const executed = parse(String(row?.["executed"]));
-  await untilRepository(
-    primary,
-    ({ overview }) => contains(parse(overview?.covered ?? ""), executed),
-  );
-}
+const empty = "0 rows with checksum 0";
+const lacking = "shop.in-MEMORY (MEMORY), shop.busy (MyISAM), shop.late (MyISAM)";
 
 Deno.test("backups and restores continue, and report what they leave out", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) =>
-    `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
-  await using cluster = await startCluster({ edit });
-  const { primary, replica } = await cluster.roles();
-  const directory = `${cluster.directory}/restore`;
-  await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(async () => void await removeRestore(directory));
-  const untilBackups = (count: number) =>
-    untilRepository(
-      primary,
-      ({ overview, running }) => overview?.backups.length === count && !running,
-    );
-  await untilBackups(1);
+  const edit = (config: string) => withoutSsh(config) + repositorySection(repository.path);
+  await using cluster = await startCluster({ edit, size: 1, bootstrap: false });
+  const primary = await bootstrapAlone(cluster);
+  const complete = (await untilBackups(primary, 1)).overview!.backups[0]!.name;
 
-  await t.step("a backup names the table whose rows it lacks", async () => {
-    const create = engines.map((engine) =>
-      `CREATE TABLE shop.\`in-${engine}\` (n INT NOT NULL) ENGINE=${engine}`
-    );
-    await primary.sql(...createTable, ...create, ...insertIntoEach);
-    await untilArchived(primary);
-    await primary.xenonOk("backup", "now");
-    await untilBackups(2);
-    assert.match(
-      await replica.xenonOk("backup", "list"),
-      /PARTIAL.*With MySQL \d+\.\d+:.*lacks the rows of shop.in-MEMORY \(MEMORY\)\n/s,
-    );
-    await primary.waitForStatus(({ troubles }) =>
-      troubles?.some(({ name }) => name === "backup_partial")
-    );
-  });
+  await t.step(
+    "the job, the list and the status name the tables whose rows a backup lacks",
+    async () => {
+      const job = await backUpDuringWrites(cluster);
+      await untilBackups(primary, 2);
+      const list = await primary.xenonOk("backup", "list");
+      assert.match(list, /PARTIAL/);
+      const { troubles } = await primary.waitForStatus(({ troubles }) =>
+        troubles.some(({ name }) => name === "backup_partial")
+      );
+      for (const output of [job, list, JSON.stringify(troubles)]) {
+        assert.ok(output.includes(`lacks the rows of ${lacking}`), output);
+      }
+    },
+  );
 
   await t.step(
     "a time after the last write restores all other tables, with the primary's settings",
     async () => {
-      await primary.sql(...insertIntoEach, ...inserts(2));
-      await primary.sql("SET GLOBAL div_precision_increment = 12", ...inserts(1));
-      await untilArchived(primary);
-      const printed = await replica.xenonOk(
-        "restore",
-        "--dir",
-        directory,
-        "--time",
-        formatTime(Date.now()),
-      );
+      await primary.sql(...insertIntoEach, ...inserts(2), "UPDATE shop.busy SET n = n + 1");
+      await writeArchived(primary, "SET GLOBAL div_precision_increment = 12", ...inserts(1));
+      const { printed, checksums } = await restoreOn(primary, "--time", formatTime(Date.now()));
       assert.deepEqual(printed.match(/^Warning: .*/gm), [
-        "Warning: these tables are restored EMPTY, because the backup lacks their rows: shop.in-MEMORY (MEMORY)",
+        `Warning: these tables are restored EMPTY, because the backup lacks their rows: ${lacking}. ` +
+        `To restore them too, use --backup ${complete}`,
       ]);
       assert.match(printed, /the primary's settings changed/);
-      const expected = new Map(await tableChecksums(primary)).set(
-        "`shop`.`in-MEMORY`",
-        "0 rows with checksum 0",
-      );
-      assert.deepEqual(await tableChecksums(restoredAt(clientFileIn(printed))), expected);
-      await removeRestore(directory);
+      const expected = new Map(await tableChecksums(primary));
+      const earlier = await restoreOn(primary, "--latest", "--backup", complete);
+      assert.match(earlier.printed, /Warning: .* empties shop\.in-MEMORY/);
+      assert.deepEqual(earlier.checksums, expected.set("`shop`.`in-MEMORY`", empty));
+      expected.set("`shop`.`busy`", empty).set("`shop`.`late`", empty);
+      assert.deepEqual(checksums, expected);
       assert.match(
-        await replica.xenonOk("backup", "drill"),
-        /equal checksums for \d+ tables, 1 not compared/,
+        await primary.xenonOk("backup", "drill"),
+        /equal checksums for \d+ tables, 3 not compared/,
       );
     },
   );
 
-  await t.step("a restore advises --skip, and a failed drill starts a backup", async () => {
-    await failReplay(cluster, directory);
-    const [first, second] = (await untilBackups(3)).overview!.ranges;
-    assert.ok(first!.to < second!.from);
-  });
+  await t.step(
+    "--skip continues into a data directory, and a failed drill starts a backup",
+    async () => {
+      await failReplay(cluster);
+      const [first, second] = (await untilBackups(primary, 3)).overview!.ranges;
+      assert.ok(first!.to < second!.from);
+    },
+  );
+
+  await t.step("hundreds of MyISAM tables do not stop backups", () => backUpMany(primary));
 });
 
-async function failReplay(cluster: Cluster, directory: string): Promise<void> {
-  const { primary, replica } = await cluster.roles();
-  // Every member gets the unlogged row. A running agent would restore super_read_only too early.
-  for (const node of cluster.nodes) {
-    const insert = [
-      "SET GLOBAL super_read_only = OFF",
-      "SET sql_log_bin = 0",
-      "INSERT INTO shop.orders (id) VALUES (99)",
-    ];
-    node.signalAgent("SIGSTOP");
-    await node.sql(...insert, `SET GLOBAL super_read_only = ${node !== primary}`).finally(() =>
-      node.signalAgent("SIGCONT")
-    );
-  }
-  await primary.sql("UPDATE shop.orders SET note = 'x' WHERE id = 99");
-  await untilArchived(primary);
-  const restore = ["restore", "--dir", directory, "--latest"];
-  const { stderrTail } = await replica.xenon(restore);
+async function backUpMany(primary: ClusterNode): Promise<void> {
+  const tables = Array.from(
+    { length: entriesMax + 1 },
+    (_, n) => `CREATE TABLE legacy.t${n} (n INT) ENGINE=MyISAM`,
+  );
+  // t99 is the last by name.
+  await writeArchived(
+    primary,
+    "CREATE DATABASE legacy",
+    ...tables,
+    "INSERT INTO legacy.t99 VALUES (1)",
+  );
+  assert.match(
+    await primary.xenonOk("backup", "now"),
+    /lacks the rows of shop\.in-MEMORY \(MEMORY\)\n/,
+  );
+  assert.match(
+    (await restoreOn(primary, "--latest")).checksums.get("`legacy`.`t99`") ?? "",
+    /^1 rows/,
+  );
+}
+
+/** One MyISAM table is written during the copy, and one is created. Returns the output of the job. */
+async function backUpDuringWrites(cluster: Cluster): Promise<string> {
+  const primary = await cluster.waitForPrimary();
+  const create = (name: string, engine: string) =>
+    `CREATE TABLE shop.\`${name}\` (n INT NOT NULL) ENGINE=${engine}`;
+  const idle = engines.map((engine) => create(`in-${engine}`, engine));
+  await writeArchived(
+    primary,
+    ...createTable,
+    ...idle,
+    ...insertIntoEach,
+    create("busy", "MyISAM"),
+  );
+  const running = primary.xenonOk("backup", "now");
+  const resume = await holdCopyBelow(cluster.directory, patienceMs);
+  await primary.sql(
+    "INSERT INTO shop.busy VALUES (1)",
+    create("late", "MyISAM"),
+    "INSERT INTO shop.late VALUES (1)",
+  ).finally(resume);
+  return await running;
+}
+
+async function failReplay(cluster: Cluster): Promise<void> {
+  const primary = await cluster.waitForPrimary();
+  await primary.sql("SET sql_log_bin = 0", "INSERT INTO shop.orders (id) VALUES (99)");
+  await writeArchived(primary, "UPDATE shop.orders SET note = 'x' WHERE id = 99", ...inserts(2));
+  await using host = await cluster.addNode();
+  await host.erase();
+  const restore = [
+    "restore",
+    "--latest",
+    "--buffer-pool",
+    "64",
+    "--datadir",
+    host.sandbox.dataDirectory,
+  ];
+  const { stderrTail } = await host.xenon(restore);
   const gtid = /add --skip (\S+)/.exec(stderrTail)?.[1] ?? assert.fail(stderrTail);
   assert.match(
-    await replica.xenonOk(...restore, "--skip", gtid),
-    /Continuing the interrupted restore/,
+    await host.xenonOk(...restore, "--skip", gtid),
+    /are left out.*Continuing the interrupted restore/s,
   );
-  assert.match((await replica.xenon(["backup", "drill"])).stderrTail, new RegExp(gtid));
+  await host.sandbox.server.start();
+  await host.waitForServer();
+  const orders = "SELECT * FROM shop.orders";
+  assert.deepEqual(await host.sql(orders), await primary.sql(`${orders} WHERE id <> 99`));
+  // One more GTID distinguishes the restored data from the original.
+  const [restored, original] = [parse(await host.executed()), parse(await primary.executed())];
+  assert.deepEqual([count(subtract(restored, original)), count(subtract(original, restored))], [
+    1n,
+    0n,
+  ]);
+  assert.match((await primary.xenon(["backup", "drill"])).stderrTail, new RegExp(gtid));
 }
