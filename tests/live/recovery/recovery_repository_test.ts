@@ -7,10 +7,13 @@ import { maintain } from "../../../backup/archive/maintenance.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { type RepositoryOptions, settingsOf } from "../../../backup/repository/settings.ts";
 import { mapAhead } from "../../../backup/repository/streams.ts";
+import { program } from "../../../lab/checkout.ts";
+import { run } from "../../../lib/process.ts";
 import { findS3Server, S3Server } from "../../../lab/s3_server.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { shell } from "./repository_steps.ts";
+import { latest, plan } from "./recovery_lab.ts";
+import { patienceMs, shell } from "./repository_steps.ts";
 import { mergeAll, SyntheticArchive } from "./synthetic_archive.ts";
 
 const weed = await findS3Server("seaweedfs");
@@ -66,6 +69,7 @@ async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<
   );
 
   await t.step("an archive is merged, and reads back unchanged", () => mergeAndRead(repository));
+  await t.step("backup verify marks a corrupt object", () => markDamage(repository, options));
 
   await t.step("one of several simultaneous writers creates a record", async () => {
     const won = await Promise.all(
@@ -194,4 +198,39 @@ async function mergeAndRead(repository: Repository): Promise<void> {
   await mergeAll(repository);
   assert.equal((await keysIn(repository, "binlog/")).length, 2);
   await archive.assertRestores(repository);
+}
+
+/** Runs `xenon backup` as on a host without a configuration. */
+function backupCommand(
+  { url, s3Endpoint, s3CredentialsFile, keyFile }: RepositoryOptions,
+  ...words: string[]
+) {
+  const flags = Object.entries({
+    "--repository": url,
+    "--s3-endpoint": s3Endpoint,
+    "--s3-credentials-file": s3CredentialsFile,
+    "--key-file": keyFile,
+  }).filter(([, value]) => value !== "");
+  return run([...program, "backup", ...words, ...flags.flat()], { deadlineMs: patienceMs });
+}
+
+/** The changed object keeps its size, so only its checksum reveals it. */
+async function markDamage(repository: Repository, options: RepositoryOptions): Promise<void> {
+  const list = async () =>
+    JSON.parse((await backupCommand(options, "list", "-o", "json")).stdoutTail);
+  const objects = await keysIn(repository, "binlog/");
+  const key = objects.at(-1)!;
+  const content = (await repository.store.get(key))!;
+  await repository.store.put(key, content.with(-1, ~content.at(-1)!));
+  const before = await list();
+  assert.match((await backupCommand(options, "verify")).stderrTail, /1 of 3 objects failed/);
+  const marked = await list();
+  assert.deepEqual([before.missingObjects, marked.missingObjects], [[], [key]]);
+  assert.ok(marked.ranges[0].to < before.ranges[0].to);
+  await assert.rejects(plan(repository, latest), /is missing or damaged/);
+  await plan(repository, { kind: "time", at: Date.parse(marked.ranges[0].to) });
+  await repository.store.put(key, content);
+  assert.match((await backupCommand(options, "verify")).stdoutTail, /all intact/);
+  assert.deepEqual(await keysIn(repository, "binlog/"), objects);
+  await plan(repository, latest);
 }
