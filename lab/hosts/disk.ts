@@ -5,7 +5,7 @@
  */
 import { freeBytes } from "../../mysql/server/data_directory.ts";
 import { run, succeeded } from "../../lib/process.ts";
-import { pause } from "../../lib/real_clock.ts";
+import { waitFor } from "../wait.ts";
 import { disksDirectory, imagesOf, memoryDirectory, must, removeDisk, unmount } from "./cleanup.ts";
 
 const megabytes = 2_048;
@@ -13,8 +13,6 @@ const megabytes = 2_048;
 const plentyBytes = 16 * 2 ** 30;
 const commandMs = 30_000;
 const fullMs = 10_000;
-const releasedMs = 10_000;
-const pollEveryMs = 20;
 
 export class HostDisk {
   /** The mount point. */
@@ -67,7 +65,14 @@ export class HostDisk {
   async mountAgain(): Promise<void> {
     if (this.kind !== "ext4") return;
     await unmount(this.directory);
-    await this.#released();
+    // A mount namespace of another test may have a copy of the mount. Removing the mount point ends it.
+    Deno.removeSync(this.directory);
+    Deno.mkdirSync(this.directory, { mode: 0o700 });
+    // A host with its own mounts releases its disk shortly after its last process exits.
+    await waitFor(
+      async () => await must(["losetup", "-j", this.#image]) === "",
+      `${this.directory} is still in use`,
+    );
     // Exit code 1 means that errors were corrected, such as the one recorded by `turnReadOnly`.
     const checked = await run(["e2fsck", "-p", this.#image], { deadlineMs: commandMs });
     if (checked.ended.how !== "exit" || checked.ended.code > 1) {
@@ -108,15 +113,6 @@ export class HostDisk {
   empty(): void {
     for (const { name } of [...Deno.readDirSync(this.directory)]) {
       if (name.startsWith("ballast")) Deno.removeSync(`${this.directory}/${name}`);
-    }
-  }
-
-  /** A host with its own mounts releases its disk shortly after its last process exits. */
-  async #released(): Promise<void> {
-    const endsAt = performance.now() + releasedMs;
-    while (await must(["losetup", "-j", this.#image]) !== "") {
-      if (performance.now() > endsAt) throw new Error(`${this.directory} is still in use`);
-      await pause(pollEveryMs);
     }
   }
 

@@ -39,12 +39,13 @@ await testWithHosts(
     let [step, stands] = [1, ""];
     do {
       for (const [end, interrupt] of Object.entries(ends)) {
-        await test.step(`${end} before step ${step}`, async () => {
+        const passed = await test.step(`${end} before step ${step}`, async () => {
           const { former, gtid } = await endWhileCommitting(cluster, step);
           stands = await standsAt(cluster, former);
           if (stands !== "") await interrupt(former);
           await followsWithout(cluster, former, gtid);
         });
+        if (!passed) return;
       }
       step++;
     } while (stands !== "");

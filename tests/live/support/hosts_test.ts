@@ -2,14 +2,22 @@
 import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { testWithHosts } from "./hosts.ts";
+import { testWithHosts, whyNoBreaking } from "./hosts.ts";
 import { connectAsRoot, createSandbox, startSandbox } from "../../../lab/sandbox.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { type Host, hostInterface, HostNetwork } from "../../../lab/hosts/network.ts";
 import { isolated, lossy, oneWay, parted, portCut } from "../../../lab/hosts/network_faults.ts";
-import { listDisks, listNamespaces, must, sweepDeadRuns } from "../../../lab/hosts/cleanup.ts";
+import {
+  listDisks,
+  listNamespaces,
+  must,
+  newRunName,
+  removeDisk,
+  sweepDeadRuns,
+} from "../../../lab/hosts/cleanup.ts";
 import { TemporaryDirectory } from "./lab.ts";
+import { HostDisk } from "../../../lab/hosts/disk.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;
@@ -249,3 +257,16 @@ await testWithHosts("neither a finished run nor a killed one leaves anything beh
   await sweepDeadRuns();
   assert.deepEqual(await leftBy(child.pid), []);
 });
+
+await testWithHosts("a disk is remounted although another mount namespace has it", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const disk = await HostDisk.open(`${newRunName()}-disk`);
+  cleanup.defer(() => removeDisk(disk.directory));
+  Deno.writeTextFileSync(`${disk.directory}/kept`, "synced");
+  await disk.sync();
+  await using other = new Deno.Command("unshare", { args: ["--mount", "sleep", "600"] }).spawn();
+  await waitFor(() => Deno.readTextFileSync(`/proc/${other.pid}/comm`) === "sleep\n");
+  await disk.losePower();
+  await disk.mountAgain();
+  assert.equal(Deno.readTextFileSync(`${disk.directory}/kept`), "synced");
+}, await whyNoBreaking());
