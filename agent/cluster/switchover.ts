@@ -32,6 +32,8 @@ export interface Timing {
 /** How long to wait for the former primary to report the write downtime. */
 const downtimeWaitMs = 2_000;
 const pollMs = 100;
+/** The leader has just responded, so a late answer means a busy host. */
+const candidatesMs = 10_000;
 
 /** Only the leader knows how far each replica is. */
 export async function askCandidates(cluster: Cluster, seen: ClusterView): Promise<Candidates> {
@@ -44,7 +46,7 @@ export async function askCandidates(cluster: Cluster, seen: ClusterView): Promis
     );
   }
   const { id: leader, term } = seen.view;
-  const call = { method: "raft.successors", params: {}, deadlineMs: roundDeadlineMs } as const;
+  const call = { method: "raft.successors", params: {}, deadlineMs: candidatesMs } as const;
   const answer = await callAgent(cluster, leader, call);
   if (answer.kind === "answered") return { leader, term, ...answer.result };
   throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.because}`, {

@@ -5,6 +5,7 @@ import {
   gatherCluster,
   type Gathered,
   type MissingNode,
+  newestOf,
   roundDeadlineMs,
 } from "../../agent/cluster/gather.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
@@ -35,6 +36,17 @@ export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Prom
 export async function gatherForChange(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
   const seen = await gatherCluster(cluster, roundDeadlineMs);
   return seen.view === null ? await gatherAnywhere(cluster, deadlineMs) : seen;
+}
+
+/** For a change that is refused without the leader: a late leader gets the change's deadline too. */
+export async function gatherWithLeader(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
+  const seen = await gatherForChange(cluster, deadlineMs);
+  const leader = seen.nodes.find(({ id }) => id === seen.view?.leader);
+  if (leader?.kind !== "missing" || leader.how !== "late") return seen;
+  const answer = await askStatus(cluster, leader.id, deadlineMs);
+  if (answer.kind === "missing") return seen;
+  const nodes = seen.nodes.map((node) => node === leader ? answer : node);
+  return { nodes, view: newestOf(nodes) };
 }
 
 /** The nodes that a command applies to: all members, the named ones, or by default the local node. */

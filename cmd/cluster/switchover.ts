@@ -6,7 +6,7 @@ import {
   runSwitchover,
   type SwitchoverPlan,
 } from "../../agent/cluster/switchover.ts";
-import { gatherForChange } from "../calls/gather.ts";
+import { gatherWithLeader } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
@@ -35,7 +35,7 @@ export async function switchOver(
   { world, programs }: CommandContext,
 ): Promise<Outcome> {
   const { at, form } = request;
-  const seen = await gatherForChange(cluster, changeDeadlineMs(request.common));
+  const seen = await gatherWithLeader(cluster, changeDeadlineMs(request.common));
   if (request.cancel) {
     const { leader } = await askCandidates(cluster, seen);
     return await cancelSwitchover(cluster, leader, { ...request, world });
