@@ -99,3 +99,23 @@ Deno.test("a statement touches a table by its whole name, in the right schema", 
     assert.equal(touchesTable({ text, database, table: null }, "shop.orders"), expected, text);
   }
 });
+
+for (const series of ["5.7", "8.0", "8.4", "9.7"]) {
+  Deno.test(`a stored log of MySQL ${series} is read as its server lists it`, async () => {
+    const path = new URL(`../../tests/fixtures/binary_logs/${series}.json`, import.meta.url);
+    const { base64, ...listed } = JSON.parse(Deno.readTextFileSync(path));
+    using file = open(Uint8Array.fromBase64(base64.join("")));
+    const found = [...file.transactions()];
+    assert.deepEqual({
+      previous: formatLine(file.previous),
+      transactions: found.map((one) => ({ gtid: gtidOf(one), start: one.start })),
+      end: found.at(-1)?.end,
+    }, listed);
+    const summaries: string[] = [];
+    for (const one of found) summaries.push(summarize(await statementsOf(file, one)));
+    assert.deepEqual(summaries, [
+      "CREATE TABLE shop.orders (id INT PRIMARY KEY, note TEXT)",
+      ...["INSERT", "UPDATE", "DELETE"].map((verb) => `${verb} rows in shop.orders`),
+    ]);
+  });
+}
