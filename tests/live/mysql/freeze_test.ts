@@ -1,10 +1,10 @@
 /** `freeze` on a server that has changed since the last poll. */
 
 import assert from "node:assert/strict";
-import { contains, parse } from "../../../mysql/gtid.ts";
-import { pause } from "../../../lib/real_clock.ts";
+import { contains, parse, subtract } from "../../../mysql/gtid.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
+import { waitFor } from "../../../lab/wait.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
@@ -33,18 +33,16 @@ async function afterFirstPointing(a: DatabaseNode, b: DatabaseNode): Promise<voi
   const following = { source: a.address, acknowledge: true, replica: b.replica };
   await b.database.follow(following, forgot);
   await replica.query("STOP REPLICA SQL_THREAD", quick);
+  const before = parse((await a.facts()).executed);
   await writer.query("CREATE DATABASE received_only", quick);
 
   const status = async () => (await replica.query("SHOW REPLICA STATUS", quick))[0]!;
   const received = async () => parse(String((await status())["Retrieved_Gtid_Set"]));
-  const { executed } = await a.facts();
-  const last = `${executed.split(":")[0]}:${/(\d+)(?:,|$)/.exec(executed)?.[1]}`;
-  for (let tries = 0; tries < 500 && !contains(await received(), parse(last)); tries++) {
-    await pause(10);
-  }
+  const last = subtract(parse((await a.facts()).executed), before);
+  await waitFor(async () => contains(await received(), last));
   const held = await b.database.freeze({ until: "", untilMs: 2_000 });
   assert.ok(contains(parse(held), await received()), `freeze() returned ${held}`);
-  assert.ok(contains(parse(held), parse(last)), `freeze() returned ${held}`);
+  assert.ok(contains(parse(held), last), `freeze() returned ${held}`);
 }
 
 async function amidTransaction(a: DatabaseNode, b: DatabaseNode): Promise<void> {

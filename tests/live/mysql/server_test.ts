@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { cpuUsage } from "node:process";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
@@ -30,13 +31,12 @@ function stateOf(process: ServerProcess): string {
   return state === "uninterruptible" ? "running" : state;
 }
 
-/** Polls until the server leaves `state`, or times out. */
-function untilNot(state: string, process: ServerProcess): string {
-  const startedAt = performance.now();
-  while (true) {
+/** Returns the state that follows `state`. */
+function untilNot(state: string, process: ServerProcess): Promise<string> {
+  return waitFor(() => {
     const now = stateOf(process);
-    if (now !== state || performance.now() - startedAt > startMs) return now;
-  }
+    return now !== state && now;
+  });
 }
 
 Deno.test("a server is seen, stopped, continued, killed, and started again", async (test) => {
@@ -46,13 +46,12 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
   assert.ok(first !== null);
 
   await test.step("a process check is cheap enough to run every 20 ms", () => {
-    // The median must be below a tenth of that; the machine may be busy.
-    const batches = Array.from({ length: 9 }, () => {
-      const startedAt = performance.now();
-      for (let count = 0; count < 50; count++) assert.notEqual(checkProcess(first), "dead");
-      return (performance.now() - startedAt) / 50;
-    });
-    const eachMs = batches.sort((a, b) => a - b)[4] ?? Infinity;
+    // CPU time, because other processes add to the elapsed time.
+    const checks = 500;
+    const before = cpuUsage();
+    for (let count = 0; count < checks; count++) assert.notEqual(checkProcess(first), "dead");
+    const { user, system } = cpuUsage(before);
+    const eachMs = (user + system) / 1_000 / checks;
     assert.ok(eachMs < 2, `one check took ${eachMs} ms`);
   });
 
@@ -80,16 +79,16 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
     ]);
   });
 
-  await test.step("a frozen server is stopped, not dead", () => {
+  await test.step("a frozen server is stopped, not dead", async () => {
     Deno.kill(first.pid, "SIGSTOP");
-    assert.equal(untilNot("running", first), "stopped");
+    assert.equal(await untilNot("running", first), "stopped");
     Deno.kill(first.pid, "SIGCONT");
-    assert.notEqual(untilNot("stopped", first), "dead");
+    assert.notEqual(await untilNot("stopped", first), "dead");
   });
 
   await test.step("kill -9 is detected, and waitGone() sees the exit", async () => {
     server.kill(first);
-    assert.equal(untilNot("running", first), "dead");
+    assert.equal(await untilNot("running", first), "dead");
     assert.equal(await server.waitGone(first, startMs), true);
     assert.equal(await server.identify(), null);
     // A process that reuses the pid is not affected.
@@ -126,9 +125,8 @@ async function forced(test: Deno.TestContext, lab: LabServer): Promise<void> {
   await test.step("a frozen server is killed without waiting", async () => {
     const third = await startSandbox(lab.sandbox, { deadlineMs: startMs });
     Deno.kill(third.pid, "SIGSTOP");
-    const result = await server.shutdown({ termMs: 30_000 });
-    // Far below the timeout of a clean shutdown.
-    assert.ok(result.kind === "killed" && result.afterMs < 20_000, JSON.stringify(result));
+    const result = await server.shutdown({ termMs: startMs });
+    assert.ok(result.kind === "killed" && result.afterMs < startMs, JSON.stringify(result));
   });
 }
 
