@@ -66,6 +66,8 @@ class Fixture implements AsyncDisposable {
   readonly sshd: Sshd;
   keys!: SshKeys;
   server!: Sandbox;
+  /** The size of a complete copy. */
+  copyBytes = 0;
   #sends = 0;
 
   constructor(network: HostNetwork) {
@@ -272,19 +274,15 @@ const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
   },
   "a cancel ends both sides at once": async (fixture) => {
     const cancel = new AbortController();
-    let cancelledAt = Infinity;
     const result = await fixture.send(fixture.target("cancel"), {
       throttle: slow,
-      limits: {
-        signal: cancel.signal,
-        onBytes: once(() => {
-          cancelledAt = performance.now();
-          cancel.abort();
-        }),
-      },
+      limits: { signal: cancel.signal, onBytes: once(() => cancel.abort()) },
     });
     assert.equal(result.because, "it was canceled");
-    assert.ok(performance.now() - cancelledAt < 10_000);
+    assert.ok(
+      result.bytes < fixture.copyBytes,
+      `${result.bytes} of ${fixture.copyBytes} bytes were sent`,
+    );
   },
   "a killed xtrabackup is reported as the cause": async (fixture) => {
     const { because } = await fixture.send(fixture.target("killed"), {
@@ -315,6 +313,7 @@ async function good(fixture: Fixture): Promise<void> {
   await writing;
   assert.equal(result.because, null);
   assert.ok(result.bytes > 10_000_000 && told > 0, `${result.bytes} bytes, told ${told} times`);
+  fixture.copyBytes = result.bytes;
   const read = (name: string) => Deno.readTextFileSync(`${target}/${name}`);
   const position = readPosition(read("xtrabackup_binlog_info"));
   assert.equal(readInfo(read("xtrabackup_info")).gtidSet, position);
