@@ -45,7 +45,7 @@ const byReason: Readonly<Record<string, Remedy>> = {
   ),
   transactions_uncertain: {
     sentence:
-      "no action needed: this clears once it has caught up with a primary, or all voters are reachable",
+      "its vote counts again once it has caught up with a primary, or all voters are reachable",
   },
   transactions_lost: { sentence: "restore its former data, or let another node be promoted" },
   state_file_new: remedy("remove it from another member, then add it again", "xenon cluster add"),

@@ -43,7 +43,7 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
     const message = "An unmanaged replica acknowledges commits; a failover could lose them";
     return none(message, "outsider_acknowledges");
   }
-  const present = answering(config, state);
+  const present = answering(config, state).filter((id) => !hasExited(state, id));
   const others = voters(membership).filter(({ id }) => id !== config.id);
   const unable = others.flatMap((voter) => {
     const name = blocker(config, state, { voter, answers: present.includes(voter.id) });
@@ -56,10 +56,12 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
   const suspects = suspect.length + Number(state.server.suspect ?? false);
   const health = `${n - unable.length - suspects}/${n} voters healthy` +
     (suspects > 0 ? `, ${suspects} suspect` : "");
-  const acknowledging =
+  const reported =
     ackers(membership).filter(({ id }) =>
       id !== config.id && present.includes(id) && acknowledges(config, state, id)
     ).length;
+  // The server notices a lost replica before its agent's last reply expires.
+  const acknowledging = Math.min(reported, facts?.semiSyncSource.clients ?? reported);
   const extra = extraVotes(state, present);
   const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
   if (acknowledging < k) {
@@ -90,6 +92,11 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
       ...limited ? passedOver : [],
     ],
   };
+}
+
+/** Whether the voter's port has refused a connection since its last reply. */
+function hasExited({ gone, acks }: Leader, id: NodeId): boolean {
+  return (gone[id] ?? -Infinity) > (acks[id] ?? -Infinity);
 }
 
 /** Votes above the majority that a candidate needs until it learns that the list is settled. */
@@ -138,5 +145,6 @@ function blocker(
   if (reply.unfit !== null && !isNeverPrimary(state, id)) return reply.unfitName ?? "server_unfit";
   if (reply.trouble !== null && !lastChoices.has(reply.trouble)) return reply.trouble;
   if (gapToOthers(config, state, id) !== null) return "transactions_out_of_reach";
-  return unreplicableSet(config, state, id) === EMPTY_POSITION ? null : "transactions_out_of_reach";
+  if (unreplicableSet(config, state, id) !== EMPTY_POSITION) return "transactions_out_of_reach";
+  return reply.receivingFrom === null ? "receiver_unconnected" : null;
 }

@@ -11,6 +11,8 @@ type Answer = {
   from?: string | null;
   suspect?: true;
   silent?: true;
+  /** Its port has refused a connection since the reply. */
+  gone?: true;
   witness?: true;
   unsettled?: true;
   epoch?: number;
@@ -52,6 +54,7 @@ function marginWith(
         return [id, answer === null ? 1_000 : 5_000];
       }),
     ),
+    gone: Object.fromEntries(Object.keys(others).map((id) => [id, others[id]?.gone ? 5_020 : 0])),
     replies: Object.fromEntries(replies),
   } as unknown as Leader;
   const troubles = unmanaged ? [{ name: "outsider_acknowledges" } as const] : [];
@@ -64,6 +67,16 @@ const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
 
 const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
   "all are healthy": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
+  "one has rejoined and does not replicate yet": [
+    { b: { from: null }, c: {} },
+    0,
+    "2/3 voters healthy; tolerates no further failure",
+  ],
+  "an agent has exited within the lease": [
+    { b: { gone: true }, c: {} },
+    0,
+    "2/3 voters healthy; tolerates no further failure",
+  ],
   "one is suspect": [
     { b: { suspect: true }, c: {} },
     1,
@@ -108,7 +121,7 @@ const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number
   "one is dead and the receiver of the other is broken": [
     { b: dead, c: { from: null } },
     0,
-    "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
+    "1/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
   ],
   "one replica is never writable, and the other may be": [
     { b: closed, c: {} },
