@@ -30,10 +30,12 @@ export async function runHistory(
     : command.kind === "list"
     ? listFacts(history)
     : disturbanceFacts(history);
-  const notes = history.silent.map((id) =>
-    `${id} returned no history: it runs an older version or is busy`
-  );
-  const complete = seen.nodes.every(({ kind }) => kind === "answered");
+  const missing = seen.nodes.filter(({ kind }) => kind !== "answered");
+  const notes = [
+    ...missing.map(({ id }) => `${id} is unreachable, so its disturbances are not listed`),
+    ...history.silent.map((id) => `${id} returned no history: it runs an older version or is busy`),
+  ];
+  const complete = missing.length === 0;
   // Scripts select TSV columns by the name that they had in version 0.2.0.
   const header = facts.table.header.map((name) => name === "Write_Downtime" ? "Writes_Away" : name);
   const table = command.form === "tsv" ? { ...facts.table, header } : facts.table;
