@@ -27,6 +27,23 @@ for (const size of [100, Infinity]) {
   });
 }
 
+Deno.test("a primary is promoted without free account connections or prepared statements", async () => {
+  const serverLines = ["max_user_connections=20", "max_prepared_stmt_count=0"];
+  await using cluster = await startCluster({ serverLines });
+  const { primary, replica, other } = await cluster.roles();
+  await cluster.warmLogins();
+  await cluster.startWorkload().waitForWrites();
+  {
+    await using one = new Pool(cluster, replica, Infinity);
+    await using two = new Pool(cluster, other, Infinity);
+    await cluster.waitFor(() => one.refusals > 50 && two.refusals > 50);
+    await primary.kill();
+    const next = await cluster.waitForPrimary({ except: primary });
+    assert.doesNotMatch(next.log(), /max_connections is|idle client session/);
+  }
+  await cluster.assertNothingLost();
+});
+
 Deno.test("a replica reconnects to a primary whose connections a pool has taken", async () => {
   await using cluster = await startCluster({ serverLines: ["max_connections=40"] });
   const { primary, replica } = await cluster.roles();
