@@ -18,12 +18,20 @@ import { planRestore } from "../backup/recovery/plan.ts";
 import { noDamage } from "../backup/repository/catalog.ts";
 import { keys, sha256Of } from "../backup/repository/records.ts";
 import { Repository } from "../backup/repository/repository.ts";
-import { type Bytes, markerKey, type Store, type StoredObject } from "../backup/repository/store.ts";
+import {
+  type Bytes,
+  markerKey,
+  type Store,
+  type StoredObject,
+} from "../backup/repository/store.ts";
 import { logHeader, SyntheticPrimary, transaction, uuid } from "../lab/synthetic_primary.ts";
 import { pause, stopwatch } from "../lib/real_clock.ts";
 import { parse } from "../mysql/gtid.ts";
 
-const { values: options } = parseArgs({ args: Deno.args, options: { days: { type: "string", default: "3,30" } } });
+const { values: options } = parseArgs({
+  args: Deno.args,
+  options: { days: { type: "string", default: "3,30" } },
+});
 const intervalMs = 5_000;
 const piecesPerDay = 86_400_000 / intervalMs;
 const piecesPerSegment = 200;
@@ -70,10 +78,24 @@ async function writeOldArchive(repository: Repository, last: number, written: Ha
     for (let number = first; number <= last && pieces.length < piecesPerSegment; number++) {
       const at = timeOf(number);
       const bytes = transaction(number, at);
-      const content = new Uint8Array(zstdCompressSync(Buffer.concat([header, bytes]), { pledgedSrcSize: header.length + bytes.length, chunkSize: 256 }));
-      await repository.store.put(repository.partKey(keys.piece(segment, pieces.length), 0), content);
+      const content = new Uint8Array(
+        zstdCompressSync(Buffer.concat([header, bytes]), {
+          pledgedSrcSize: header.length + bytes.length,
+          chunkSize: 256,
+        }),
+      );
+      await repository.store.put(
+        repository.partKey(keys.piece(segment, pieces.length), 0),
+        content,
+      );
       const parts = [{ bytes: content.length, sha256: sha256Of(content) }];
-      pieces.push({ gtids: `${uuid}:${number}`, firstAt: at, lastAt: at, bytes: bytes.length, parts });
+      pieces.push({
+        gtids: `${uuid}:${number}`,
+        firstAt: at,
+        lastAt: at,
+        bytes: bytes.length,
+        parts,
+      });
       written.update(bytes);
     }
     await repository.write(keys.segment(segment), { ...segment, pieces });
@@ -81,7 +103,10 @@ async function writeOldArchive(repository: Repository, last: number, written: Ha
 }
 
 /** Returns a function that commits the next transaction and archives it. */
-function continueLog(repository: Repository, { path, last, written }: { path: string; last: number; written: Hash }) {
+function continueLog(
+  repository: Repository,
+  { path, last, written }: { path: string; last: number; written: Hash },
+) {
   const archiver = new Archiver(repository);
   Deno.writeFileSync(path, logHeader(last));
   return async () => {
@@ -100,7 +125,11 @@ function continueLog(repository: Repository, { path, last, written }: { path: st
 async function mergeAll(repository: Repository): Promise<void> {
   const policy = { keepCount: 0, keepDays: 0 };
   for (let hour = 0, complete = 0; complete < 2; hour++) {
-    const { error, behind } = await maintain(repository, { history: 1, policy, now: Date.now() + hour * 3_600_000 });
+    const { error, behind } = await maintain(repository, {
+      history: 1,
+      policy,
+      now: Date.now() + hour * 3_600_000,
+    });
     assert.equal(error, null);
     if (!behind) complete++;
   }
@@ -111,19 +140,28 @@ async function measure(days: number) {
   using database = new DatabaseSync(":memory:");
   const counter = { requests: 0 };
   const location = { kind: "directory", path: primary.directory } as const;
-  const repository = await Repository.open({ location, keyFile: null, bytesPerSecond: 0 }, { create: true });
+  const repository = await Repository.open({ location, keyFile: null, bytesPerSecond: 0 }, {
+    create: true,
+  });
   const marker = await repository.store.get(markerKey);
   await Object.assign(repository.store, countingStore(database, counter)).put(markerKey, marker!);
   await primary.addPieces(repository, 1);
   await primary.backUp(repository);
-  const [last, written, read] = [Math.round(days * piecesPerDay), createHash("sha256"), createHash("sha256")];
+  const [last, written, read] = [
+    Math.round(days * piecesPerDay),
+    createHash("sha256"),
+    createHash("sha256"),
+  ];
   await writeOldArchive(repository, last, written);
   const objects = () => database.prepare("SELECT COUNT(*) AS n FROM o").get()?.["n"];
   const costOf = async (work: () => Promise<unknown>) => {
     const [requests, cpu] = [counter.requests, process.cpuUsage()];
     await work();
     const { user, system } = process.cpuUsage(cpu);
-    return { requests: counter.requests - requests, cpuSeconds: Math.round((user + system) / 1e5) / 10 };
+    return {
+      requests: counter.requests - requests,
+      cpuSeconds: Math.round((user + system) / 1e5) / 10,
+    };
   };
   const [objectsBefore, rssBefore] = [objects(), Deno.memoryUsage().rss];
   const upload = continueLog(repository, { path: `${primary.directory}/current`, last, written });
@@ -134,16 +172,29 @@ async function measure(days: number) {
     const elapsed = stopwatch();
     await upload();
     slowestUploadMs = Math.max(slowestUploadMs, Math.round(elapsed()));
-    addedMegabytes = Math.max(addedMegabytes, Math.round((Deno.memoryUsage().rss - rssBefore) / 1e6));
+    addedMegabytes = Math.max(
+      addedMegabytes,
+      Math.round((Deno.memoryUsage().rss - rssBefore) / 1e6),
+    );
     await pause(intervalMs);
   }
-  const planLatest = () => planRestore(repository, { target: { kind: "latest" }, history: null, backup: null });
-  for await (const { file } of openPieces(repository, piecesOf(repository, (await planLatest()).segments))) {
+  const planLatest = () =>
+    planRestore(repository, { target: { kind: "latest" }, history: null, backup: null });
+  for await (
+    const { file } of openPieces(repository, piecesOf(repository, (await planLatest()).segments))
+  ) {
     for (const chunk of file.copy(file.header.length, file.size)) read.update(chunk);
   }
   assert.deepEqual(read.digest(), written.digest());
   const during = { ...await merge, addedMegabytes, uploads, slowestUploadMs };
-  return { days, objectsBefore, firstUpload, merge: during, objectsAfter: objects(), plan: await costOf(planLatest) };
+  return {
+    days,
+    objectsBefore,
+    firstUpload,
+    merge: during,
+    objectsAfter: objects(),
+    plan: await costOf(planLatest),
+  };
 }
 
 for (const days of options.days.split(",").map(Number)) {

@@ -104,7 +104,9 @@ export class SyntheticPrimary implements Disposable {
 
 /** The start of a file that follows this many transactions. */
 export function logHeader(earlier: number): Uint8Array {
-  const previous = earlier === 0 ? [int64(0)] : [int64(1), uuidBytes, ...[1, 1, earlier + 1].map(int64)];
+  const previous = earlier === 0
+    ? [int64(0)]
+    : [int64(1), uuidBytes, ...[1, 1, earlier + 1].map(int64)];
   return Buffer.concat([
     Uint8Array.from(magic),
     event(eventType.formatDescription, [Buffer.alloc(100)]),
@@ -112,7 +114,11 @@ export function logHeader(earlier: number): Uint8Array {
   ]);
 }
 
-export function transaction(number: number, at: number, sql = "UPDATE shop.orders SET paid = 1"): Uint8Array {
+export function transaction(
+  number: number,
+  at: number,
+  sql = "UPDATE shop.orders SET paid = 1",
+): Uint8Array {
   const gtid = [Buffer.alloc(1), uuidBytes, int64(number), Buffer.alloc(17), int64(at * 1_000)];
   const query = [Buffer.alloc(14), Buffer.from(sql)];
   return Buffer.concat([event(eventType.gtid, gtid), event(eventType.query, query)]);

@@ -105,7 +105,11 @@ async function readConfig(path: string): Promise<Readonly<Record<string, unknown
 }
 
 /** The private keyring began as a copy of the real one, so it holds the old keys and the new one. */
-async function storeKeys({ real, own }: { readonly real: string; readonly own: string }, seed: Buffer, owner: Owner): Promise<void> {
+async function storeKeys(
+  { real, own }: { readonly real: string; readonly own: string },
+  seed: Buffer,
+  owner: Owner,
+): Promise<void> {
   const keys = await readKeys(own);
   if (keys.equals(seed)) return;
   if (!(await readKeys(real)).equals(seed)) {

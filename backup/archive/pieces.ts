@@ -106,7 +106,9 @@ export async function* openPieces(
 ): AsyncGenerator<OpenPiece> {
   const batch: StoredPiece[] = [];
   for await (const piece of pieces) {
-    if (batch.push(piece) === piecesPerBatch) yield* openBatch(repository, batch.splice(0), parentDirectory);
+    if (batch.push(piece) === piecesPerBatch) {
+      yield* openBatch(repository, batch.splice(0), parentDirectory);
+    }
   }
   yield* openBatch(repository, batch, parentDirectory);
 }
@@ -163,7 +165,11 @@ export async function* downloadPieces(
     const downloads = mapAhead(pieces, downloadsInFlight, async (piece, index) => {
       repository.assertKeysFor([piece]);
       if (piece.bytes <= inMemoryBytesMax) {
-        return { piece, path: piece.key, content: await repository.downloadSmall(piece.key, piece.parts) };
+        return {
+          piece,
+          path: piece.key,
+          content: await repository.downloadSmall(piece.key, piece.parts),
+        };
       }
       const path = `${directory}/${index}`;
       await Deno.writeFile(path, ReadableStream.from(repository.download(piece.key, piece.parts)));

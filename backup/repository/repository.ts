@@ -208,7 +208,9 @@ export class Repository {
 
   /** Like `download`, for data that fits in memory. */
   async downloadSmall(name: string, parts: readonly Part[]): Promise<Bytes> {
-    const chunks = await Array.fromAsync(throughPrograms(this.#decrypt(), this.#getParts({ name, parts })));
+    const chunks = await Array.fromAsync(
+      throughPrograms(this.#decrypt(), this.#getParts({ name, parts })),
+    );
     return new Uint8Array(zstdDecompressSync(Buffer.concat(chunks)));
   }
 

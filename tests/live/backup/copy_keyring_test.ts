@@ -60,4 +60,3 @@ async function restart(cluster: Cluster, node: Cluster["nodes"][number]): Promis
   await node.startAgent();
   await cluster.waitHealthy();
 }
-

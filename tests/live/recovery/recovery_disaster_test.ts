@@ -15,7 +15,14 @@ import { Connection } from "../../../mysql/client/client.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { restoredAt } from "./recovery_lab.ts";
-import { clientFileIn, copyBack, patienceMs, shell, untilArchived, untilRepository } from "./repository_steps.ts";
+import {
+  clientFileIn,
+  copyBack,
+  patienceMs,
+  shell,
+  untilArchived,
+  untilRepository,
+} from "./repository_steps.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 
 const weed = await findS3Server("seaweedfs");

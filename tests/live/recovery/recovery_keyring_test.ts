@@ -11,7 +11,14 @@ import { withKeyringComponent } from "../backup/keyring_component.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
 import { createTable, inserts } from "./recovery_lab.ts";
-import { bootstrapAlone, repositorySection, restoreOn, shell, untilBackups, writeArchived } from "./repository_steps.ts";
+import {
+  bootstrapAlone,
+  repositorySection,
+  restoreOn,
+  shell,
+  untilBackups,
+  writeArchived,
+} from "./repository_steps.ts";
 
 type Installation = Required<Pick<NodeOptions, "mysqld" | "edit">>;
 
@@ -19,7 +26,9 @@ type Installation = Required<Pick<NodeOptions, "mysqld" | "edit">>;
 async function startNode(cluster: Cluster): Promise<ClusterNode> {
   const node = cluster.nodes[0]!;
   await shell(`cd ${cluster.directory}; mkdir encrypted plain; age-keygen -o key`, "");
-  const section = `${repositorySection(`${cluster.directory}/encrypted`)}key-file = "${cluster.directory}/key"\n`;
+  const section = `${
+    repositorySection(`${cluster.directory}/encrypted`)
+  }key-file = "${cluster.directory}/key"\n`;
   await Deno.writeTextFile(node.configPath, section, { append: true });
   await bootstrapAlone(cluster);
   await writeArchived(
@@ -33,7 +42,11 @@ async function startNode(cluster: Cluster): Promise<ClusterNode> {
 }
 
 /** `withoutKeyring` is a mysqld of the same series that cannot load a keyring. */
-async function recover(t: Deno.TestContext, installation: Installation, withoutKeyring?: string): Promise<void> {
+async function recover(
+  t: Deno.TestContext,
+  installation: Installation,
+  withoutKeyring?: string,
+): Promise<void> {
   await using cluster = await startCluster({ ...installation, size: 1, bootstrap: false });
   const node = await startNode(cluster);
   const keys = () => Deno.readFileSync(`${node.sandbox.directory}/keyring`);
@@ -42,7 +55,11 @@ async function recover(t: Deno.TestContext, installation: Installation, withoutK
   await t.step("a table that is encrypted after the backup is replayed", async () => {
     assert.deepEqual((await restoreOn(node, "--latest")).checksums, await tableChecksums(node));
     if (withoutKeyring === undefined) return;
-    await restoreOthers(node, withoutKeyring, /Cannot apply the transaction \S+:\d+ .*secret.*keyring/s);
+    await restoreOthers(
+      node,
+      withoutKeyring,
+      /Cannot apply the transaction \S+:\d+ .*secret.*keyring/s,
+    );
   });
 
   await t.step("a backup includes it, and leaves the server's keyring alone", async () => {
@@ -50,36 +67,59 @@ async function recover(t: Deno.TestContext, installation: Installation, withoutK
     await untilBackups(node, 2);
     assert.deepEqual(keys(), original);
     if (withoutKeyring !== undefined) {
-      await restoreOthers(node, withoutKeyring, /encrypted table shop\.secret: configure component_keyring_file/);
+      await restoreOthers(
+        node,
+        withoutKeyring,
+        /encrypted table shop\.secret: configure component_keyring_file/,
+      );
     }
-    await writeArchived(node, "ALTER INSTANCE ROTATE INNODB MASTER KEY", "INSERT INTO shop.secret VALUES (3)");
+    await writeArchived(
+      node,
+      "ALTER INSTANCE ROTATE INNODB MASTER KEY",
+      "INSERT INTO shop.secret VALUES (3)",
+    );
     assert.match(await node.xenonOk("backup", "drill"), /equal checksums for \d+ tables\)/);
   });
 
-  await t.step("a repository without a key file refuses it, and the status names the fix", async () => {
-    const config = await Deno.readTextFile(node.configPath);
-    await Deno.writeTextFile(node.configPath, config.replace("/encrypted", "/plain").replace(/^key-file.*/m, ""));
-    await node.xenonOk("config", "reload");
-    await node.waitForStatus(({ troubles }) =>
-      troubles.some(({ sentence }) => /backup failed.*shop\.secret.*key-file/.test(sentence))
-    );
-    await Deno.writeTextFile(node.configPath, config);
-  });
+  await t.step(
+    "a repository without a key file refuses it, and the status names the fix",
+    async () => {
+      const config = await Deno.readTextFile(node.configPath);
+      await Deno.writeTextFile(
+        node.configPath,
+        config.replace("/encrypted", "/plain").replace(/^key-file.*/m, ""),
+      );
+      await node.xenonOk("config", "reload");
+      await node.waitForStatus(({ troubles }) =>
+        troubles.some(({ sentence }) => /backup failed.*shop\.secret.*key-file/.test(sentence))
+      );
+      await Deno.writeTextFile(node.configPath, config);
+    },
+  );
 
-  await t.step("MySQL reads it in a restored data directory, and the former keys are kept", async () => {
-    const { directory, dataDirectory, server } = node.sandbox;
-    const [expected, former] = [await tableChecksums(node), keys()];
-    const restore = ["restore", "--latest", "--buffer-pool", "64", "--datadir"];
-    assert.match(await node.xenonOk(...restore, `${directory}/other`), /Warning: .* need the keyring .*\/other\//);
-    assert.deepEqual(keys(), former);
-    await node.erase();
-    const printed = await node.xenonOk(...restore, dataDirectory);
-    assert.deepEqual(Deno.readFileSync(/former keys are in (\S+)/.exec(printed)?.[1] ?? printed), former);
-    assert.doesNotMatch(namesIn(dataDirectory).join(), /keyring|mysqld\.my/);
-    await server.start();
-    await node.waitForServer();
-    assert.deepEqual(await tableChecksums(node), expected);
-  });
+  await t.step(
+    "MySQL reads it in a restored data directory, and the former keys are kept",
+    async () => {
+      const { directory, dataDirectory, server } = node.sandbox;
+      const [expected, former] = [await tableChecksums(node), keys()];
+      const restore = ["restore", "--latest", "--buffer-pool", "64", "--datadir"];
+      assert.match(
+        await node.xenonOk(...restore, `${directory}/other`),
+        /Warning: .* need the keyring .*\/other\//,
+      );
+      assert.deepEqual(keys(), former);
+      await node.erase();
+      const printed = await node.xenonOk(...restore, dataDirectory);
+      assert.deepEqual(
+        Deno.readFileSync(/former keys are in (\S+)/.exec(printed)?.[1] ?? printed),
+        former,
+      );
+      assert.doesNotMatch(namesIn(dataDirectory).join(), /keyring|mysqld\.my/);
+      await server.start();
+      await node.waitForServer();
+      assert.deepEqual(await tableChecksums(node), expected);
+    },
+  );
 }
 
 async function restoreOthers(node: ClusterNode, mysqld: string, error: RegExp): Promise<void> {
@@ -87,7 +127,10 @@ async function restoreOthers(node: ClusterNode, mysqld: string, error: RegExp): 
   await assert.rejects(restoreOn(node, ...options), error);
   const expected = new Map(await tableChecksums(node));
   expected.delete("`shop`.`secret`");
-  assert.deepEqual((await restoreOn(node, ...options, "--exclude", "shop.secret")).checksums, expected);
+  assert.deepEqual(
+    (await restoreOn(node, ...options, "--exclude", "shop.secret")).checksums,
+    expected,
+  );
 }
 
 Deno.test({

@@ -7,7 +7,13 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
 import { createTable, inserts } from "./recovery_lab.ts";
-import { bootstrapAlone, repositorySection, restoreOn, untilBackups, writeArchived } from "./repository_steps.ts";
+import {
+  bootstrapAlone,
+  repositorySection,
+  restoreOn,
+  untilBackups,
+  writeArchived,
+} from "./repository_steps.ts";
 
 /** Replaces the node's own mysqld, as a package would, and returns its path. */
 function install({ sandbox }: ClusterNode, mysqld: string): string {
@@ -27,7 +33,8 @@ await testWithSeries(
       bootstrap: false,
       mysqld: older,
       edit: (config, node) =>
-        config.replace(/^mysqld = .*$/m, `mysqld = "${install(node, older)}"`) + repositorySection(repository.path),
+        config.replace(/^mysqld = .*$/m, `mysqld = "${install(node, older)}"`) +
+        repositorySection(repository.path),
     });
     const node = await bootstrapAlone(cluster);
     await writeArchived(node, ...createTable, ...inserts(2));
@@ -46,15 +53,25 @@ await testWithSeries(
     });
 
     await t.step("both series restore the writes after the upgrade", async () => {
-      await writeArchived(node, "ALTER TABLE shop.orders ADD paid INT", "UPDATE shop.orders SET paid = id");
+      await writeArchived(
+        node,
+        "ALTER TABLE shop.orders ADD paid INT",
+        "UPDATE shop.orders SET paid = id",
+      );
       for (const options of [[], ["--mysqld", older]]) {
-        assert.deepEqual((await restoreOn(node, "--latest", ...options)).checksums, await tableChecksums(node));
+        assert.deepEqual(
+          (await restoreOn(node, "--latest", ...options)).checksums,
+          await tableChecksums(node),
+        );
       }
     });
 
     await t.step("an earlier point needs MySQL 8.0, and the error says so", async () => {
       await assert.rejects(restoreOn(node, "--time", time), /is from MySQL 8\.0.*--mysqld/s);
-      assert.deepEqual((await restoreOn(node, "--time", time, "--mysqld", older)).checksums, checksums);
+      assert.deepEqual(
+        (await restoreOn(node, "--time", time, "--mysqld", older)).checksums,
+        checksums,
+      );
     });
   },
 );

@@ -6,7 +6,14 @@ import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
-import { clientFileIn, copyBack, patienceMs, repositorySection, untilArchived, untilRepository } from "./repository_steps.ts";
+import {
+  clientFileIn,
+  copyBack,
+  patienceMs,
+  repositorySection,
+  untilArchived,
+  untilRepository,
+} from "./repository_steps.ts";
 import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 
 const limits = { deadlineMs: patienceMs };

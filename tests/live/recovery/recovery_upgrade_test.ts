@@ -16,7 +16,14 @@ import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { createTable, inserts, latest, RecoveryLab, requestFor } from "./recovery_lab.ts";
-import { repositorySection, restoreOn, shell, untilBackups, untilRepository, writeArchived } from "./repository_steps.ts";
+import {
+  repositorySection,
+  restoreOn,
+  shell,
+  untilBackups,
+  untilRepository,
+  writeArchived,
+} from "./repository_steps.ts";
 import { find, maintainAt, mergeAll } from "./synthetic_archive.ts";
 
 const commit = "0ab5bc68";
@@ -107,7 +114,10 @@ async function upgrade(encrypted: boolean): Promise<void> {
   await assert.rejects(old.Repository.open(settings), /has format 2 .* upgrade xenon/);
 }
 
-Deno.test({ ...skippable("agents of 0.3.0 and of this version share a repository", missing), fn: mixAgents });
+Deno.test({
+  ...skippable("agents of 0.3.0 and of this version share a repository", missing),
+  fn: mixAgents,
+});
 
 async function mixAgents(t: Deno.TestContext): Promise<void> {
   using sources = new TemporaryDirectory();
@@ -128,8 +138,10 @@ async function mixAgents(t: Deno.TestContext): Promise<void> {
     await first.startAgent(next);
     return await cluster.waitHealthy();
   };
-  const format = () => JSON.parse(Deno.readTextFileSync(`${repository.path}/repository.json`)).format;
-  const verifyWithOld = () => run([...old, "--config", first.configPath, "backup", "verify"], limits);
+  const format = () =>
+    JSON.parse(Deno.readTextFileSync(`${repository.path}/repository.json`)).format;
+  const verifyWithOld = () =>
+    run([...old, "--config", first.configPath, "backup", "verify"], limits);
 
   await t.step("both versions archive in turn, and the format stays 1", async () => {
     await promote(first);

@@ -47,7 +47,10 @@ export async function untilRepository(
 }
 
 export function untilBackups(primary: ClusterNode, count: number): Promise<RepositoryStatus> {
-  return untilRepository(primary, ({ overview, running }) => overview?.backups.length === count && !running);
+  return untilRepository(
+    primary,
+    ({ overview, running }) => overview?.backups.length === count && !running,
+  );
 }
 
 /** Bootstraps a cluster of one node whose server is running, and waits for its first backup. */
@@ -59,14 +62,20 @@ export async function bootstrapAlone(cluster: Cluster): Promise<ClusterNode> {
   return node;
 }
 
-export async function writeArchived(primary: ClusterNode, ...statements: readonly string[]): Promise<void> {
+export async function writeArchived(
+  primary: ClusterNode,
+  ...statements: readonly string[]
+): Promise<void> {
   await primary.sql(...statements);
   await untilArchived(primary);
 }
 
 export async function untilArchived(primary: ClusterNode): Promise<RepositoryStatus> {
   const executed = parse(await primary.executed());
-  return await untilRepository(primary, ({ overview }) => contains(parse(overview?.covered ?? ""), executed));
+  return await untilRepository(
+    primary,
+    ({ overview }) => contains(parse(overview?.covered ?? ""), executed),
+  );
 }
 
 /** Without schedules, so that the time of day does not matter. */
