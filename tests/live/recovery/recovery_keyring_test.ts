@@ -83,22 +83,11 @@ async function recover(
 
   await t.step(
     "a repository without a key file refuses it, and the status names the fix",
-    async () => {
-      const config = await Deno.readTextFile(node.configPath);
-      await Deno.writeTextFile(
-        node.configPath,
-        config.replace("/encrypted", "/plain").replace(/^key-file.*/m, ""),
-      );
-      await node.xenonOk("config", "reload");
-      await node.waitForStatus(({ troubles }) =>
-        troubles.some(({ sentence }) => /backup failed.*shop\.secret.*key-file/.test(sentence))
-      );
-      await Deno.writeTextFile(node.configPath, config);
-    },
+    () => refusedWithoutKeyFile(node),
   );
 
   await t.step(
-    "MySQL reads it in a restored data directory, and the former keys are kept",
+    "MySQL reads it after --datadir, and the former keys are kept",
     async () => {
       const { directory, dataDirectory, server } = node.sandbox;
       const [expected, former] = [await tableChecksums(node), keys()];
@@ -120,6 +109,19 @@ async function recover(
       assert.deepEqual(await tableChecksums(node), expected);
     },
   );
+}
+
+async function refusedWithoutKeyFile(node: ClusterNode): Promise<void> {
+  const config = await Deno.readTextFile(node.configPath);
+  await Deno.writeTextFile(
+    node.configPath,
+    config.replace("/encrypted", "/plain").replace(/^key-file.*/m, ""),
+  );
+  await node.xenonOk("config", "reload");
+  await node.waitForStatus(({ troubles }) =>
+    troubles.some(({ sentence }) => /backup failed.*shop\.secret.*key-file/.test(sentence))
+  );
+  await Deno.writeTextFile(node.configPath, config);
 }
 
 async function restoreOthers(node: ClusterNode, mysqld: string, error: RegExp): Promise<void> {
