@@ -78,12 +78,8 @@ async function writeOldArchive(repository: Repository, last: number, written: Ha
     for (let number = first; number <= last && pieces.length < piecesPerSegment; number++) {
       const at = timeOf(number);
       const bytes = transaction(number, at);
-      const content = new Uint8Array(
-        zstdCompressSync(Buffer.concat([header, bytes]), {
-          pledgedSrcSize: header.length + bytes.length,
-          chunkSize: 256,
-        }),
-      );
+      const sizes = { pledgedSrcSize: header.length + bytes.length, chunkSize: 256 };
+      const content = new Uint8Array(zstdCompressSync(Buffer.concat([header, bytes]), sizes));
       await repository.store.put(
         repository.partKey(keys.piece(segment, pieces.length), 0),
         content,
