@@ -3,7 +3,7 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { describeDelay, describeHolds } from "../../mysql/replication/operator_holds.ts";
 import type { Statement } from "../../mysql/plans/plan.ts";
-import { clearDelay, resumeApplier, stopApplier } from "../../mysql/plans/plan_hold.ts";
+import { clearDelay, resumeApplier } from "../../mysql/plans/plan_hold.ts";
 import type { ThreadMemory } from "../../mysql/replication/threads.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
@@ -15,6 +15,7 @@ import type { Store } from "../state/store.ts";
 import type { Watch } from "../watch/watch.ts";
 import { serve } from "../rpc/serve.ts";
 import type { Params } from "../rpc/methods.ts";
+import { threadStatement } from "../../mysql/plans/statements.ts";
 
 const pollMs = 3_000;
 
@@ -70,7 +71,10 @@ async function hold(options: HoldOptions, { forMs, reason }: Params<"mysql.hold"
   await store.remember({ hold: { until, reason } });
   try {
     // An operator's UNTIL stops the applier where the operator wants it.
-    await change(options, (facts) => facts.replication?.until ? [] : [stopApplier(facts)]);
+    await change(
+      options,
+      (facts) => facts.replication?.until ? [] : [threadStatement(facts, "stopApplier")],
+    );
   } catch (error) {
     await store.remember({ hold: before });
     throw error;

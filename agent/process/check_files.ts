@@ -142,8 +142,8 @@ function isAbsent(error: unknown): boolean {
   return error instanceof DatabaseError && ["refused", "unreachable"].includes(error.kind);
 }
 
-function namesOf(key: string, { statements }: Sysvars) {
-  return statements.map(({ what }) => ({ key, name: what.replace(/^set /, "") }));
+function namesOf(key: string, { settings }: Sysvars) {
+  return settings.map(({ name }) => ({ key, name }));
 }
 
 async function variablesOf(

@@ -150,7 +150,10 @@ export function createAccounts(
   const what = `replication account ${users.join(", ")}`;
   return [
     statement(`CREATE USER IF NOT EXISTS ${withPassword}`, `create ${what}`, hidden),
-    statement(`ALTER USER ${withPassword} ACCOUNT UNLOCK`, `set up ${what}`, hidden),
+    statement(`ALTER USER ${withPassword} ACCOUNT UNLOCK`, `set up ${what}`, {
+      ...hidden,
+      kind: "setPassword",
+    }),
     statement(
       `GRANT REPLICATION SLAVE ON *.* TO ${names.join(", ")}`,
       `grant privileges to ${what}`,
@@ -190,7 +193,7 @@ export function givePassword(
     statement(
       `ALTER USER ${changes.join(", ")}`,
       `set the password of replication account ${names}`,
-      { ...on, secret: true, mayFail: true },
+      { ...on, kind: "setPassword", secret: true, mayFail: true },
     ),
   ];
 }
@@ -210,6 +213,7 @@ export function spreadPassword(users: readonly string[], password: string): read
   const changes = users.map((user) => `${quoteAccount(user, anyHost)} ${secret}`).join(", ");
   const what = `replicate the password of replication account ${users.join(", ")}`;
   return [statement(`ALTER USER ${changes}`, what, {
+    kind: "setPassword",
     deadline: "acknowledged",
     connection: "marker",
     secret: true,

@@ -7,6 +7,7 @@ import type { Connection } from "./client.ts";
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { type Plan, run, statement } from "../plans/plan.ts";
 import { integer } from "../sql/rows.ts";
+import { threadStatement } from "../plans/statements.ts";
 
 /** Up to three DNS servers, each tried twice for 5 s. */
 export const lookupMsMax = 30_000;
@@ -46,7 +47,6 @@ export async function readPendingLogins(
 
 /** CR_SERVER_LOST, which a receiver reports if the source's greeting times out. */
 const serverLost = 2013;
-const waitingLonger = "raise replica_net_timeout for a source with slow DNS lookups";
 const netTimeoutSeconds = 2 * lookupMsMax / 1_000;
 
 /**
@@ -61,17 +61,12 @@ export function waitLonger(facts: ServerFacts): Plan | null {
   const unanswered = receiverErrorNumber === serverLost &&
     /initial communication packet/.test(receiverError);
   if (!unanswered) return null;
-  const { variables, stopReceiver, startReceiver } = dialectOfFacts(facts);
+  const { variables } = dialectOfFacts(facts);
   const longer = `SET GLOBAL ${variables.replicaNetTimeout} = ${netTimeoutSeconds}`;
-  const thread = { deadline: "thread" } as const;
+  const what = "raise replica_net_timeout for a source with slow DNS lookups";
   return run(
-    statement(longer, waitingLonger),
-    statement(stopReceiver, "stop the receiver", thread),
-    statement(startReceiver, "start the receiver", thread),
+    statement(longer, what, { kind: "raiseNetTimeout" }),
+    threadStatement(facts, "stopReceiver"),
+    threadStatement(facts, "startReceiver"),
   );
-}
-
-/** Whether `waitLonger` produced this plan. */
-export function isLonger(plan: Plan): boolean {
-  return plan.kind === "run" && plan.statements[0]?.what === waitingLonger;
 }

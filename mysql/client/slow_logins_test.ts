@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { followerWith } from "../../tests/fakes/mysql_server.ts";
-import { isLonger, waitLonger } from "./slow_logins.ts";
+import { waitLonger } from "./slow_logins.ts";
+import { hasStep } from "../plans/plan.ts";
 
 const receiverError = "Error connecting to source 'repl@db1:3306'. Message: Lost connection to " +
   "MySQL server at 'waiting for initial communication packet', system error: 110";
@@ -8,7 +9,7 @@ const late = { receiver: "connecting", receiverErrorNumber: 2013, receiverError 
 
 Deno.test("a receiver that timed out before the greeting is restarted with a longer timeout", () => {
   const plan = waitLonger(followerWith({ replication: late }));
-  assert.ok(plan?.kind === "run" && isLonger(plan));
+  assert.ok(plan?.kind === "run" && hasStep(plan, "raiseNetTimeout"));
   assert.deepEqual(plan.statements.map(({ sql }) => sql), [
     "SET GLOBAL replica_net_timeout = 60",
     "STOP REPLICA IO_THREAD FOR CHANNEL ''",

@@ -5,12 +5,13 @@
 import type { Logins } from "../client/logins.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { Following, Round } from "../database_types.ts";
-import { changeSource, type SourceAddress, sourceKeyword } from "../sql/dialect.ts";
+import { changeOption, changeSource, type SourceAddress } from "../sql/dialect.ts";
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { statement } from "../plans/plan.ts";
 import { flag, integer, rowsOf, text } from "../sql/rows.ts";
 import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { TemporaryAccountsParts } from "../accounts/temporary_accounts.ts";
+import { threadStatement } from "../plans/statements.ts";
 
 export interface AdoptingReplicaParts
   extends Pick<TemporaryAccountsParts, "changed" | "statementMs"> {
@@ -71,7 +72,7 @@ export class AdoptingReplica {
   /** Restarts replication after an interrupted `attach`. */
   async startThreads(): Promise<void> {
     await this.#parts.changed("start replication", (runner, facts) => {
-      const start = statement(dialectOfFacts(facts).startReplica, "start replication", thread);
+      const start = threadStatement(facts, "startReplica");
       return runner.run(facts.replication === null ? [] : [start]);
     });
   }
@@ -87,14 +88,11 @@ export class AdoptingReplica {
   async #useAutoPosition(): Promise<void> {
     await this.#parts.changed("turn auto-position on", async (runner, facts) => {
       if (facts.replication?.autoPosition !== false) return;
-      const { stopReplica, startReplica } = dialectOfFacts(facts);
-      const keyword = sourceKeyword(facts.version);
-      const change = `CHANGE ${keyword === "SOURCE" ? "REPLICATION SOURCE" : keyword} TO ` +
-        `${keyword}_AUTO_POSITION = 1 FOR CHANNEL ''`;
+      const change = changeOption(facts.version, "AUTO_POSITION", "1");
       await runner.run([
-        statement(stopReplica, "stop replication", thread),
+        threadStatement(facts, "stopReplica"),
         statement(change, "turn auto-position on", thread),
-        statement(startReplica, "start replication", thread),
+        threadStatement(facts, "startReplica"),
       ]);
     });
   }
@@ -132,12 +130,13 @@ export class AdoptingReplica {
     await this.#parts.changed("restore the former source", (runner, facts) => {
       const dialect = dialectOfFacts(facts);
       return runner.run([
-        statement(dialect.stopReceiver, "stop the receiver", thread),
+        threadStatement(facts, "stopReceiver"),
         statement(changeSource(dialect, source), "restore the former source", {
           ...thread,
+          kind: "changeSource",
           secret: true,
         }),
-        statement(dialect.startReplica, "start replication", thread),
+        threadStatement(facts, "startReplica"),
       ]);
     });
   }

@@ -5,9 +5,9 @@
 
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
+import type { ServerFacts } from "../facts/facts.ts";
 import { contains, format, fromInterval, parse, subtract, union } from "../gtid.ts";
-import type { Plan } from "../plans/plan.ts";
+import { hasStep, type Plan } from "../plans/plan.ts";
 import {
   killPartialAppliers,
   killPartialAppliersUntil,
@@ -17,7 +17,6 @@ import { messageOf } from "../../lib/message_of.ts";
 import {
   afterRun,
   isDecisive,
-  makesWritable,
   promote,
   type PromoteGoal,
   rotateBinaryLog,
@@ -73,7 +72,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     const plan = promote(facts, goal);
     if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.because}`);
     if (plan.kind === "done") return requireHeld(parts, facts);
-    if (!isDraining(plan, facts)) {
+    if (!isDraining(plan)) {
       requireHeld(parts, facts);
       if (!drained) await clearServerLocks(parts, facts);
       drained = true;
@@ -84,18 +83,18 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
       // The runner reports the term marker's progress itself.
       if (connection !== "marker") progress(what);
     }
-    if (stopsApplier(plan, facts)) await stopApplier(parts, { plan, facts });
+    if (hasStep(plan, "stopReplica")) await stopApplier(parts, { plan, facts });
     else if (isWaiting(plan)) await runner.run(plan.statements);
     else await runKillingBlockers(parts, { plan, facts });
-    if (makesWritable(plan)) parts.admitted?.();
+    if (hasStep(plan, "makeWritable")) parts.admitted?.();
     goal = afterRun(goal, plan.statements);
-    if (changedAccounts(plan)) {
+    if (hasStep(plan, "setPassword")) {
       goal = accountsMade(parts, facts, goal);
       // The account statements may have used the connection opened for the marker.
       runner.prepareMarker();
     }
     const before = facts;
-    facts = wroteMarker(plan) ? withMarker(facts, goal) : await parts.look();
+    facts = hasStep(plan, "commitEmpty") ? withMarker(facts, goal) : await parts.look();
     if (isWaiting(plan) && facts.executed === before.executed) await killBlockers(parts, facts);
   }
   throw new Error(`Cannot promote: the server is still read-only after ${roundsMax} rounds`);
@@ -105,11 +104,6 @@ async function rotate(parts: PromotionParts, facts: ServerFacts): Promise<void> 
   const statements = rotateBinaryLog(facts, parts.goal.k);
   for (const { what } of statements) parts.progress(what);
   await runKillingBlockers(parts, { plan: { kind: "run", statements }, facts });
-}
-
-function stopsApplier(plan: Plan & { readonly kind: "run" }, facts: ServerFacts): boolean {
-  const { stopReplica } = dialectOfFacts(facts);
-  return plan.statements.some(({ sql }) => sql === stopReplica);
 }
 
 /**
@@ -208,10 +202,6 @@ async function withPendingXa(
   return { ...goal, xaPending: rows.length };
 }
 
-function changedAccounts({ statements }: Plan & { readonly kind: "run" }): boolean {
-  return statements.some(({ sql }) => sql.startsWith("ALTER USER"));
-}
-
 /** An account batch creates all missing accounts and sets all passwords, or else fails. */
 function accountsMade(
   { accounts }: PromotionParts,
@@ -225,14 +215,9 @@ function accountsMade(
   return { ...goal, replicationAccounts };
 }
 
-function wroteMarker(plan: Plan): boolean {
-  return plan.kind === "run" && plan.statements.some(({ deadline }) => deadline === "acknowledged");
-}
-
 /** The first steps: stop the receiver and apply the relay log. */
-function isDraining(plan: Plan & { readonly kind: "run" }, facts: ServerFacts): boolean {
-  const { stopReceiver } = dialectOfFacts(facts);
-  return isWaiting(plan) || plan.statements.every(({ sql }) => sql === stopReceiver);
+function isDraining(plan: Plan & { readonly kind: "run" }): boolean {
+  return isWaiting(plan) || plan.statements.every(({ kind }) => kind === "stopReceiver");
 }
 
 function isWaiting(plan: Plan & { readonly kind: "run" }): boolean {

@@ -106,7 +106,7 @@ export class StatementRunner implements AsyncDisposable {
       const waits = next.deadline === "acknowledged";
       const untracked = () =>
         this.#send(connection, next);
-      const send = () => sessions.threads?.track(next.sql, untracked) ?? untracked();
+      const send = () => sessions.threads?.track(next.kind, untracked) ?? untracked();
       const run = () => next.stalls ? sessions.stalls.during(send) : send();
       await this.guarded(connection, { what: next.what, waits, run });
     } catch (error) {

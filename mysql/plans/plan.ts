@@ -42,8 +42,22 @@ export const waitSliceSeconds = 1;
  */
 export type Connection = "work" | "marker" | "request" | "fence";
 
+/** Starts or stops the receiver, the applier, or both ("Replica"). */
+export type ThreadCommand = `${"start" | "stop"}${"Receiver" | "Applier" | "Replica"}`;
+
+/** What a statement does, where a caller depends on it. Nothing is decided from `sql` or `what`. */
+export type StatementKind =
+  | ThreadCommand
+  | "changeSource"
+  | "raiseNetTimeout"
+  | "setPassword"
+  | "commitEmpty"
+  | "makeWritable"
+  | "other";
+
 /** One statement of a plan. */
 export interface Statement {
+  readonly kind: StatementKind;
   readonly sql: string;
   /** A short description for logs, status and "Cannot ..." errors. Never contains a secret. */
   readonly what: string;
@@ -68,6 +82,7 @@ export function statement(
   options: Partial<Omit<Statement, "sql" | "what">> = {},
 ): Statement {
   return {
+    kind: "other",
     sql,
     what,
     deadline: "quick",
@@ -91,4 +106,9 @@ export function run(...statements: readonly Statement[]): Plan {
 /** A plan that cannot proceed. The reason has no final period. */
 export function refuse(because: string): Plan {
   return { kind: "refuse", because };
+}
+
+/** Whether the plan runs a statement of this kind. */
+export function hasStep(plan: Plan, kind: StatementKind): boolean {
+  return plan.kind === "run" && plan.statements.some((one) => one.kind === kind);
 }

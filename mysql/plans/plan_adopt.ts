@@ -6,6 +6,7 @@ import { dialectOfFacts, type SemiSyncSourceFacts, type ServerFacts } from "../f
 import { durable, installSource, sourceOff } from "./primary_settings.ts";
 import { type Plan, run, type Statement, statement } from "./plan.ts";
 import { applyReceived, stopReceiver } from "./plan_apply.ts";
+import { threadStatement } from "./statements.ts";
 
 /** The longest that a commit waits for a replica during an adoption. */
 export const adoptionTimeoutMs = 100;
@@ -67,9 +68,7 @@ export function tolerateRestarts(facts: ServerFacts, k: number): Plan {
 
 /** Stops the primary's own channel, such as the reverse direction of a pair, after applying what it received. */
 export function stopOwnChannel(facts: ServerFacts): Plan {
-  const stop = statement(dialectOfFacts(facts).stopReplica, "stop the primary's own applier", {
-    deadline: "thread",
-  });
+  const stop = threadStatement(facts, "stopReplica", "stop the primary's own applier");
   return stopReceiver(facts) ?? applyReceived(facts) ??
     (facts.replication?.applier === "running" ? run(stop) : run());
 }

@@ -7,8 +7,7 @@ import type { ServerFacts } from "../facts/facts.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import type { Version } from "../version.ts";
 import { type Statement, statement } from "./plan.ts";
-import { startApplier } from "./plan_apply.ts";
-import { stopApplier } from "./plan_hold.ts";
+import { threadStatement } from "./statements.ts";
 
 export interface ApplierSettings {
   /** The current values of the variables that `applierQueries` selects. */
@@ -74,7 +73,11 @@ export function resizeApplier(
 ): readonly Statement[] {
   const settings = changes.map(({ name, to }) => setGlobal(name, to));
   if (facts.replication?.applier !== "running") return settings;
-  return [stopApplier(facts), ...settings, startApplier(facts)];
+  return [
+    threadStatement(facts, "stopApplier"),
+    ...settings,
+    threadStatement(facts, "startApplier"),
+  ];
 }
 
 /**

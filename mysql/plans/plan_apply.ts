@@ -2,7 +2,6 @@
 
 import {
   applierHasFailed,
-  dialectOfFacts,
   type ReplicationFacts,
   type ServerFacts,
   unapplied,
@@ -10,6 +9,7 @@ import {
 import { count, format, isEmpty } from "../gtid.ts";
 import { done, type Plan, refuse, run, statement, waitSliceSeconds } from "./plan.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
+import { threadStatement } from "./statements.ts";
 
 /** Errors from stopping the receiver on a server that has no source. */
 const notConfigured = [1200, 3084];
@@ -20,10 +20,7 @@ const notConfigured = [1200, 3084];
  */
 export function stopReceiver(facts: ServerFacts): Plan | undefined {
   if (facts.replication === null || facts.replication.receiver === "stopped") return undefined;
-  return run(statement(dialectOfFacts(facts).stopReceiver, "stop the receiver", {
-    deadline: "thread",
-    allowedErrors: notConfigured,
-  }));
+  return run({ ...threadStatement(facts, "stopReceiver"), allowedErrors: notConfigured });
 }
 
 /** Waits for the applier to execute everything received, in short slices that show progress. */
@@ -37,12 +34,7 @@ export function applyReceived(facts: ServerFacts): Plan | undefined {
     deadline: "wait",
   });
   if (replication.applier === "running") return run(wait);
-  return run(startApplier(facts), wait);
-}
-
-/** Starts only the applier. */
-export function startApplier(facts: ServerFacts) {
-  return statement(dialectOfFacts(facts).startApplier, "start the applier", { deadline: "thread" });
+  return run(threadStatement(facts, "startApplier"), wait);
 }
 
 /** Describes a failed applier. The server's error may quote row data, so it is truncated. */

@@ -22,12 +22,12 @@ import {
 import { isEmpty } from "../gtid.ts";
 import { crashSafeSettings, sourceOff } from "./primary_settings.ts";
 import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
-import { applierFailed, applyReceived, startApplier, stopReceiver } from "./plan_apply.ts";
+import { applierFailed, applyReceived, stopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
 import { formatAddress } from "../../lib/format_address.ts";
-import { installPlugin, superReadOnlyOff, superReadOnlyOn } from "./statements.ts";
+import { installPlugin, superReadOnlyOff, superReadOnlyOn, threadStatement } from "./statements.ts";
 
 /** The source's heartbeat period, well below replica_net_timeout (plan_prepare.ts). */
 const heartbeatSeconds = 1;
@@ -71,7 +71,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
     return run(...settings, ...resumes ? startStopped(facts, replication) : []);
   }
   if (replication === null) {
-    return run(...settings, pointFirst(facts, goal.source), ...startAll(facts));
+    return run(...settings, pointFirst(facts, goal.source), startAll(facts));
   }
   if (goal.mayForget === true && relayLogLost(facts) !== null) return resetRelayLog(facts);
   const resumes = goal.mayResume === true && !isApplierHeld(facts) && applierMayResume(replication);
@@ -101,7 +101,10 @@ function followWithoutApplier(
   if (usesSource(replication, goal)) {
     const stop = acknowledgesWrongly(facts, goal.acknowledge) ? stopReceiver(facts) : undefined;
     return stop ??
-      run(...settings, ...replication.receiver === "stopped" ? [startReceiver(facts)] : []);
+      run(
+        ...settings,
+        ...replication.receiver === "stopped" ? [threadStatement(facts, "startReceiver")] : [],
+      );
   }
   if (isEmpty(unapplied(facts)) && relayLogLost(facts) === null) {
     return point(facts, replication, by);
@@ -114,9 +117,9 @@ function followWithoutApplier(
  * Ends the statement list, so that the next poll decides how to continue with an empty relay log.
  */
 function resetRelayLog(facts: ServerFacts): Plan {
-  const { stopReplica, resetReplica } = dialectOfFacts(facts);
+  const { resetReplica } = dialectOfFacts(facts);
   return run(
-    statement(stopReplica, "stop receiver and applier", { deadline: "thread" }),
+    threadStatement(facts, "stopReplica"),
     statement(resetReplica, "delete the unreadable relay log", { deadline: "thread" }),
     ...delaySecondsOf(facts) === 0 ? [] : [setDelay(facts)],
   );
@@ -134,9 +137,8 @@ const discarded = {
 /** Deletes the relay log, for the source to send it again. Both threads end stopped. */
 export function discardRelayLog(facts: ServerFacts, why: keyof typeof discarded): Plan {
   if (isEmpty(unapplied(facts))) return run();
-  const { stopReplica } = dialectOfFacts(facts);
   return run(
-    statement(stopReplica, "stop receiver and applier", { deadline: "thread" }),
+    threadStatement(facts, "stopReplica"),
     { ...setDelay(facts), what: "delete the relay log", warning: discarded[why] },
   );
 }
@@ -201,11 +203,13 @@ function point(
     return discardRelayLog(facts, "needed");
   }
   if (!replication.autoPosition) return pointFromFilePosition(facts, replication, by);
-  if (replication.applier === "stopped" && !drained) return run(startApplier(facts));
+  if (replication.applier === "stopped" && !drained) {
+    return run(threadStatement(facts, "startApplier"));
+  }
   return run(
     ...by.settings,
     changeSourceStatement(facts, withoutAutoPosition(by.goal.source)),
-    ...startAll(facts),
+    startAll(facts),
   );
 }
 
@@ -220,10 +224,9 @@ function pointFromFilePosition(
   const waiting = replication.delaySeconds > 0 ? undefined : applyReceived(facts);
   if (waiting !== undefined) return waiting;
   if (replication.applier === "running") {
-    const sql = dialectOfFacts(facts).stopReplica;
-    return run(statement(sql, "stop the applier", { deadline: "thread" }));
+    return run(threadStatement(facts, "stopReplica", "stop the applier"));
   }
-  return run(...by.settings, pointFirst(facts, by.goal.source), ...startAll(facts));
+  return run(...by.settings, pointFirst(facts, by.goal.source), startAll(facts));
 }
 
 function pointFirst(facts: ServerFacts, source: SourceAddress): Statement {
@@ -240,35 +243,27 @@ function withoutAutoPosition(source: SourceAddress): SourceAddress {
   return rest;
 }
 
-/** Whether a plan changes the replication source. */
-export function points(plan: Plan): boolean {
-  return plan.kind === "run" && plan.statements.some(({ sql }) => sql.startsWith("CHANGE "));
-}
-
 function changeSourceStatement(facts: ServerFacts, source: SourceAddress): Statement {
   const what = `point the receiver at ${formatAddress(source.host, source.port)}`;
   const withHeartbeat = { ...source, heartbeatPeriodSeconds: heartbeatSeconds };
   return statement(changeSource(dialectOfFacts(facts), withHeartbeat), what, {
+    kind: "changeSource",
     deadline: "thread",
     secret: true,
   });
 }
 
 /** Starting a thread that runs is a note, not an error. */
-function startAll(facts: ServerFacts): readonly Statement[] {
-  if (isApplierHeld(facts)) return [startReceiver(facts)];
-  const sql = dialectOfFacts(facts).startReplica;
-  return [statement(sql, "start receiver and applier", { deadline: "thread" })];
+function startAll(facts: ServerFacts): Statement {
+  return threadStatement(facts, isApplierHeld(facts) ? "startReceiver" : "startReplica");
 }
 
 function startStopped(facts: ServerFacts, replication: ReplicationFacts): readonly Statement[] {
   const receiver = replication.receiver === "stopped" && !isReceiverHeld(facts);
   const applier = replication.applier === "stopped" && !isApplierHeld(facts);
   // The receiver first: after RESET REPLICA or a crash of the host, the applier may not start alone.
-  return [...receiver ? [startReceiver(facts)] : [], ...applier ? [startApplier(facts)] : []];
-}
-
-function startReceiver(facts: ServerFacts): Statement {
-  const sql = dialectOfFacts(facts).startReceiver;
-  return statement(sql, "start the receiver", { deadline: "thread" });
+  return [
+    ...receiver ? [threadStatement(facts, "startReceiver")] : [],
+    ...applier ? [threadStatement(facts, "startApplier")] : [],
+  ];
 }

@@ -9,8 +9,9 @@ import {
   sourceUuid,
   statementsOf,
 } from "../../tests/fakes/mysql_server.ts";
-import { follow, type FollowGoal } from "./plan_follow.ts";
+import { discardRelayLog, follow, type FollowGoal } from "./plan_follow.ts";
 import { freeze } from "./plan_apply.ts";
+import { hasStep } from "./plan.ts";
 
 const source = { host: "10.0.0.2", port: 3306, user: "repl", password: "secret" } as const;
 const same: FollowGoal = { source, acknowledge: true };
@@ -289,4 +290,11 @@ Deno.test("follow() refuses a source host name that the server would truncate", 
     /host must have 1 to 60 bytes in MySQL 8\.0\.16: current value is "a+\.lan"$/,
   );
   assert.equal(follow(followerFacts, far).kind, "run");
+});
+
+Deno.test("deleting the relay log does not count as giving the channel a new source", () => {
+  const facts = followerWith({ received: pendingWork, replication: { receiver: "stopped" } });
+  const discard = discardRelayLog(facts, "needed");
+  assert.ok(hasStep(discard, "stopReplica") && !hasStep(discard, "changeSource"));
+  assert.ok(hasStep(follow(facts, elsewhere), "changeSource"));
 });

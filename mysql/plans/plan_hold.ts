@@ -1,28 +1,25 @@
 /** The statements behind "xenon mysql hold" and "release", and those that keep a replica's delay. */
 import { changeOption } from "../sql/dialect.ts";
-import { dialectOfFacts, type ServerFacts, unapplied } from "../facts/facts.ts";
+import { type ServerFacts, unapplied } from "../facts/facts.ts";
 import { isEmpty } from "../gtid.ts";
 import { delaySecondsOf } from "../replication/operator_holds.ts";
 import { type Statement, statement } from "./plan.ts";
-import { startApplier } from "./plan_apply.ts";
+import { threadStatement } from "./statements.ts";
 
 const thread = { deadline: "thread" } as const;
 /** No source has this account, so a receiver that uses it counts as running and receives nothing. */
 const noAccount = "'xenon_no_account'";
 
-/** Stops the applier after its current transaction. */
-export function stopApplier(facts: ServerFacts): Statement {
-  return statement(dialectOfFacts(facts).stopApplier, "stop the applier", thread);
-}
-
 /** Starts the applier without an UNTIL condition; only a new start clears one. */
 export function resumeApplier(facts: ServerFacts): readonly Statement[] {
   const { replication } = facts;
   if (replication === null) return [];
-  if (replication.until !== undefined) return [stopApplier(facts), startApplier(facts)];
+  if (replication.until !== undefined) {
+    return [threadStatement(facts, "stopApplier"), threadStatement(facts, "startApplier")];
+  }
   // After RESET REPLICA the applier cannot start alone. With nothing to apply, the agent starts both later.
   const waits = replication.receiver === "stopped" && isEmpty(unapplied(facts));
-  return replication.applier === "running" || waits ? [] : [startApplier(facts)];
+  return replication.applier === "running" || waits ? [] : [threadStatement(facts, "startApplier")];
 }
 
 /** With both threads stopped, this also deletes the relay log. */
@@ -38,16 +35,15 @@ export function setDelay(facts: ServerFacts, seconds = delaySecondsOf(facts)): S
  */
 export function clearDelay(facts: ServerFacts): readonly Statement[] {
   if (facts.replication === null || facts.replication.delaySeconds === 0) return [];
-  const dialect = dialectOfFacts(facts);
-  const stopReceiver = statement(dialect.stopReceiver, "stop the receiver", thread);
+  const stopReceiver = threadStatement(facts, "stopReceiver");
   return [
-    startApplier(facts),
+    threadStatement(facts, "startApplier"),
     stopReceiver,
     statement(changeOption(facts.version, "USER", noAccount), "disconnect the receiver", thread),
-    statement(dialect.startReceiver, "start the receiver", thread),
-    stopApplier(facts),
+    threadStatement(facts, "startReceiver"),
+    threadStatement(facts, "stopApplier"),
     setDelay(facts, 0),
-    startApplier(facts),
+    threadStatement(facts, "startApplier"),
     stopReceiver,
   ];
 }

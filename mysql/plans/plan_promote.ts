@@ -17,14 +17,22 @@ import {
   semiSyncTimeoutMs,
   sourceOff,
 } from "./primary_settings.ts";
-import { type Plan, refuse, run, type Statement, statement, waitSliceSeconds } from "./plan.ts";
+import {
+  hasStep,
+  type Plan,
+  refuse,
+  run,
+  type Statement,
+  statement,
+  waitSliceSeconds,
+} from "./plan.ts";
 import { applyReceived, stopReceiver } from "./plan_apply.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
 import type { Sysvars } from "../sql/sysvars.ts";
 import { createAccounts, givePassword } from "../accounts/replication_account.ts";
 import { whyIneligible } from "../eligibility.ts";
 import { plural } from "../../lib/plural.ts";
-import { superReadOnlyOff } from "./statements.ts";
+import { superReadOnlyOff, threadStatement } from "./statements.ts";
 
 /** One replica's replication account. All share one password. */
 export interface ReplicationAccount {
@@ -111,13 +119,7 @@ function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal
  * others.
  */
 export function isDecisive(plan: Plan): boolean {
-  return makesWritable(plan) || plan.kind === "run" &&
-      plan.statements.some(({ deadline }) => deadline === "acknowledged");
-}
-
-/** Whether clients can write after this plan. */
-export function makesWritable(plan: Plan): boolean {
-  return plan.kind === "run" && plan.statements.some(({ sql }) => sql === writableSql);
+  return hasStep(plan, "commitEmpty") || hasStep(plan, "makeWritable");
 }
 
 /** The goal after these statements succeeded. Records that leaderSysvars need not run again. */
@@ -171,7 +173,7 @@ function prepare(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
 function stopApplier(facts: ServerFacts): readonly Statement[] {
   if (facts.replication?.applier !== "running") return [];
   // A running applier would wait for acknowledgements once semi-sync is on.
-  return [statement(dialectOfFacts(facts).stopReplica, "stop the applier", { deadline: "thread" })];
+  return [threadStatement(facts, "stopReplica", "stop the applier")];
 }
 
 /** Plugins and accounts need super_read_only off; read_only stays on and keeps ordinary clients out. */
@@ -246,10 +248,10 @@ function waitForMarker(goal: PromoteGoal): Plan {
   return run(statement(sql, what, { deadline: "wait" }));
 }
 
-const writableSql = "SET GLOBAL read_only = OFF";
-
 function makeWritable(facts: ServerFacts): Plan {
-  const writable = statement(writableSql, "make the server writable");
+  const writable = statement("SET GLOBAL read_only = OFF", "make the server writable", {
+    kind: "makeWritable",
+  });
   return run(...allowSuper(facts), ...admitLogins(facts), writable);
 }
 
@@ -289,7 +291,7 @@ function lowerMarkersMissing(
 function resetSource(facts: ServerFacts): readonly Statement[] {
   const dialect = dialectOfFacts(facts);
   return [
-    statement(dialect.stopReplica, "stop replication", { deadline: "thread" }),
+    threadStatement(facts, "stopReplica"),
     statement(dialect.resetReplicaAll, "reset the old replication source", { deadline: "thread" }),
   ];
 }

@@ -1,6 +1,7 @@
 /** Statements that several plans and operations share. */
 import { quoteString } from "../sql/quote.ts";
-import { type Deadline, type Statement, statement } from "./plan.ts";
+import { type Deadline, type Statement, statement, type ThreadCommand } from "./plan.ts";
+import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 
 /** Lets the agent change plugins and accounts. read_only stays on and still blocks clients. */
 export const superReadOnlyOff: Statement = statement(
@@ -33,4 +34,25 @@ export function installPlugin(
     deadline,
     allowedErrors: alreadyInstalled,
   });
+}
+
+const threadDescriptions: Readonly<Record<ThreadCommand, string>> = {
+  startReceiver: "start the receiver",
+  startApplier: "start the applier",
+  startReplica: "start receiver and applier",
+  stopReceiver: "stop the receiver",
+  stopApplier: "stop the applier",
+  stopReplica: "stop receiver and applier",
+};
+
+/**
+ * Starts or stops replication threads. Plans must use this, so that `ReplicationThreads` does not
+ * take the change for an operator's.
+ */
+export function threadStatement(
+  facts: ServerFacts,
+  kind: ThreadCommand,
+  what = threadDescriptions[kind],
+): Statement {
+  return statement(dialectOfFacts(facts)[kind], what, { kind, deadline: "thread" });
 }

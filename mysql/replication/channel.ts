@@ -2,12 +2,12 @@
 
 import type { Following } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import type { Plan } from "../plans/plan.ts";
+import { hasStep, type Plan } from "../plans/plan.ts";
 import { stopReceiver } from "../plans/plan_apply.ts";
-import { discardRelayLog, follow, points } from "../plans/plan_follow.ts";
+import { discardRelayLog, follow } from "../plans/plan_follow.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { isLonger, waitLonger } from "../client/slow_logins.ts";
+import { waitLonger } from "../client/slow_logins.ts";
 import { SourceTls, type SourceTransport } from "./source_tls.ts";
 
 export interface ChannelParts {
@@ -50,8 +50,8 @@ export class Channel {
 
   /** Records the settings that a completed plan gave the channel. */
   recordApplied(plan: Plan, source: SourceName): void {
-    if (isLonger(plan)) this.#timeoutRaised = true;
-    if (!points(plan)) return;
+    if (hasStep(plan, "raiseNetTimeout")) this.#timeoutRaised = true;
+    if (!hasStep(plan, "changeSource")) return;
     this.#parts.accounts.pointed(source);
     this.#tls.recordApplied({
       ...source,

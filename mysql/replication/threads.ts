@@ -7,6 +7,7 @@ import { DatabaseError } from "../client/client_error.ts";
 import type { OperatorHolds, ReplicationFacts, ServerFacts } from "../facts/facts.ts";
 import { KilledReceiver } from "./killed_receiver.ts";
 import type { Row } from "../sql/rows.ts";
+import type { StatementKind } from "../plans/plan.ts";
 
 export type ThreadName = "receiver" | "applier";
 
@@ -43,7 +44,17 @@ export const threadLabels: Readonly<Record<ThreadName, string>> = {
 };
 
 const threadNames = ["receiver", "applier"] as const;
-const threadStatement = /^(START|STOP) (?:REPLICA|SLAVE)(?: (IO|SQL)_THREAD)?\b/;
+type ThreadsByKind = Readonly<Partial<Record<StatementKind, readonly ThreadName[]>>>;
+const starts: ThreadsByKind = {
+  startReceiver: ["receiver"],
+  startApplier: ["applier"],
+  startReplica: threadNames,
+};
+const stops: ThreadsByKind = {
+  stopReceiver: ["receiver"],
+  stopApplier: ["applier"],
+  stopReplica: threadNames,
+};
 /** A receiver retries after a failed connection without limit, so this error never ends it. */
 const cannotConnect = 2003;
 /** The coordinator reports this after a KILL of one of its workers. */
@@ -104,16 +115,13 @@ export class ReplicationThreads {
   }
 
   /** Runs a statement of the agent, and tracks it if it starts or stops threads. */
-  async track(sql: string, send: () => Promise<void>): Promise<void> {
-    const [, verb, which] = threadStatement.exec(sql) ?? [];
-    if (verb === undefined) return await send();
-    const threads = threadNames.filter((name) =>
-      which === undefined || (which === "IO") === (name === "receiver")
-    );
+  async track(kind: StatementKind, send: () => Promise<void>): Promise<void> {
+    const threads = starts[kind] ?? stops[kind];
+    if (threads === undefined) return await send();
     this.#changes++;
     this.#active++;
     try {
-      await (verb === "STOP" ? this.#stop(threads, send) : this.#start(threads, send));
+      await (kind in stops ? this.#stop(threads, send) : this.#start(threads, send));
     } finally {
       this.#active--;
       this.#changes++;

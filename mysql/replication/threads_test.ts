@@ -63,7 +63,7 @@ Deno.test("an applier that is first seen stopped beside a running receiver is he
 Deno.test("a STOP of the agent that takes effect late is not taken for an operator's", async () => {
   const replica = running();
   const late = new DatabaseError("late", { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
-  await assert.rejects(replica.threads.track("STOP REPLICA IO_THREAD", () => Promise.reject(late)));
+  await assert.rejects(replica.threads.track("stopReceiver", () => Promise.reject(late)));
   replica.poll();
   assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" })));
 });
@@ -72,7 +72,7 @@ Deno.test("a poll that began before a START of the agent proves no stop", async 
   const replica = running();
   replica.poll(stopped, 200);
   const { mark } = replica.threads;
-  await replica.threads.track("START SLAVE FOR CHANNEL ''", () => Promise.resolve());
+  await replica.threads.track("startReplica", () => Promise.resolve());
   assert.ok(!isApplierHeld(replica.poll(stopped, 200, mark)));
   assert.deepEqual(replica.lines, [
     "Started the replication receiver (IO thread): the server was restarted",
@@ -83,13 +83,13 @@ Deno.test("a poll that began before a START of the agent proves no stop", async 
 Deno.test("a manual START ends a hold, even if an election stops the receiver before a poll", async () => {
   const replica = running();
   assert.ok(isReceiverHeld(replica.poll({ receiver: "stopped" })));
-  await replica.threads.track("STOP REPLICA IO_THREAD", () => Promise.resolve());
+  await replica.threads.track("stopReceiver", () => Promise.resolve());
   assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" })));
 });
 
 Deno.test("a poll that began before a manual START proves no stop", async () => {
   const replica = running();
-  await replica.threads.track("STOP REPLICA IO_THREAD", () => Promise.resolve());
+  await replica.threads.track("stopReceiver", () => Promise.resolve());
   const { mark } = replica.threads;
   replica.poll();
   assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" }, 100, mark)));

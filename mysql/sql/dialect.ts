@@ -194,7 +194,11 @@ export function changeSource(dialect: Dialect, to: SourceAddress): string {
 }
 
 /** The statement that changes one option of the default channel; `value` is SQL. */
-export function changeOption(version: Version, option: "DELAY" | "USER", value: string): string {
+export function changeOption(
+  version: Version,
+  option: "AUTO_POSITION" | "DELAY" | "USER",
+  value: string,
+): string {
   const keyword = sourceKeyword(version);
   return changeStatement(keyword, [`${keyword}_${option} = ${value}`]);
 }

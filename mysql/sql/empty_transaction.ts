@@ -27,7 +27,7 @@ export function emptyTransaction(
   return [
     statement(`SET SESSION gtid_next = ${gtid}`, `choose the GTID: ${what}`, on),
     statement("BEGIN", `begin: ${what}`, on),
-    statement("COMMIT", what, { ...on, deadline: "acknowledged" }),
+    statement("COMMIT", what, { ...on, kind: "commitEmpty", deadline: "acknowledged" }),
   ];
 }
 
