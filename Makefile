@@ -19,8 +19,8 @@ RUN_TESTS = $(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),-
 # A build reports its commit, so a new commit outdates it.
 GIT_LOG := $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
-	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json agent/dashboard/assets.json \
-	package.json $(wildcard packaging/*.*) $(GIT_LOG)
+	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json \
+	agent/features/dashboard/assets.json package.json $(wildcard packaging/*.*) $(GIT_LOG)
 PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redhat/* prometheus/* grafana/*)) \
 	$(wildcard docs/*.md docs/*/*) config.example.toml README.md CHANGELOG.md
 # The packages that this machine can build.

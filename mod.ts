@@ -45,7 +45,7 @@ export {
   ApiError,
   createApiClient,
   type RequestOptions,
-} from "./agent/api/client.ts";
+} from "./agent/features/api/client.ts";
 export type {
   ActionResult,
   Backups,
@@ -56,8 +56,8 @@ export type {
   Warning,
   Whoami,
   Why,
-} from "./agent/api/schemas.ts";
-export type { AuditEntry } from "./agent/auth/wire_auth.ts";
+} from "./agent/features/api/schemas.ts";
+export type { AuditEntry } from "./agent/base/schemas/auth.ts";
 export {
   CallError,
   type CallLimits,
@@ -65,9 +65,9 @@ export {
   type Client,
   type ClientOptions,
   createClient,
-} from "./agent/rpc/client.ts";
-export type { CallFailure } from "./agent/rpc/peers.ts";
-export type { NodeStatus, Role } from "./agent/status/wire_status.ts";
+} from "./agent/transport/rpc/client.ts";
+export type { CallFailure } from "./agent/transport/rpc/peers.ts";
+export type { NodeStatus, Role } from "./agent/base/schemas/status.ts";
 export type { GtidOrder, GtidSet, Interval } from "./mysql/gtid.ts";
 
 /**

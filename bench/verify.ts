@@ -9,7 +9,7 @@
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
-import type { VerifyReport } from "../agent/verify/wire_verify.ts";
+import type { VerifyReport } from "../agent/base/schemas/verify.ts";
 import type { Cluster, Roles } from "../lab/cluster.ts";
 import { median } from "../lab/ledger.ts";
 import { changeStatements, createStatements, planted } from "../lab/planted_differences.ts";

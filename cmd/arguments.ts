@@ -4,7 +4,7 @@ import {
   InvalidArgumentError,
   Option,
 } from "@commander-js/extra-typings";
-import { withPort } from "../agent/config/endpoint.ts";
+import { withPort } from "../agent/base/config/endpoint.ts";
 import { type CommonOptions, outputForms } from "./options.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
 

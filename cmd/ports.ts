@@ -1,14 +1,14 @@
 /** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
 
-import type { NodeReplication } from "../agent/adoption/wire_replication.ts";
-import type { FileFindings, FoundConfig } from "../agent/config/config.ts";
-import type { Config } from "../agent/config/config_shape.ts";
-import type { HostFacts } from "../agent/checks/host_facts.ts";
-import type { ListedAddress } from "../agent/vip/vip_commands.ts";
-import type { Answer, Cluster, KnownMembers, Question } from "../agent/cluster/agents.ts";
+import type { NodeReplication } from "../agent/base/schemas/replication.ts";
+import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
+import type { Config } from "../agent/base/config/config_shape.ts";
+import type { HostFacts } from "../agent/features/checks/host_facts.ts";
+import type { ListedAddress } from "../agent/features/vip/vip_commands.ts";
+import type { Answer, Cluster, KnownMembers, Question } from "../agent/features/cluster/agents.ts";
 import type { BackupCommand } from "./backup/command.ts";
 import type { RestoreCommand } from "./restore/command.ts";
-import type * as authority from "../agent/tls/authority.ts";
+import type * as authority from "../agent/transport/tls/authority.ts";
 import type { Outcome } from "./exit.ts";
 import type { Stacks } from "./mysql/stacks.ts";
 import type { RemoteAccess } from "./calls/remote.ts";

@@ -5,7 +5,7 @@ import { openCluster } from "./calls/open.ts";
 import type { CommandContext } from "./ports.ts";
 import type { CommonOptions } from "./options.ts";
 import { commonOf, examples, type Found, type Tree } from "./arguments.ts";
-import { callAgent } from "../agent/cluster/agents.ts";
+import { callAgent } from "../agent/features/cluster/agents.ts";
 
 export interface XenonCommand {
   readonly group: "xenon";

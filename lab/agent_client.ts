@@ -1,10 +1,10 @@
 /** Reads an agent's status and health checks. */
-import { decodeNodeStatus, type NodeStatus } from "../agent/status/wire_status.ts";
+import { decodeNodeStatus, type NodeStatus } from "../agent/base/schemas/status.ts";
 import { getPage, type Page } from "./get_page.ts";
-import type { Secret } from "../agent/config/secret.ts";
-import { createPeers, type Peers } from "../agent/rpc/peers.ts";
-import { callPeer } from "../agent/rpc/call_peer.ts";
-import { readSecretFile } from "../agent/credentials/secrets.ts";
+import type { Secret } from "../agent/base/config/secret.ts";
+import { createPeers, type Peers } from "../agent/transport/rpc/peers.ts";
+import { callPeer } from "../agent/transport/rpc/call_peer.ts";
+import { readSecretFile } from "../agent/base/credentials/secrets.ts";
 
 /** The default deadline, long enough for a busy machine: a late answer would count as none. */
 const answerMs = 10_000;

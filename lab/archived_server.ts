@@ -1,5 +1,5 @@
 /** A single MySQL server whose archiving and backups the caller drives, without agents. For tests and benchmarks. */
-import { restoreHost } from "../agent/backup/worker_tasks.ts";
+import { restoreHost } from "../agent/features/backup/worker_tasks.ts";
 import { Archiver, type RoundResult } from "../backup/archive/archiver.ts";
 import { backupName } from "../backup/local/directory.ts";
 import { encodeManifest } from "../backup/local/manifest.ts";

@@ -3,10 +3,10 @@
  * This class runs them directly on the machine; its subclasses in hosts/ give them their own host.
  */
 import { existsSync } from "node:fs";
-import { formatEndpoint } from "../agent/config/endpoint.ts";
-import { readSecretFile } from "../agent/credentials/secrets.ts";
-import { createPeers } from "../agent/rpc/peers.ts";
-import type { NodeStatus } from "../agent/status/wire_status.ts";
+import { formatEndpoint } from "../agent/base/config/endpoint.ts";
+import { readSecretFile } from "../agent/base/credentials/secrets.ts";
+import { createPeers } from "../agent/transport/rpc/peers.ts";
+import type { NodeStatus } from "../agent/base/schemas/status.ts";
 import {
   describeResult,
   type ProcessResult,

@@ -1,7 +1,7 @@
 /** Reads an agent's HTTP endpoint directly. `fetch` would go through the proxy in `http_proxy`. */
-import { createHttpTransport } from "../agent/http/transport.ts";
-import { readBody } from "../agent/http/body.ts";
-import { RPC_ANSWER_BYTES_MAX } from "../agent/rpc/wire_rpc.ts";
+import { createHttpTransport } from "../agent/transport/http/transport.ts";
+import { readBody } from "../agent/transport/http/body.ts";
+import { RPC_ANSWER_BYTES_MAX } from "../agent/base/schemas/rpc.ts";
 
 export interface Page {
   readonly ok: boolean;

@@ -1,6 +1,10 @@
 /** Certificates for a lab cluster, in a directory beside each node's configuration. */
 import type { ClusterNode } from "./cluster_node.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../agent/tls/authority.ts";
+import {
+  createAuthority,
+  issueCertificate,
+  type KeyPair,
+} from "../agent/transport/tls/authority.ts";
 
 export function tlsDirectory({ configPath }: ClusterNode): string {
   return configPath.replace(/\.toml$/, "-tls");

@@ -59,7 +59,7 @@ export interface Drain {
   readonly onReadOnly: () => void;
 }
 
-/** The result of one poll; see `Database` in agent/ports.ts. */
+/** The result of one poll; see `Database` in agent/base/ports.ts. */
 export type PollResult =
   | { readonly kind: "seen"; readonly facts: ServerFacts; readonly stalled: boolean }
     & PendingLogins

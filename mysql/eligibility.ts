@@ -12,7 +12,7 @@ import { privilegesLacking } from "./accounts/privileges.ts";
  */
 export type Purpose = "manage" | "stand" | "lead";
 
-/** An unmet requirement. It has the shape of a check result in agent/checks/. */
+/** An unmet requirement. It has the shape of a check result in agent/features/checks/. */
 export interface SettingMismatch {
   readonly sentence: string;
   readonly fix: string;

@@ -5,9 +5,9 @@ import type { Message } from "../raft/message.ts";
 import type { State } from "../raft/state.ts";
 import { start, step } from "../raft/step.ts";
 import { freshDurable, type NodeId } from "../raft/types.ts";
-import { addMembers } from "../agent/members/formation.ts";
-import type { AddResult, FormationOptions, NodeInfo } from "../agent/members/node_info.ts";
-import { decodeEnvelope, encodeEnvelope } from "../agent/rpc/wire_raft.ts";
+import { addMembers } from "../agent/features/members/formation.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "../agent/features/members/node_info.ts";
+import { decodeEnvelope, encodeEnvelope } from "../agent/base/schemas/raft.ts";
 
 const silent = { failed: { kind: "timeout", because: "no answer" } } as const;
 const ids = ["a:1", "b:1", "c:1", "d:1"];

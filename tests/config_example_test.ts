@@ -3,9 +3,9 @@
  * and checks that the committed files are current. XENON_REWRITE_GOLDEN=1 rewrites them.
  */
 import assert from "node:assert/strict";
-import { parseConfig } from "../agent/config/config.ts";
-import type { Effect } from "../agent/config/config_key.ts";
-import { sectionNames, type Setting, settings } from "../agent/config/config_schema.ts";
+import { parseConfig } from "../agent/base/config/config.ts";
+import type { Effect } from "../agent/base/config/config_key.ts";
+import { sectionNames, type Setting, settings } from "../agent/base/config/config_schema.ts";
 
 const effects: Readonly<Record<Effect, string>> = {
   now: "reload",

@@ -1,12 +1,12 @@
 /** Client and server of /rpc, connected in memory and with a clock that the test controls. */
 import assert from "node:assert/strict";
-import { createPeers, type Peers, type PeersOptions } from "../agent/rpc/peers.ts";
-import type { Transport, TransportInit } from "../agent/http/transport.ts";
-import { Secret } from "../agent/config/secret.ts";
+import { createPeers, type Peers, type PeersOptions } from "../agent/transport/rpc/peers.ts";
+import type { Transport, TransportInit } from "../agent/transport/http/transport.ts";
+import { Secret } from "../agent/base/config/secret.ts";
 import { fakeRequest, responseOf } from "./fakes/http_request.ts";
-import { createHandler, type HandlerOptions } from "../agent/rpc/handler.ts";
-import { HEADER_MAC } from "../agent/rpc/signing.ts";
-import { RPC_CALL_BYTES_MAX, RpcError, type RpcMethods } from "../agent/rpc/wire_rpc.ts";
+import { createHandler, type HandlerOptions } from "../agent/transport/rpc/handler.ts";
+import { HEADER_MAC } from "../agent/transport/rpc/signing.ts";
+import { RPC_CALL_BYTES_MAX, RpcError, type RpcMethods } from "../agent/base/schemas/rpc.ts";
 import { InvariantError } from "../raft/invariant.ts";
 
 const endpoint = "10.0.0.2:8801";

@@ -1,13 +1,17 @@
 /** Mutual TLS between a client and the agent's port, over loopback sockets. */
 import assert from "node:assert/strict";
-import { Secret } from "../agent/config/secret.ts";
-import { serveHttp } from "../agent/http/server.ts";
-import type { ServerCredentials } from "../agent/http/tls_acceptor.ts";
-import { type ClientCredentials, createHttpTransport } from "../agent/http/transport.ts";
-import { createHandler } from "../agent/rpc/handler.ts";
-import { createPeers } from "../agent/rpc/peers.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../agent/tls/authority.ts";
-import { checkTls } from "../agent/tls/files.ts";
+import { Secret } from "../agent/base/config/secret.ts";
+import { serveHttp } from "../agent/transport/http/server.ts";
+import type { ServerCredentials } from "../agent/transport/http/tls_acceptor.ts";
+import { type ClientCredentials, createHttpTransport } from "../agent/transport/http/transport.ts";
+import { createHandler } from "../agent/transport/rpc/handler.ts";
+import { createPeers } from "../agent/transport/rpc/peers.ts";
+import {
+  createAuthority,
+  issueCertificate,
+  type KeyPair,
+} from "../agent/transport/tls/authority.ts";
+import { checkTls } from "../agent/transport/tls/files.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { after } from "../lib/real_clock.ts";
 import { TemporaryDirectory } from "./live/support/lab.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
-import { createAuthority, issueCertificate } from "../agent/tls/authority.ts";
+import { createAuthority, issueCertificate } from "../agent/transport/tls/authority.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { closeHttpsClients } from "../backup/repository/s3_store.ts";
 import { bucketUrl, settingsOf } from "../backup/repository/settings.ts";

@@ -1,5 +1,5 @@
 /** Rebuilds, backups and restores, with the progress of those that run. */
-import type { Job } from "../agent/api/schemas.ts";
+import type { Job } from "../agent/features/api/schemas.ts";
 import { bytes, dateTime, duration, sentence } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
 

@@ -1,5 +1,5 @@
 /** How the state of the cluster, a member or a replication link is worded and rated. */
-import type { ClusterDocument } from "../agent/api/schemas.ts";
+import type { ClusterDocument } from "../agent/features/api/schemas.ts";
 import { duration } from "./format.ts";
 import type { Tone } from "./widgets.tsx";
 

@@ -1,5 +1,5 @@
 /** Runs `xenon agent`. */
-import { runProcess } from "../../agent/process/run.ts";
+import { runProcess } from "../../agent/assembly/run.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig, World } from "../ports.ts";

@@ -1,6 +1,6 @@
 /** Command definition of `xenon audit`. */
 import { Option } from "@commander-js/extra-typings";
-import { auditEntriesMax, type AuditQuery } from "../../agent/auth/wire_auth.ts";
+import { auditEntriesMax, type AuditQuery } from "../../agent/base/schemas/auth.ts";
 import {
   commonOf,
   examples,

@@ -1,7 +1,7 @@
 /** Runs `xenon audit`. */
-import type { AuditEntry } from "../../agent/auth/wire_auth.ts";
-import { askAudit } from "../../agent/cluster/audit.ts";
-import { oneLine, timeOf } from "../../agent/cluster/text.ts";
+import type { AuditEntry } from "../../agent/base/schemas/auth.ts";
+import { askAudit } from "../../agent/features/cluster/audit.ts";
+import { oneLine, timeOf } from "../../agent/features/cluster/text.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";

@@ -1,7 +1,7 @@
 /** Finds the repository of a command, from its options and from the configuration if there is one. */
-import { repositorySettings } from "../../agent/backup/repository_keys.ts";
-import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
-import type { Config } from "../../agent/config/config_shape.ts";
+import { repositorySettings } from "../../agent/base/config/repository_keys.ts";
+import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
 import {
   optionsProblem,
   type RepositorySettings,

@@ -1,6 +1,6 @@
 /** Runs `xenon backup`. Reading commands go straight to the repository, so they work when the cluster is gone. */
-import type { RepositoryStatus } from "../../agent/backup/wire_backup.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { withDamage } from "../../backup/repository/catalog.ts";
 import {

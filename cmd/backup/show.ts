@@ -1,6 +1,6 @@
 /** The output of `xenon backup list` and `xenon backup find`. */
-import { contentsOf } from "../../agent/backup/overview.ts";
-import type { RepositoryStatus } from "../../agent/backup/wire_backup.ts";
+import { contentsOf } from "../../agent/features/backup/overview.ts";
+import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
 import type { Found } from "../../backup/archive/find.ts";
 import { formatTime } from "../../backup/recovery/target.ts";

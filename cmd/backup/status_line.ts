@@ -1,5 +1,5 @@
 /** The line about point-in-time recovery in `xenon cluster status` and `xenon doctor`. */
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 
 /** Empty without a repository. */

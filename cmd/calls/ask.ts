@@ -1,9 +1,14 @@
 /** Sends one request to the local agent and prints its report. */
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
+import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
 import { unreachableAgent } from "./gather.ts";
 import type { Cluster } from "../ports.ts";
-import type { MethodName, Report, ReportingMethod, Result } from "../../agent/rpc/methods.ts";
+import type {
+  MethodName,
+  Report,
+  ReportingMethod,
+  Result,
+} from "../../agent/base/schemas/methods.ts";
 
 export interface LocalRequest<M extends MethodName> extends AgentCall<M> {
   /** Completes "Cannot ...", for example "change the account". */

@@ -7,8 +7,8 @@ import {
   type MissingNode,
   newestOf,
   roundDeadlineMs,
-} from "../../agent/cluster/gather.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+} from "../../agent/features/cluster/gather.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 

@@ -1,5 +1,5 @@
 /** Connects a command to the agents, and defines its default timeouts. */
-import { roundDeadlineMs } from "../../agent/cluster/gather.ts";
+import { roundDeadlineMs } from "../../agent/features/cluster/gather.ts";
 import { findConfig } from "../lookup.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, CommandContext } from "../ports.ts";

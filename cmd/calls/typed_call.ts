@@ -1,8 +1,8 @@
 /** Collects the results and failures of calls, for commands that change several nodes in turn. */
-import type { ChangeReport } from "../../agent/adoption/wire_release.ts";
+import type { ChangeReport } from "../../agent/base/schemas/release.ts";
 import type { Cluster } from "../ports.ts";
-import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
-import type { MethodName, Result } from "../../agent/rpc/methods.ts";
+import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import type { MethodName, Result } from "../../agent/base/schemas/methods.ts";
 
 export type Reply<T> =
   | { readonly id: string; readonly value: T; readonly failure?: undefined }

@@ -1,8 +1,8 @@
 /** `--wait`: polls the cluster until a condition holds or the time is up. */
-import type { Condition } from "../../agent/cluster/conditions.ts";
+import type { Condition } from "../../agent/features/cluster/conditions.ts";
 import { CommandError, explain, type Outcome } from "../exit.ts";
 import { gather } from "./gather.ts";
-import type { Gathered } from "../../agent/cluster/gather.ts";
+import type { Gathered } from "../../agent/features/cluster/gather.ts";
 import type { Cluster, World } from "../ports.ts";
 
 export interface Wait {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { clusterIsHealthy, primaryIsWritable } from "../../agent/cluster/conditions.ts";
+import { clusterIsHealthy, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
 import { exitCodes } from "../exit.ts";
 import {
   createFakeCluster,

@@ -1,14 +1,14 @@
 /** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
-import { unhealthy } from "../../agent/cluster/conditions.ts";
-import type { Gathered, NodeAnswer, Unanswered } from "../../agent/cluster/gather.ts";
+import { unhealthy } from "../../agent/features/cluster/conditions.ts";
+import type { Gathered, NodeAnswer, Unanswered } from "../../agent/features/cluster/gather.ts";
 import { repositoryLines } from "../backup/status_line.ts";
 import { readerLines } from "./node_json.ts";
-import { oneLine, sentenceOf } from "../../agent/cluster/text.ts";
+import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
 import { secondsBehind } from "./node_tables.ts";
-import { verdictOf } from "../../agent/cluster/verdict.ts";
+import { verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
-import { zoneLines } from "../../agent/cluster/zones.ts";
-import { verificationLines } from "../../agent/verify/report.ts";
+import { zoneLines } from "../../agent/features/cluster/zones.ts";
+import { verificationLines } from "../../agent/features/verify/report.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import type { NodeAnswer } from "../../agent/cluster/gather.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { nodeLines } from "./brief.ts";
 

@@ -4,7 +4,7 @@ import {
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
-} from "../../agent/cluster/conditions.ts";
+} from "../../agent/features/cluster/conditions.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
@@ -12,7 +12,7 @@ import type { Cluster, CommandContext, World } from "../ports.ts";
 import { printReport } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { unreachableAgent } from "../calls/gather.ts";
 import { enableGtid } from "./enable_gtid.ts";
 

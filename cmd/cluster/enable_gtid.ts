@@ -6,9 +6,9 @@ import {
   collectTopology,
   type Topology,
   type TopologyServer,
-} from "../../agent/adoption/topology.ts";
-import { channelSummary } from "../../agent/adoption/topology_text.ts";
-import type { ChangeReport } from "../../agent/adoption/wire_release.ts";
+} from "../../agent/features/adoption/topology.ts";
+import { channelSummary } from "../../agent/features/adoption/topology_text.ts";
+import type { ChangeReport } from "../../agent/base/schemas/release.ts";
 import { plural } from "../../lib/plural.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/replication/state.ts";
@@ -18,7 +18,7 @@ import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { formatAddress } from "../../lib/format_address.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */

@@ -3,9 +3,9 @@ import { repositoryLines } from "../backup/status_line.ts";
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
-import type { Gathered, NodeAnswer } from "../../agent/cluster/gather.ts";
+import type { Gathered, NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { extraKeys, gtidJson, readerLines, statusJson } from "./node_json.ts";
-import { oneLine, sentenceOf } from "../../agent/cluster/text.ts";
+import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
 import {
   gtidColumns,
   mysqlColumns,
@@ -16,9 +16,9 @@ import {
 } from "./node_tables.ts";
 import type { Cluster } from "../ports.ts";
 import { askObserved, withObserved } from "./observed.ts";
-import { pauseOf, verdictOf } from "../../agent/cluster/verdict.ts";
-import { zoneLines, zoneLosses } from "../../agent/cluster/zones.ts";
-import { verificationLines } from "../../agent/verify/report.ts";
+import { pauseOf, verdictOf } from "../../agent/features/cluster/verdict.ts";
+import { zoneLines, zoneLosses } from "../../agent/features/cluster/zones.ts";
+import { verificationLines } from "../../agent/features/verify/report.ts";
 
 /** `cluster status`: the table, the quorum, and one status message per node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {

@@ -3,24 +3,24 @@
  * reachable, it holds a normal election. If a majority is permanently lost, it evicts the lost
  * members, after the operator has confirmed the possible data loss.
  */
-import { seconds } from "../../agent/history/changes.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
-import { lacksServers, primaryIsWritable } from "../../agent/cluster/conditions.ts";
+import { seconds } from "../../agent/features/history/changes.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
+import { lacksServers, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
 import { gatherAnywhere, refusedBy, unreachableAgent } from "../calls/gather.ts";
-import type { Gathered, Unanswered } from "../../agent/cluster/gather.ts";
+import type { Gathered, Unanswered } from "../../agent/features/cluster/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, CommandContext, Programs, World } from "../ports.ts";
-import { nextLeader } from "../../agent/cluster/next_leader.ts";
-import { type Line, listed, oneLine, type Section } from "../../agent/cluster/text.ts";
+import { nextLeader } from "../../agent/features/cluster/next_leader.ts";
+import { type Line, listed, oneLine, type Section } from "../../agent/features/cluster/text.ts";
 import { renderSections } from "../why/sections.ts";
 import { startServers } from "./survivors.ts";
-import { assessCluster, pauseOf } from "../../agent/cluster/verdict.ts";
-import type { MethodCall } from "../../agent/rpc/methods.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { assessCluster, pauseOf } from "../../agent/features/cluster/verdict.ts";
+import type { MethodCall } from "../../agent/base/schemas/methods.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 export interface FailoverRequest {
   readonly kind: "failover";

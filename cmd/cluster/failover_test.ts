@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
+import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
 import {
   createFakeCluster,
   type FakeNode,

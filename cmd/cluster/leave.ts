@@ -4,7 +4,7 @@
  */
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, FoundConfig, Programs, StoppedAgentState } from "../ports.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 export interface LeaveRequest {
   /** Skip the confirmation. */

@@ -1,9 +1,9 @@
 /** `xenon cluster log`: recent log lines of all agents, merged by timestamp. */
-import type { LogPage } from "../../agent/log/log_ring.ts";
+import type { LogPage } from "../../agent/base/log/log_ring.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
 import type { Cluster, World } from "../ports.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 export interface LogRequest {
   /** Unix time in milliseconds, both inclusive. */

@@ -1,12 +1,12 @@
 /**
  * The per-node JSON formats of radondb/xenon, which scripts depend on, and xenon's additional keys.
  */
-import { readerName } from "../../agent/status/readers.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import type { NodeAnswer } from "../../agent/cluster/gather.ts";
-import { applierRuns, receiverRuns } from "../../agent/cluster/conditions.ts";
+import { readerName } from "../../agent/base/schemas/readers.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
+import { applierRuns, receiverRuns } from "../../agent/features/cluster/conditions.ts";
 import { backupCell, mysqlCell, secondsBehind, threadsCell } from "./node_tables.ts";
-import { sentenceOf } from "../../agent/cluster/text.ts";
+import { sentenceOf } from "../../agent/features/cluster/text.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

@@ -2,10 +2,10 @@
  * Column definitions of the per-node tables. Titles and cell formats are those of radondb/xenon,
  * because scripts parse them.
  */
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import type { NodeAnswer } from "../../agent/cluster/gather.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
-import { applierRuns, receiverRuns } from "../../agent/cluster/conditions.ts";
+import { applierRuns, receiverRuns } from "../../agent/features/cluster/conditions.ts";
 
 /** The cell of an unreachable node. The misspelling is radondb/xenon's. */
 export const unknown = "UNKNOW";

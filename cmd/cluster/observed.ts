@@ -1,8 +1,8 @@
 /** Shows the existing replication of a server whose agent is not in a cluster. */
-import { topologyOf } from "../../agent/adoption/topology.ts";
-import { topologyLines } from "../../agent/adoption/topology_text.ts";
-import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { topologyOf } from "../../agent/features/adoption/topology.ts";
+import { topologyLines } from "../../agent/features/adoption/topology_text.ts";
+import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { callTyped } from "../calls/typed_call.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster } from "../ports.ts";

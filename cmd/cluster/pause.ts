@@ -1,11 +1,11 @@
-/** `xenon cluster pause` and `resume`. The procedure is in agent/cluster/pause.ts. */
+/** `xenon cluster pause` and `resume`. The procedure is in agent/features/cluster/pause.ts. */
 import {
   endPause,
   pauseLines,
   pauseMsMax,
   type PauseResult,
   startPause,
-} from "../../agent/cluster/pause.ts";
+} from "../../agent/features/cluster/pause.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { gatherForChange } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";

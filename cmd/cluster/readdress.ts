@@ -1,7 +1,7 @@
 /** `xenon cluster readdress`: changes member addresses while the local agent is stopped. */
-import { editSetting } from "../../agent/config/config_edit.ts";
-import { isWildcard, parseEndpoint } from "../../agent/config/endpoint.ts";
-import { type Addresses, whyNotReaddressed } from "../../agent/members/readdress.ts";
+import { editSetting } from "../../agent/base/config/config_edit.ts";
+import { isWildcard, parseEndpoint } from "../../agent/base/config/endpoint.ts";
+import { type Addresses, whyNotReaddressed } from "../../agent/features/members/readdress.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { FoundConfig, Programs } from "../ports.ts";
 

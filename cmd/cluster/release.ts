@@ -10,15 +10,15 @@ import type {
   Inspection,
   ReleasePlan,
   StepParams,
-} from "../../agent/adoption/wire_release.ts";
+} from "../../agent/base/schemas/release.ts";
 import { askLocal } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { callTyped, failuresIn, reportLines, valuesIn } from "../calls/typed_call.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { ReleaseCommand } from "./release_command.ts";
-import type { Input, MethodCall, MethodName } from "../../agent/rpc/methods.ts";
-import { quorumRefusal } from "../../agent/adoption/release_guard.ts";
+import type { Input, MethodCall, MethodName } from "../../agent/base/schemas/methods.ts";
+import { quorumRefusal } from "../../agent/features/release/release_guard.ts";
 
 type Seen = Inspection & { readonly id: string };
 

@@ -1,11 +1,11 @@
 /** The order of a release, against agents that become unreachable at every possible call. */
 import assert from "node:assert/strict";
-import type { ReleasePlan } from "../../agent/adoption/wire_release.ts";
+import type { ReleasePlan } from "../../agent/base/schemas/release.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Cluster, Programs, Question } from "../ports.ts";
 import { releaseCluster } from "./release.ts";
-import { quorumRefusal } from "../../agent/adoption/release_guard.ts";
+import { quorumRefusal } from "../../agent/features/release/release_guard.ts";
 
 const [primary = "", , last = ""] = guideNodes;
 

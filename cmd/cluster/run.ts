@@ -7,8 +7,8 @@ import {
   clusterXenon,
   statusFacts,
 } from "./facts.ts";
-import type { LogRequest } from "./log.ts";
-import { healthyAndCaughtUp, primaryIsWritable } from "../../agent/cluster/conditions.ts";
+import { clusterLog, type LogRequest } from "./log.ts";
+import { healthyAndCaughtUp, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
 import { type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { watch } from "../output/watch.ts";
@@ -28,7 +28,6 @@ import { resolveWhen } from "../when.ts";
 import { runChange } from "./change.ts";
 import { failOver } from "./failover.ts";
 import { leaveCluster } from "./leave.ts";
-import { clusterLog } from "./log.ts";
 import { pauseFailovers, resumeFailovers } from "./pause.ts";
 import { readdressMembers } from "./readdress.ts";
 import { releaseCluster } from "./release.ts";

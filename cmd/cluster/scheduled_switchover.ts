@@ -1,14 +1,14 @@
 /** `xenon cluster switchover --at` and `--cancel`. The leader's agent keeps the schedule. */
-import type { SuccessorsAnswer } from "../../agent/rpc/wire_cluster.ts";
+import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
-import { oneLine, timeOf } from "../../agent/cluster/text.ts";
+import { oneLine, timeOf } from "../../agent/features/cluster/text.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { printFacts } from "../output/facts.ts";
 import type { Answer, Cluster, World } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 interface OutputOptions {
   readonly form: FactsForm;

@@ -3,11 +3,11 @@
  * fenced, usually by killing mysqld, and is restarted only once a new leader is known. If there
  * will be no such leader, the server must be started so that its GTID set can be read.
  */
-import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
+import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
 import { roundDeadlineMs } from "../calls/open.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 export interface StartOptions {
   readonly ask: () => Promise<FailoverSurvey>;

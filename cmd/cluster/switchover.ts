@@ -1,11 +1,11 @@
-/** `xenon cluster switchover`: confirmation and output. The procedure is in agent/cluster/switchover.ts. */
+/** `xenon cluster switchover`: confirmation and output. The procedure is in agent/features/cluster/switchover.ts. */
 import {
   askCandidates,
   describePlan,
   planSwitchover,
   runSwitchover,
   type SwitchoverPlan,
-} from "../../agent/cluster/switchover.ts";
+} from "../../agent/features/cluster/switchover.ts";
 import { gatherWithLeader } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";

@@ -1,8 +1,12 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
-import type { Gathered } from "../../agent/cluster/gather.ts";
-import { primaryOf } from "../../agent/verify/members.ts";
-import { describeSummary, differenceLabels, summarize } from "../../agent/verify/report.ts";
-import type { VerifyReport, VerifySummary } from "../../agent/verify/wire_verify.ts";
+import type { Gathered } from "../../agent/features/cluster/gather.ts";
+import { primaryOf } from "../../agent/features/verify/members.ts";
+import {
+  describeSummary,
+  differenceLabels,
+  summarize,
+} from "../../agent/features/verify/report.ts";
+import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
 import { gather } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import { callTyped, valuesIn } from "../calls/typed_call.ts";

@@ -1,6 +1,6 @@
 /** Defines the arguments of `xenon config ...`. */
 import { InvalidArgumentError } from "commander";
-import { parseEndpoint } from "../../agent/config/endpoint.ts";
+import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import type { HaproxyOptions } from "./haproxy.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {

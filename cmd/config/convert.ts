@@ -1,17 +1,17 @@
 /** Converts a radondb/xenon JSON configuration to TOML, and lists every difference. */
-import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
-import { nearestName } from "../../agent/config/config_names.ts";
+import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
+import { nearestName } from "../../agent/base/config/config_names.ts";
 import {
   findSetting,
   keyNames,
   retiredKeys,
   sectionNames,
-} from "../../agent/config/config_schema.ts";
-import { readValue } from "../../agent/config/config_typing.ts";
-import { parseEndpoint } from "../../agent/config/endpoint.ts";
+} from "../../agent/base/config/config_schema.ts";
+import { readValue } from "../../agent/base/config/config_typing.ts";
+import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { renderSettings, type TomlValue } from "./toml_text.ts";
 import { findVip } from "./vip_hooks.ts";
-import { isRecord } from "../../agent/rpc/json.ts";
+import { isRecord } from "../../agent/base/schemas/json.ts";
 
 export interface Converted {
   readonly toml: string;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseConfig } from "../../agent/config/config.ts";
+import { parseConfig } from "../../agent/base/config/config.ts";
 import { convertConfig } from "./convert.ts";
 import { parseLenientJson } from "./lenient_json.ts";
 

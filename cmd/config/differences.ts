@@ -1,10 +1,10 @@
 /** `config show --all`: the settings that differ between the agents of a cluster. */
-import type { EffectiveSetting } from "../../agent/config/config_effective.ts";
-import { displayName } from "../../agent/config/config_schema.ts";
+import type { EffectiveSetting } from "../../agent/base/config/config_effective.ts";
+import { displayName } from "../../agent/base/config/config_schema.ts";
 import { gather } from "../calls/gather.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster } from "../ports.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 interface Reply {
   readonly id: string;

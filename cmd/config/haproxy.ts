@@ -1,7 +1,7 @@
 /** `xenon config haproxy`: a complete HAProxy configuration for the current members. */
 import { createHash } from "node:crypto";
-import type { Gathered } from "../../agent/cluster/gather.ts";
-import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/config/endpoint.ts";
+import type { Gathered } from "../../agent/features/cluster/gather.ts";
+import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 
 export interface HaproxyOptions {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { NodeAnswer } from "../../agent/cluster/gather.ts";
-import { decodeNodeStatus, type NodeStatus } from "../../agent/status/wire_status.ts";
+import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
+import { decodeNodeStatus, type NodeStatus } from "../../agent/base/schemas/status.ts";
 import { fakeStatus } from "../../tests/fakes/status.ts";
 import { printHaproxy } from "./haproxy.ts";
 

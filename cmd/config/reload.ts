@@ -3,9 +3,9 @@ import {
   describeChange,
   describeEffect,
   describeWaiting,
-} from "../../agent/config/config_change.ts";
-import { countProblems, describeFinding } from "../../agent/config/config_findings.ts";
-import type { Reloaded } from "../../agent/rpc/wire_node.ts";
+} from "../../agent/base/config/config_change.ts";
+import { countProblems, describeFinding } from "../../agent/base/config/config_findings.ts";
+import type { Reloaded } from "../../agent/base/schemas/node.ts";
 import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
@@ -14,7 +14,7 @@ import { invalidConfigError } from "../lookup.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 interface Reply {
   readonly id: string;

@@ -1,9 +1,13 @@
 /** Runs `xenon config ...`. */
-import { displayName } from "../../agent/config/config_schema.ts";
-import { describeConfigMessage, readConfigText } from "../../agent/config/config.ts";
-import { countProblems, describeFinding, findingsOf } from "../../agent/config/config_findings.ts";
-import { effectiveSettings } from "../../agent/config/config_effective.ts";
-import { hasReplacementCharacters } from "../../agent/config/file_text.ts";
+import { displayName } from "../../agent/base/config/config_schema.ts";
+import { describeConfigMessage, readConfigText } from "../../agent/base/config/config.ts";
+import {
+  countProblems,
+  describeFinding,
+  findingsOf,
+} from "../../agent/base/config/config_findings.ts";
+import { effectiveSettings } from "../../agent/base/config/config_effective.ts";
+import { hasReplacementCharacters } from "../../agent/base/config/file_text.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { convertConfig } from "./convert.ts";
 import { gather } from "../calls/gather.ts";

@@ -2,18 +2,18 @@
  * `config set`: writes a shared setting into the configuration of each node. All agents validate it
  * first, so nothing is written if any of them would refuse it.
  */
-import { displayName } from "../../agent/config/config_schema.ts";
-import { readWanted } from "../../agent/config/config_edit.ts";
-import { describeChange, describeWaiting } from "../../agent/config/config_change.ts";
-import type { SettingAnswer } from "../../agent/rpc/wire_node.ts";
+import { displayName } from "../../agent/base/config/config_schema.ts";
+import { readWanted } from "../../agent/base/config/config_edit.ts";
+import { describeChange, describeWaiting } from "../../agent/base/config/config_change.ts";
+import type { SettingAnswer } from "../../agent/base/schemas/node.ts";
 import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext, Programs } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
-import type { Input } from "../../agent/rpc/methods.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import type { Input } from "../../agent/base/schemas/methods.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 type SetCommand = ConfigCommand & { readonly kind: "set" };
 

@@ -3,7 +3,7 @@
  * place. Otherwise only lines are printed.
  */
 import type { Cluster } from "../../lab/cluster.ts";
-import type { NodeAnswer } from "../../agent/cluster/gather.ts";
+import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { statusBrief } from "../cluster/brief.ts";
 import { probeMs } from "../../lab/agent_client.ts";
 import type { Ledger } from "../../lab/ledger.ts";

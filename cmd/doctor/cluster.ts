@@ -1,16 +1,16 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
-import { backupCheckNames } from "../../agent/backup/warnings.ts";
-import { compareCheckups, isTiming, type Member } from "../../agent/checks/members.ts";
-import { type Finding, lastChoices, passed } from "../../agent/checks/registry.ts";
-import type { Checkup } from "../../agent/checks/wire_checkup.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { backupCheckNames } from "../../agent/features/backup/warnings.ts";
+import { compareCheckups, isTiming, type Member } from "../../agent/features/checks/members.ts";
+import { type Finding, lastChoices, passed } from "../../agent/base/schemas/checks.ts";
+import type { Checkup } from "../../agent/base/schemas/checkup.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { repositoryLines } from "../backup/status_line.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
-import type { NodeAnswer } from "../../agent/cluster/gather.ts";
+import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, World } from "../ports.ts";
-import { adviceFor } from "../../agent/cluster/advice.ts";
+import { adviceFor } from "../../agent/features/cluster/advice.ts";
 import type { NodeFinding } from "./show.ts";
 
 interface LocalHost {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
-import type { HostFacts } from "../../agent/checks/host_facts.ts";
-import { checkupOf } from "../../agent/checks/wire_checkup.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
+import { checkupOf } from "../../agent/base/schemas/checkup.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import {
   createFakeCluster,
   type FakeNode,

@@ -1,7 +1,7 @@
 /** Without a configuration file, doctor uses the one that `xenon init` would write. */
-import { parseConfig } from "../../agent/config/config.ts";
-import type { Config } from "../../agent/config/config_shape.ts";
-import { agentPort, formatEndpoint, isLoopback } from "../../agent/config/endpoint.ts";
+import { parseConfig } from "../../agent/base/config/config.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import type { Setup } from "../ports.ts";
 

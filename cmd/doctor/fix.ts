@@ -1,8 +1,8 @@
 /** `xenon doctor --fix`: lists the changes, asks for confirmation, and applies them. */
-import type { Finding } from "../../agent/checks/registry.ts";
-import type { HostFacts } from "../../agent/checks/host_facts.ts";
-import { ownFileText } from "../../agent/checks/setting_fixes.ts";
-import { lacksStopHook, stopHookPath } from "../../agent/checks/stop_hook.ts";
+import type { Finding } from "../../agent/base/schemas/checks.ts";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
+import { ownFileText } from "../../agent/features/checks/setting_fixes.ts";
+import { lacksStopHook, stopHookPath } from "../../agent/features/checks/stop_hook.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext, Doctor } from "../ports.ts";
 

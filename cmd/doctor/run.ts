@@ -2,13 +2,13 @@
  * Runs `xenon doctor`: checks this host (with or without an agent), applies `--fix`, and checks the
  * cluster.
  */
-import { describeConfigMessage, readConfigText } from "../../agent/config/config.ts";
-import { findingsOf } from "../../agent/config/config_findings.ts";
-import type { Config } from "../../agent/config/config_shape.ts";
-import { checkHost } from "../../agent/checks/host.ts";
-import { type Finding, passed } from "../../agent/checks/registry.ts";
-import type { HostFacts } from "../../agent/checks/host_facts.ts";
-import { checkupOf } from "../../agent/checks/wire_checkup.ts";
+import { describeConfigMessage, readConfigText } from "../../agent/base/config/config.ts";
+import { findingsOf } from "../../agent/base/config/config_findings.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { checkHost } from "../../agent/features/checks/host.ts";
+import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
+import { checkupOf } from "../../agent/base/schemas/checkup.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";

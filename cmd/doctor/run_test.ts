@@ -6,7 +6,7 @@ import {
   placeWith,
   serverWith,
 } from "../../tests/fakes/host_facts.ts";
-import type { HostFacts } from "../../agent/checks/host_facts.ts";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
 import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Doctor, Programs, Setup } from "../ports.ts";

@@ -1,5 +1,5 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
-import { type Finding, severities, toJson } from "../../agent/checks/registry.ts";
+import { type Finding, severities, toJson } from "../../agent/base/schemas/checks.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Facts } from "../output/facts.ts";

@@ -1,9 +1,9 @@
 /** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
-import { minus } from "../../agent/errant/record.ts";
-import type * as wire from "../../agent/errant/wire_errant.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { remoteServer } from "../../agent/verify/remote_server.ts";
-import { differenceLabels } from "../../agent/verify/report.ts";
+import { minus } from "../../agent/base/schemas/errant_record.ts";
+import type * as wire from "../../agent/base/schemas/errant.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { remoteServer } from "../../agent/features/verify/remote_server.ts";
+import { differenceLabels } from "../../agent/features/verify/report.ts";
 import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";

@@ -1,9 +1,9 @@
 /** Calls the `errant.*` RPC methods. */
-import type { Report } from "../../agent/errant/wire_errant.ts";
+import type { Report } from "../../agent/base/schemas/errant.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 /** An agent answers every call within 30 s. */
 const deadlineMs = 35_000;

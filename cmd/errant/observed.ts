@@ -1,8 +1,8 @@
 /**
  * Finds errant transactions on servers that are not in a cluster yet. Nothing is stored or changed.
  */
-import { collectTopology } from "../../agent/adoption/topology.ts";
-import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
+import { collectTopology } from "../../agent/features/adoption/topology.ts";
+import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { Cluster } from "../ports.ts";
 import { ask, askReport } from "./ask.ts";
 import type { NodeReport } from "./show.ts";

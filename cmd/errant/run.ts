@@ -1,7 +1,7 @@
 /** Runs `xenon errant ...`, from any member. */
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { gather } from "../calls/gather.ts";
-import type { Gathered } from "../../agent/cluster/gather.ts";
+import type { Gathered } from "../../agent/features/cluster/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { submitJob } from "../jobs/run.ts";

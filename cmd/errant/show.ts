@@ -1,6 +1,6 @@
 /** What `xenon errant list` and `show` print. Pure. */
-import { both, minus } from "../../agent/errant/record.ts";
-import type { Report } from "../../agent/errant/wire_errant.ts";
+import { both, minus } from "../../agent/base/schemas/errant_record.ts";
+import type { Report } from "../../agent/base/schemas/errant.ts";
 import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";

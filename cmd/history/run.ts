@@ -5,7 +5,7 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { CommandContext } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
-import { askHistory, type ClusterHistory } from "../../agent/cluster/history.ts";
+import { askHistory, type ClusterHistory } from "../../agent/features/cluster/history.ts";
 import {
   changesBrief,
   changeSections,
@@ -13,7 +13,7 @@ import {
   disturbancesSummary,
   disturbancesTable,
 } from "./show.ts";
-import { describeChange } from "../../agent/cluster/text.ts";
+import { describeChange } from "../../agent/features/cluster/text.ts";
 import type { HistoryCommand } from "./command.ts";
 
 export async function runHistory(

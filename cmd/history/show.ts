@@ -1,15 +1,15 @@
 /** Formats the history of failovers, switchovers and disturbances. */
-import type { Change } from "../../agent/history/changes.ts";
+import type { Change } from "../../agent/features/history/changes.ts";
 import {
   type Disturbance,
   type DisturbanceKind,
   disturbanceKinds,
-} from "../../agent/history/disturbances.ts";
+} from "../../agent/features/history/disturbances.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Table } from "../output/table.ts";
-import { downtimeOf, oneLine, type Section, timeOf } from "../../agent/cluster/text.ts";
+import { downtimeOf, oneLine, type Section, timeOf } from "../../agent/features/cluster/text.ts";
 
 export function changesTable(changes: readonly Change[]): Table {
   return {

@@ -1,6 +1,6 @@
 /** Defines the arguments of `xenon init`. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
+import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, integerBetween, type Tree } from "../arguments.ts";
 

@@ -1,7 +1,7 @@
 /** Runs `xenon init`: writes the configuration for this host. */
-import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
-import { formatEndpoint } from "../../agent/config/endpoint.ts";
-import { type ListedAddress, sameAddress } from "../../agent/vip/vip_commands.ts";
+import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
+import { formatEndpoint } from "../../agent/base/config/endpoint.ts";
+import { type ListedAddress, sameAddress } from "../../agent/features/vip/vip_commands.ts";
 import { describeServer } from "./server.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
@@ -10,7 +10,7 @@ import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
 import { planTls } from "../tls/setup.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { fastElectionMsWithVip, standardTiming } from "../../agent/config/timing.ts";
+import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/timing.ts";
 
 export async function runInit(command: InitCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;

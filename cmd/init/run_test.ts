@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseConfig } from "../../agent/config/config.ts";
+import { parseConfig } from "../../agent/base/config/config.ts";
 import { exitCodes } from "../exit.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type {

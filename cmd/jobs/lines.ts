@@ -1,5 +1,5 @@
 /** Formats the job table and the progress line of a running job. */
-import type { JobSummary } from "../../agent/rpc/wire_jobs.ts";
+import type { JobSummary } from "../../agent/base/schemas/jobs.ts";
 import type { Table } from "../output/table.ts";
 
 /** The table of `xenon jobs`. */

@@ -1,5 +1,5 @@
 /** Runs `xenon jobs`, and follows the jobs that other commands submit. */
-import type { JobPage, JobSummary } from "../../agent/rpc/wire_jobs.ts";
+import type { JobPage, JobSummary } from "../../agent/base/schemas/jobs.ts";
 import { CommandError, exitCodes, failure, type Outcome, success } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { refusedBy, unreachableAgent } from "../calls/gather.ts";
@@ -7,8 +7,8 @@ import { jobsTable, progressLine } from "./lines.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import type { Answer, Cluster, CommandContext } from "../ports.ts";
 import type { JobsCommand } from "./command.ts";
-import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
-import type { MethodName, Result } from "../../agent/rpc/methods.ts";
+import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import type { MethodName, Result } from "../../agent/base/schemas/methods.ts";
 
 /** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;

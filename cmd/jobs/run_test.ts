@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { JobSummary } from "../../agent/rpc/wire_jobs.ts";
+import type { JobSummary } from "../../agent/base/schemas/jobs.ts";
 import { CommandError } from "../exit.ts";
 import { createFakeScreen } from "../../tests/fakes/screen.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";

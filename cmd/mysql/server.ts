@@ -2,8 +2,8 @@
 import { requestChange, requestLocal } from "../calls/ask.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
-import type { Input, Result } from "../../agent/rpc/methods.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import type { Input, Result } from "../../agent/base/schemas/methods.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 export interface ServerRequest {
   readonly what: "start" | "shutdown";

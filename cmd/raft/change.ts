@@ -2,7 +2,7 @@
 import { CommandError, type Outcome } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 import { printReport } from "../calls/ask.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { unreachableAgent } from "../calls/gather.ts";
 
 export type RoleVerb = "trytoleader" | "disable" | "enable";

@@ -1,10 +1,10 @@
 /** Reads the member list and history from the local agent's files, whether or not it is running. */
 import * as v from "valibot";
-import { openEnvelope } from "../../agent/state/envelope.ts";
-import { partsIn } from "../../agent/history/history.ts";
-import type { Part } from "../../agent/history/part.ts";
-import { sha256 } from "../../agent/rpc/hashes.ts";
-import { membershipSchema } from "../../agent/rpc/wire_membership.ts";
+import { openEnvelope } from "../../agent/base/schemas/envelope.ts";
+import { partsIn } from "../../agent/features/history/history.ts";
+import type { Part } from "../../agent/base/schemas/history.ts";
+import { sha256 } from "../../agent/base/credentials/hashes.ts";
+import { membershipSchema } from "../../agent/base/schemas/membership.ts";
 import { canVote } from "../../raft/quorum.ts";
 import type { KnownMembers } from "../ports.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { encodeState } from "../../agent/state/codec.ts";
+import { encodeState } from "../../agent/base/state/codec.ts";
 import { readMembers } from "./agent_files.ts";
 
 const members = [

@@ -3,18 +3,18 @@ import {
   describeConfigMessage,
   type DetailedConfig,
   readConfigText,
-} from "../../agent/config/config.ts";
-import type { Config } from "../../agent/config/config_shape.ts";
-import { type Endpoint, isWildcard } from "../../agent/config/endpoint.ts";
-import { createPeers } from "../../agent/rpc/peers.ts";
-import { loadTls } from "../../agent/tls/files.ts";
-import { readSecretRing } from "../../agent/credentials/secrets.ts";
+} from "../../agent/base/config/config.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { type Endpoint, isWildcard } from "../../agent/base/config/endpoint.ts";
+import { createPeers } from "../../agent/transport/rpc/peers.ts";
+import { loadTls } from "../../agent/transport/tls/files.ts";
+import { readSecretRing } from "../../agent/base/credentials/secrets.ts";
 import { readHistory, readMembers } from "./agent_files.ts";
-import type { SecretRing } from "../../agent/rpc/secret_ring.ts";
+import type { SecretRing } from "../../agent/base/credentials/secret_ring.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 import { invalidConfigError } from "../lookup.ts";
-import { createCluster } from "../../agent/cluster/agents.ts";
+import { createCluster } from "../../agent/features/cluster/agents.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
 export async function openCluster(found: FoundConfig): Promise<Cluster> {

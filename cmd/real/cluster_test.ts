@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { CallFailure, CallResult, Peers } from "../../agent/rpc/peers.ts";
+import type { CallFailure, CallResult, Peers } from "../../agent/transport/rpc/peers.ts";
 import { exitCodes, explain } from "../exit.ts";
 import { openCluster, readConfig } from "./cluster.ts";
-import { createCluster } from "../../agent/cluster/agents.ts";
+import { createCluster } from "../../agent/features/cluster/agents.ts";
 
 /** Peers that give one result to every call and remember what they were asked. */
 function peersOf(result: CallResult) {

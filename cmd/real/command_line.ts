@@ -15,7 +15,7 @@ import { openRemote } from "./remote.ts";
 export async function runCommandLine(words: readonly string[], version: string): Promise<number> {
   // The agent starts its backup worker with this hidden command.
   if (words[0] === "__backup-worker") {
-    return await (await import("../../agent/backup/worker_main.ts")).runWorker();
+    return await (await import("../../agent/features/backup/worker_main.ts")).runWorker();
   }
   const outcome = await run(words, {
     world: createWorld(version),
@@ -26,7 +26,7 @@ export async function runCommandLine(words: readonly string[], version: string):
         await (await import("../agent/run.ts")).runAgent(found, world),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
       fenceWithoutAgent: async (found, pid) =>
-        (await import("../../agent/process/fence_without_agent.ts")).fenceWithoutAgent(
+        (await import("../../agent/features/server/fence_without_agent.ts")).fenceWithoutAgent(
           readConfig(found),
           pid,
         ),
@@ -36,7 +36,7 @@ export async function runCommandLine(words: readonly string[], version: string):
       openScreen: () => Promise.resolve(openScreen()),
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),
-      openAuthority: () => import("../../agent/tls/authority.ts"),
+      openAuthority: () => import("../../agent/transport/tls/authority.ts"),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
       runRepositoryCommand: async (command, around) =>
         command.group === "backup"

@@ -1,9 +1,9 @@
 /** What `xenon doctor` reads and writes on this host. */
-import type { Config } from "../../agent/config/config_shape.ts";
-import { readHostFacts } from "../../agent/process/host_facts.ts";
-import { readNodeReplication } from "../../agent/process/replication.ts";
-import { connectAsAgent } from "../../agent/process/server_facts.ts";
-import { stopHookPath, stopHookText } from "../../agent/checks/stop_hook.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { readHostFacts } from "../../agent/features/doctor/host_facts.ts";
+import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
+import { connectAsAgent } from "../../agent/features/doctor/server_facts.ts";
+import { stopHookPath, stopHookText } from "../../agent/features/checks/stop_hook.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
@@ -15,7 +15,7 @@ const reloadMs = 60_000;
 /** MySQL reads the file as its own user, and ignores it if it is world-writable. */
 const optionMode = 0o644;
 
-export { checkFiles } from "../../agent/process/check_files.ts";
+export { checkFiles } from "../../agent/features/reload/check_files.ts";
 
 export const doctor: Doctor = {
   see: readHostFacts,

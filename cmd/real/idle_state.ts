@@ -1,9 +1,9 @@
 /** Edits the state of a stopped agent, for `xenon cluster leave` and `readdress`. */
-import { applyAddresses } from "../../agent/members/readdress.ts";
-import { read, writeDurably } from "../../agent/host/files.ts";
-import { lockDirectory } from "../../agent/state/lock.ts";
+import { applyAddresses } from "../../agent/features/members/readdress.ts";
+import { read, writeDurably } from "../../agent/base/host/files.ts";
+import { lockDirectory } from "../../agent/base/state/lock.ts";
 import { replaceInPlace } from "../../lib/atomic_file.ts";
-import { Store } from "../../agent/state/store.ts";
+import { Store } from "../../agent/base/state/store.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig, StoppedAgentState } from "../ports.ts";

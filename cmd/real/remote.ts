@@ -1,7 +1,7 @@
 /** Calls the agents with a token, through the HTTP API of one member. */
-import { type ApiClient, ApiError, createApiClient } from "../../agent/api/client.ts";
-import type { Answer, Cluster, Question } from "../../agent/cluster/agents.ts";
-import { readSecretFile } from "../../agent/credentials/secrets.ts";
+import { type ApiClient, ApiError, createApiClient } from "../../agent/features/api/client.ts";
+import type { Answer, Cluster, Question } from "../../agent/features/cluster/agents.ts";
+import { readSecretFile } from "../../agent/base/credentials/secrets.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { RemoteAccess } from "../calls/remote.ts";
 import { CommandError } from "../exit.ts";

@@ -1,7 +1,7 @@
 /** What `xenon init` needs from this host: prompts, IP addresses, MySQL probes and randomness. */
-import { describe } from "../../agent/checks/registry.ts";
-import { loopbackOnly } from "../../agent/checks/remedies.ts";
-import { hostAddresses } from "../../agent/host/addresses.ts";
+import { describe } from "../../agent/base/schemas/checks.ts";
+import { loopbackOnly } from "../../agent/features/checks/remedies.ts";
+import { hostAddresses } from "../../agent/features/vip/addresses.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -13,7 +13,7 @@ import { parseVersion, type VersionRead } from "../../mysql/version.ts";
 import { probeLogin } from "../../mysql/client/login_probe.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundServer, LoginResult, MysqlLocation, MysqlLogin, Setup } from "../ports.ts";
-import { chooseRunning } from "../../agent/process/server.ts";
+import { chooseRunning } from "../../agent/features/server/server.ts";
 import { escapeControls } from "../output/escape.ts";
 
 const answerBytesMax = 1_024;

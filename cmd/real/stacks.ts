@@ -4,7 +4,7 @@ import { CommandError } from "../exit.ts";
 import type { FoundConfig } from "../ports.ts";
 import { type StackProgram, stackPrograms, type Stacks } from "../mysql/stacks.ts";
 import { readConfig } from "./cluster.ts";
-import { openServer, readServerLocation } from "../../agent/process/server.ts";
+import { openServer, readServerLocation } from "../../agent/features/server/server.ts";
 
 /** The server may be frozen for this long. */
 const limitMs = 10_000;

@@ -1,6 +1,6 @@
 /** The real process environment of a command. */
 import type { World } from "../ports.ts";
-import { decodeFileText } from "../../agent/config/file_text.ts";
+import { decodeFileText } from "../../agent/base/config/file_text.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { readSecret } from "./secret_input.ts";
 import { executablePath } from "./executable.ts";

@@ -1,16 +1,16 @@
-/** Runs `xenon secret rotate`. agent/rpc/secret_ring.ts explains the steps. */
+/** Runs `xenon secret rotate`. agent/base/credentials/secret_ring.ts explains the steps. */
 import * as v from "valibot";
-import { callAgent } from "../../agent/cluster/agents.ts";
-import { parseConfig } from "../../agent/config/config.ts";
-import { Secret } from "../../agent/config/secret.ts";
-import { CLONE_USER } from "../../agent/jobs/copy_calls.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { parseConfig } from "../../agent/base/config/config.ts";
+import { Secret } from "../../agent/base/config/secret.ts";
+import { CLONE_USER } from "../../agent/features/jobs/copy_calls.ts";
 import {
   afterStep,
   formatRing,
   otherSecretsIn,
   type RotationStep,
-} from "../../agent/rpc/secret_ring.ts";
-import { secretStepParams } from "../../agent/tls/wire_tls.ts";
+} from "../../agent/base/credentials/secret_ring.ts";
+import { secretStepParams } from "../../agent/base/schemas/tls.ts";
 import { nodesOf } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";

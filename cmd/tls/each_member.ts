@@ -1,6 +1,6 @@
 /** One step of a change that every member must complete before the next step starts. */
-import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
-import type { MethodName } from "../../agent/rpc/methods.ts";
+import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import type { MethodName } from "../../agent/base/schemas/methods.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 

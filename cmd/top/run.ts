@@ -1,9 +1,9 @@
 /** Runs `xenon top`. Works on any member, even if the local agent is down. */
-import type { Change } from "../../agent/history/changes.ts";
+import type { Change } from "../../agent/features/history/changes.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { type Outcome, success } from "../exit.ts";
-import { askHistory } from "../../agent/cluster/history.ts";
+import { askHistory } from "../../agent/features/cluster/history.ts";
 import { watch } from "../output/watch.ts";
 import type { CommandContext } from "../ports.ts";
 import { TopView } from "./view.ts";

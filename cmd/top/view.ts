@@ -1,9 +1,9 @@
 /** The screen of `xenon top`: verdict, one line per node, the last change of primary, and events. */
-import type { Change } from "../../agent/history/changes.ts";
-import type { Gathered, Unanswered } from "../../agent/cluster/gather.ts";
+import type { Change } from "../../agent/features/history/changes.ts";
+import type { Gathered, Unanswered } from "../../agent/features/cluster/gather.ts";
 import { nodeLines } from "../cluster/brief.ts";
-import { describeChange, oneLine, sentenceOf } from "../../agent/cluster/text.ts";
-import { assessCluster } from "../../agent/cluster/verdict.ts";
+import { describeChange, oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
+import { assessCluster } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 
 /** With three nodes, the screen then fits 24 rows. */

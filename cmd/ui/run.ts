@@ -1,5 +1,5 @@
 /** Runs `xenon ui`. If the local agent is down, the link leads to another member. */
-import { statusesOf } from "../../agent/cluster/gather.ts";
+import { statusesOf } from "../../agent/features/cluster/gather.ts";
 import { requestLocal } from "../calls/ask.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";

@@ -6,8 +6,8 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { WebhookCommand } from "./command.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
-import type { WebhookTestResults } from "../../agent/rpc/wire_node.ts";
+import { callAgent } from "../../agent/features/cluster/agents.ts";
+import type { WebhookTestResults } from "../../agent/base/schemas/node.ts";
 
 interface NodeResult {
   readonly id: string;

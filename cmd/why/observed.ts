@@ -1,7 +1,7 @@
 /** `xenon why` for an agent outside a cluster. */
-import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
+import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import { adoptionHint, observedLines, observedTitle } from "../cluster/observed.ts";
-import type { Explained } from "../../agent/cluster/explain_cluster.ts";
+import type { Explained } from "../../agent/features/cluster/explain_cluster.ts";
 
 /** The usual advice is for members, and would ask for changes that an adoption makes online. */
 export function explainObserved(

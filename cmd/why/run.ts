@@ -4,14 +4,14 @@ import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { askObserved } from "../cluster/observed.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
-import { askHistory } from "../../agent/cluster/history.ts";
+import { askHistory } from "../../agent/features/cluster/history.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { explainCluster } from "../../agent/cluster/explain_cluster.ts";
-import { explainNode } from "../../agent/cluster/explain_node.ts";
+import { explainCluster } from "../../agent/features/cluster/explain_cluster.ts";
+import { explainNode } from "../../agent/features/cluster/explain_node.ts";
 import { explainObserved } from "./observed.ts";
 import { renderSections } from "./sections.ts";
 import type { WhyCommand } from "./command.ts";
-import type { ClusterView } from "../../agent/cluster/gather.ts";
+import type { ClusterView } from "../../agent/features/cluster/gather.ts";
 
 export async function runWhy(command: WhyCommand, around: CommandContext): Promise<Outcome> {
   const { world } = around;

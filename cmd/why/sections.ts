@@ -1,7 +1,7 @@
 /** Prints a summary followed by titled sections, with one line for each node. */
 import { displayWidth } from "../output/table.ts";
 import { wrap } from "../output/blocks.ts";
-import type { Line, Section } from "../../agent/cluster/text.ts";
+import type { Line, Section } from "../../agent/features/cluster/text.ts";
 
 const indent = "  ";
 

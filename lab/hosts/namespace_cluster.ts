@@ -1,5 +1,5 @@
 /** A cluster whose nodes have their own hosts. This process is a client in their network. */
-import { formatEndpoint } from "../../agent/config/endpoint.ts";
+import { formatEndpoint } from "../../agent/base/config/endpoint.ts";
 import { Cluster, type ClusterOptions, defaultSize } from "../cluster.ts";
 import type { NodeSetup } from "../cluster_node.ts";
 import type { HostDisk } from "./disk.ts";

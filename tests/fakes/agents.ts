@@ -1,10 +1,10 @@
 /** Three fake agents with fixed responses on real sockets, for tests of commands. */
-import { type Listener, serveHttp } from "../../agent/http/server.ts";
-import { Secret } from "../../agent/config/secret.ts";
-import { encodeState } from "../../agent/state/codec.ts";
-import { createHandler } from "../../agent/rpc/handler.ts";
-import { RpcError } from "../../agent/rpc/wire_rpc.ts";
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { type Listener, serveHttp } from "../../agent/transport/http/server.ts";
+import { Secret } from "../../agent/base/config/secret.ts";
+import { encodeState } from "../../agent/base/state/codec.ts";
+import { createHandler } from "../../agent/transport/rpc/handler.ts";
+import { RpcError } from "../../agent/base/schemas/rpc.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { statusOf } from "./cluster.ts";
 
 /** The file that starts the program. */

@@ -2,7 +2,7 @@
  * A fake cluster whose nodes respond, refuse or hang. Time advances only when a hanging call
  * reaches its deadline.
  */
-import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import type { Answer, Cluster, Question } from "../../cmd/ports.ts";
 import { settle } from "./clock.ts";
 

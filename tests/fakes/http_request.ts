@@ -1,6 +1,6 @@
 /** Requests for tests that call a handler without a socket. */
-import { createRequest } from "../../agent/http/request.ts";
-import type { HttpReply, HttpRequest } from "../../agent/http/route.ts";
+import { createRequest } from "../../agent/transport/http/request.ts";
+import type { HttpReply, HttpRequest } from "../../agent/transport/http/route.ts";
 
 export interface FakeRequest
   extends Partial<Pick<HttpRequest, "method" | "remote" | "encrypted" | "peerName" | "signal">> {

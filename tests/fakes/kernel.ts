@@ -3,8 +3,8 @@
  * or forbidden.
  */
 import type { ProcessEnd, ProcessResult, RunOptions } from "../../lib/process.ts";
-import type { VipConfig } from "../../agent/config/config_shape.ts";
-import { placed } from "../../agent/vip/vip_commands.ts";
+import type { VipConfig } from "../../agent/base/config/config_shape.ts";
+import { placed } from "../../agent/features/vip/vip_commands.ts";
 import type { FakeClock } from "./clock.ts";
 
 /** The hardware address of another host that has the address. */

@@ -1,6 +1,6 @@
 /**
  * One agent process's handling of the virtual IP: take, renew and release. It uses the real rules
- * of `agent/vip/vip.ts`. There is no conflict probe, because a partition that hides the old leader
+ * of `agent/features/vip/vip.ts`. There is no conflict probe, because a partition that hides the old leader
  * would hide its reply too.
  */
 import {
@@ -11,7 +11,7 @@ import {
   leaseFreshness,
   renewalDue,
   waitBeforeAddMs,
-} from "../../agent/vip/vip.ts";
+} from "../../agent/features/vip/vip.ts";
 import type { Promotion } from "../../raft/effect.ts";
 import type { State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";

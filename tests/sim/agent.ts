@@ -121,7 +121,7 @@ export class SimAgent {
     this.#world.clock.after(lookMs, () => this.#look(run));
   }
 
-  /** As agent/node/leader_probe.ts does after a missed heartbeat. */
+  /** As agent/features/failover/leader_probe.ts does after a missed heartbeat. */
   #probeLeader(): void {
     const { state } = this;
     const { clock, config, refusesConnections } = this.#world;

@@ -1,6 +1,6 @@
 /**
  * Errant transactions in the model: how they arise, and an agent's record of them (see
- * agent/errant/).
+ * agent/features/errant/).
  */
 import type { Position, ServerView } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";

@@ -1,6 +1,6 @@
 /**
  * A majority is lost, and an operator forces a failover on a survivor, as in
- * `agent/members/failover_steps.ts`. Later the lost nodes return with all their data.
+ * `agent/features/members/failover_steps.ts`. Later the lost nodes return with all their data.
  */
 import { assess, listWithout, type SurveyResult } from "../../raft/forced_quorum.ts";
 import type { Message, SurveyReply } from "../../raft/message.ts";

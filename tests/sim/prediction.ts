@@ -2,13 +2,13 @@
  * Checks `xenon why` against the outcome: one more host is lost, writes must do what status predicted,
  * and the advised command must restore them. The prediction and the advice are the product's own.
  */
-import { clusterAdvice } from "../../agent/cluster/explain_cluster.ts";
-import { type Gathered, newestOf, type NodeAnswer } from "../../agent/cluster/gather.ts";
-import { nextLosses } from "../../agent/cluster/next_loss.ts";
-import { assessCluster } from "../../agent/cluster/verdict.ts";
-import { Counters } from "../../agent/status/counters.ts";
-import { snapshot } from "../../agent/status/snapshot.ts";
-import { freshMemory } from "../../agent/state/store.ts";
+import { clusterAdvice } from "../../agent/features/cluster/explain_cluster.ts";
+import { type Gathered, newestOf, type NodeAnswer } from "../../agent/features/cluster/gather.ts";
+import { nextLosses } from "../../agent/features/cluster/next_loss.ts";
+import { assessCluster } from "../../agent/features/cluster/verdict.ts";
+import { Counters } from "../../agent/features/status/counters.ts";
+import { snapshot } from "../../agent/features/status/snapshot.ts";
+import { freshMemory } from "../../agent/base/state/store.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { followerFacts, followerWith } from "../fakes/mysql_server.ts";
 import type { SimAgent } from "./agent.ts";

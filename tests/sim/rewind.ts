@@ -1,5 +1,5 @@
-/** The rewind of a former primary in the model; see agent/rewind/rewind.ts. */
-import { laterLeader, mayStart } from "../../agent/rewind/rewind.ts";
+/** The rewind of a former primary in the model; see agent/features/rewind/rewind.ts. */
+import { laterLeader, mayStart } from "../../agent/features/rewind/rewind.ts";
 import { extraTransactions } from "../../raft/heartbeat.ts";
 import type { KnownLeader, State } from "../../raft/state.ts";
 import type { Config, Position } from "../../raft/types.ts";

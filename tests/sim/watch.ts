@@ -82,7 +82,7 @@ export class Watch {
     this.keepFollowing();
   }
 
-  /** As agent/node/held_replica.ts reports it. */
+  /** As agent/features/failover/held_replica.ts reports it. */
   #acknowledged({ held }: ServerView): Pick<ServerView, "acknowledged"> {
     const { server } = this.#world.site;
     const quiet = server.applierFailed && !server.acknowledges &&

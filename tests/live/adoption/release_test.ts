@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import type { ReleasePlan } from "../../../agent/adoption/wire_release.ts";
+import type { ReleasePlan } from "../../../agent/base/schemas/release.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { has } from "../../../mysql/capabilities.ts";

@@ -12,7 +12,7 @@ import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { createApiClient } from "../../../agent/api/client.ts";
+import { createApiClient } from "../../../agent/features/api/client.ts";
 
 /** Installations of these releases must keep working with every later version. */
 const releases = {

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { type Listener, serveHttp } from "../../../agent/http/server.ts";
-import { readSecretFile } from "../../../agent/credentials/secrets.ts";
-import { createHandler } from "../../../agent/rpc/handler.ts";
-import { RpcError } from "../../../agent/rpc/wire_rpc.ts";
+import { type Listener, serveHttp } from "../../../agent/transport/http/server.ts";
+import { readSecretFile } from "../../../agent/base/credentials/secrets.ts";
+import { createHandler } from "../../../agent/transport/rpc/handler.ts";
+import { RpcError } from "../../../agent/base/schemas/rpc.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 
 Deno.test("a bootstrap that one node refuses leaves no node reserved", async () => {

@@ -1,8 +1,8 @@
 /** Sends requests to a running agent, and checks each response against the agent's own OpenAPI document. */
 import { type Schema, Validator } from "@cfworker/json-schema";
 import assert from "node:assert/strict";
-import { readBody } from "../../../agent/http/body.ts";
-import { createHttpTransport } from "../../../agent/http/transport.ts";
+import { readBody } from "../../../agent/transport/http/body.ts";
+import { createHttpTransport } from "../../../agent/transport/http/transport.ts";
 
 interface Operation {
   readonly operationId: string;

@@ -5,7 +5,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import type { AuditEntry } from "../../../agent/auth/wire_auth.ts";
+import type { AuditEntry } from "../../../agent/base/schemas/auth.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { ApiError, type ClusterDocument, createApiClient, createClient } from "../../../mod.ts";
 import { Contract, send } from "./api_checks.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import type { WebhookEvent } from "../../../agent/webhooks/webhook_event.ts";
+import type { WebhookEvent } from "../../../agent/features/webhooks/webhook_event.ts";
 
 Deno.test("a receiver gets each change once, including one whose first delivery failed", async (t) => {
   const heard: WebhookEvent[] = [];

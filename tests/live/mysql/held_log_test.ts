@@ -1,9 +1,9 @@
 /** The server monitor when a real server's binary log is legitimately blocked for a long time. */
 import assert from "node:assert/strict";
 import { waitFor } from "../../../lab/wait.ts";
-import type { Database } from "../../../agent/ports.ts";
+import type { Database } from "../../../agent/base/ports.ts";
 import { createClock, pause } from "../../../lib/real_clock.ts";
-import { Watch } from "../../../agent/watch/watch.ts";
+import { Watch } from "../../../agent/features/watch/watch.ts";
 import type { ServerView } from "../../../raft/types.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";

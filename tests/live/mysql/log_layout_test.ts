@@ -1,6 +1,6 @@
 /** The paths that xenon derives from the option files are those that a real server uses, in every layout. */
 import assert from "node:assert/strict";
-import { checkLogAccess, laterStart } from "../../../agent/rewind/offline_binlog.ts";
+import { checkLogAccess, laterStart } from "../../../agent/features/rewind/offline_binlog.ts";
 import { connectAsRoot, startSandbox } from "../../../lab/sandbox.ts";
 import { directoriesOf, temporaryTablespace } from "../../../mysql/server/server_variables.ts";
 import { has } from "../../../mysql/capabilities.ts";

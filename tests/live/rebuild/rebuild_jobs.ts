@@ -5,7 +5,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { jobListSchema, type JobPage, jobPageSchema } from "../../../agent/rpc/wire_jobs.ts";
+import { jobListSchema, type JobPage, jobPageSchema } from "../../../agent/base/schemas/jobs.ts";
 import { type StepName, stepNames } from "../../../backup/rebuild/plan.ts";
 import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "../support/thorough.ts";

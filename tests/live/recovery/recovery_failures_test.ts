@@ -1,10 +1,10 @@
 /** Ten ways in which other tools have lost or misplaced binary logs, each with real servers. */
 import assert from "node:assert/strict";
 import { findMysqld, program } from "../../../lab/checkout.ts";
-import { WorkerTasks } from "../../../agent/backup/worker_tasks.ts";
-import { overviewOf } from "../../../agent/backup/overview.ts";
-import { backupWarnings } from "../../../agent/backup/warnings.ts";
-import type { RepositoryStatus } from "../../../agent/backup/wire_backup.ts";
+import { WorkerTasks } from "../../../agent/features/backup/worker_tasks.ts";
+import { overviewOf } from "../../../agent/features/backup/overview.ts";
+import { backupWarnings } from "../../../agent/features/backup/warnings.ts";
+import type { RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
 import { Archiver } from "../../../backup/archive/archiver.ts";
 import { findTransactions } from "../../../backup/archive/find.ts";
 import { replay } from "../../../backup/recovery/replay.ts";

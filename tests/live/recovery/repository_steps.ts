@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { backupStatusSchema, type RepositoryStatus } from "../../../agent/backup/wire_backup.ts";
+import { backupStatusSchema, type RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import { run, succeeded } from "../../../lib/process.ts";

@@ -9,7 +9,7 @@ import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
-import { listRewound, openOfflineBinlog } from "../../../agent/rewind/offline_binlog.ts";
+import { listRewound, openOfflineBinlog } from "../../../agent/features/rewind/offline_binlog.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";

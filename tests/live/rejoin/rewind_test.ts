@@ -8,7 +8,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { openOfflineBinlog } from "../../../agent/rewind/offline_binlog.ts";
+import { openOfflineBinlog } from "../../../agent/features/rewind/offline_binlog.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { count, formatLine, ofSource, parse } from "../../../mysql/gtid.ts";
 import { run, succeeded } from "../../../lib/process.ts";

@@ -1,6 +1,6 @@
 /** `xenon cluster verify` and suspect members, on one cluster. */
 import assert from "node:assert/strict";
-import type { VerifyReport, VerifySummary } from "../../../agent/verify/wire_verify.ts";
+import type { VerifyReport, VerifySummary } from "../../../agent/base/schemas/verify.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";

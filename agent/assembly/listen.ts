@@ -1,0 +1,72 @@
+/** Serves RPC calls and HTTP endpoints on the agent's port. */
+import { HealthChecks } from "../features/clients/health_checks.ts";
+import { Node } from "./node.ts";
+import { limitReporter } from "../transport/http/limits.ts";
+import { type Listener, serveHttp } from "../transport/http/server.ts";
+import type { Logger } from "../base/log/logger.ts";
+import { createHandler } from "../transport/rpc/handler.ts";
+import type { Peers } from "../base/ports.ts";
+import type { Endpoints, ShownNode } from "../features/status/endpoints.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { InvariantError } from "../../raft/invariant.ts";
+
+import type { Parts } from "./build.ts";
+import type { OpenApi } from "../features/api/service.ts";
+
+/** Time limit for writing the log before the process kills itself. */
+const flushMs = 500;
+
+interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPassword"> {
+  readonly node: Node;
+  readonly api: OpenApi;
+  readonly pages: Endpoints;
+  /** The node as load balancers see it. */
+  readonly shown: ShownNode;
+  readonly peers: Peers;
+}
+
+export async function listen(
+  parts: Listening,
+): Promise<Listener> {
+  const { node, api, pages, config, security, clock, logger } = parts;
+  const onFault = (error: unknown) => {
+    // After a violated invariant it is safer to exit: that costs only a failover.
+    if (error instanceof InvariantError) fatal(logger, error);
+    logger.write("error", messageOf(error), {});
+  };
+  const onLimit = limitReporter((message) => logger.write("warning", message, {}), clock.now);
+  const handler = createHandler({
+    self: config.server.id,
+    bootId: crypto.randomUUID(),
+    get secret() {
+      return security.secret;
+    },
+    otherSecrets: security.otherSecrets,
+    requiresTls: security.tls.required,
+    nowMs: clock.now,
+    after: clock.after,
+    clusterId: () => node.state.durable.membership?.cluster ?? null,
+    methods: api.methods,
+    routes: api.routes,
+    ...api.hooks,
+    pages,
+    checks: new HealthChecks({
+      node: parts.shown,
+      traffic: node.traffic,
+      peers: parts.peers,
+      clock,
+    }),
+    onFault,
+    onLimit,
+  });
+  const address = {
+    host: config.rpc.bindHost,
+    port: config.rpc.bindPort ?? config.server.endpoint.port,
+  };
+  return await serveHttp({ ...address, handler, onFault, onLimit, tls: security.tls.files });
+}
+
+function fatal(logger: Logger, error: Error): void {
+  logger.write("error", error.message, {});
+  logger.flush(flushMs).finally(() => Deno.kill(Deno.pid, "SIGKILL"));
+}

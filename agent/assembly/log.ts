@@ -1,0 +1,45 @@
+/** Opens the agent's log and its in-memory buffer. */
+import type { Config as FileConfig } from "../base/config/config_shape.ts";
+import { linesOf, LogRing } from "../base/log/log_ring.ts";
+import type { Node } from "./node.ts";
+import {
+  createLogger,
+  type Logger,
+  openLogFile,
+  openStderr,
+  readLogEnd,
+} from "../base/log/logger.ts";
+
+/** Fills the buffer from the end of the log file, so that it includes the previous run. */
+export async function openRing(config: FileConfig): Promise<LogRing> {
+  const ring = new LogRing();
+  const { file } = config.log;
+  if (file !== null) linesOf(await readLogEnd(file)).forEach((line) => ring.keep(line));
+  return ring;
+}
+
+/** The logger follows configuration reloads. */
+export function openLog(
+  config: FileConfig,
+  { node, ring }: { readonly node: () => Node | null; readonly ring: LogRing },
+): Logger {
+  return createLogger({
+    get level() {
+      return config.log.level;
+    },
+    get format() {
+      return config.log.format;
+    },
+    keep: (line) => ring.keep(line),
+    identity: () => {
+      const status = node()?.status();
+      return {
+        role: status?.role ?? "STOPPED",
+        id: config.server.id,
+        view: status?.term ?? 0,
+        epoch: status?.epoch ?? 0,
+      };
+    },
+    open: () => config.log.file === null ? openStderr() : openLogFile(config.log.file),
+  });
+}

@@ -1,0 +1,143 @@
+/** Starts the agent process and runs it until it receives a stop signal. */
+import {
+  describeConfigMessage,
+  type DetailedConfig,
+  type FoundConfig,
+  parseConfig,
+} from "../base/config/config.ts";
+import { decodeFileText } from "../base/config/file_text.ts";
+import { RunningConfig } from "../base/config/running_config.ts";
+import type { Log } from "../base/ports.ts";
+import { Node } from "./node.ts";
+import { createClock } from "../../lib/real_clock.ts";
+import { checkCommandSyntax } from "../features/hooks/command_syntax.ts";
+import { lockDirectory } from "../base/state/lock.ts";
+import { PasswordCache } from "../base/credentials/password_cache.ts";
+import { lockProgram, notLockedMessage } from "../base/host/lock_program.ts";
+import { raisePriority } from "../base/host/priority.ts";
+import { checkConfigMode, loadSecrets, secretWarnings } from "../base/credentials/secrets.ts";
+import { findServiceManager, readStopPlan, type StopPlan } from "../base/host/service_manager.ts";
+import { jobMethods } from "../features/jobs/job_calls.ts";
+import { endpointsOf } from "../features/status/endpoints.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { readOnlyPolicy } from "../../raft/priority.ts";
+import { ownStart, rewoundMethods } from "../features/server/server.ts";
+import { checkupMethods } from "../features/doctor/checkup.ts";
+import { readTraits } from "../features/members/config_traits.ts";
+import { startRejoin } from "../features/jobs/service.ts";
+import { openLog, openRing } from "./log.ts";
+import { openMetrics } from "../features/metrics/service.ts";
+import { Release } from "../features/release/release.ts";
+import { Reload } from "../features/reload/reload.ts";
+import { settingMethods } from "../features/reload/set_setting.ts";
+import { Security } from "../transport/tls/security.ts";
+
+import { build } from "./build.ts";
+import { listen } from "./listen.ts";
+import { runUntilSignal } from "./signals.ts";
+import { openApi } from "../features/api/service.ts";
+import { logMethods } from "../base/log/log_ring.ts";
+
+const flushMs = 500;
+const closeMs = 200;
+
+export interface Start {
+  readonly found: FoundConfig;
+  /** The parsed configuration file. */
+  readonly read: DetailedConfig;
+  /** The xenon version. */
+  readonly version: string;
+}
+
+/** Returns exit code 0 after a stop signal. Rejects if the agent cannot start or continue. */
+export async function runProcess({ found, read, version }: Start): Promise<number> {
+  raisePriority();
+  const config = new RunningConfig(read);
+  const manager = findServiceManager();
+  const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
+  if (commands.problems.length > 0) throw new Error(commands.problems.join("; "));
+  const clock = createClock();
+  using _lock = await lockDirectory(config.raft.stateDirectory);
+  let node: Node | null = null;
+  const ring = await openRing(config);
+  using logger = openLog(config, { node: () => node, ring });
+  const warnings = [
+    ...read.warnings.map((warning) => describeConfigMessage(found.path, warning)),
+    await checkConfigMode(found.path, config) ?? [],
+    ...secretWarnings(config, loaded),
+    ...commands.warnings,
+  ];
+  logWarnings(config, logger, warnings.flat());
+  lockProgram().then((locked) => locked || logger.write("info", notLockedMessage));
+  const password = new PasswordCache(found.path, loaded.mysqlPassword, logger);
+  await password.renew();
+  try {
+    await using resources = new AsyncDisposableStack();
+    const opening = { path: found.path, config, loaded, clock, log: logger };
+    const security = resources.use(await Security.open({ ...opening, node: () => node }));
+    const secrets = security.follow(() => password.secret);
+    const renewPassword = () => password.renew();
+    const traits = await readTraits(found, config, logger);
+    const common = { config, secrets, security, clock, logger, version };
+    const parts = { ...common, renewPassword, traits, node: () => node };
+    const built = await build(parts, resources);
+    const release = await Release.open({ ...built, config, secrets });
+    node = new Node(release.options);
+    const { jobs, backups, history, options: { vip, mysql, peers } } = built;
+    // Jobs must stop before their connections are closed.
+    resources.defer(() => jobs.stop());
+    const reload = new Reload({ path: found.path, config, secrets, security, logger });
+    const methods = release.methods(node, {
+      ...node.methods(),
+      ...reload.methods(),
+      ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
+      ...security.methods(() => reload.run()),
+      ...jobMethods(jobs),
+      ...built.methods,
+      ...rewoundMethods(config),
+      ...checkupMethods(config),
+      ...logMethods(ring, () => new Date().toISOString()),
+    });
+    const { certificates } = mysql;
+    const metrics = resources.use(
+      openMetrics({ node, clock, jobs, backups, history, vip, certificates }),
+    );
+    const shown = release.shown(node);
+    const pages = endpointsOf(shown, metrics.text);
+    const api = resources.use(await openApi({ ...common, built, node, methods }));
+    const listener = await listen({ ...common, node, api, pages, shown, peers });
+    resources.defer(() => listener.close(closeMs));
+    logger.write("info", `xenon ${version} started as node ${config.server.id}`, { pid: Deno.pid });
+    jobs.resume();
+    resources.use(backups).start();
+    resources.defer(startRejoin(built.jobParts, jobs));
+    const stopPlan = () => planStop(found.path, config, built.jobParts.place.service);
+    return await runUntilSignal(node, { logger, manager, reload, stopPlan });
+  } catch (error) {
+    logger.write("error", messageOf(error), {});
+    throw error;
+  } finally {
+    await logger.flush(flushMs);
+  }
+}
+
+/** A restart counts as a stop if the edited configuration would not let the next process resume. */
+async function planStop(
+  path: string,
+  running: RunningConfig,
+  serverUnit: string | null,
+): Promise<StopPlan> {
+  const plan = await readStopPlan(serverUnit);
+  const next = parseConfig(await Deno.readFile(path).then(decodeFileText).catch(() => ""));
+  const resumes = next.kind === "config" && readOnlyPolicy(next.config.raft) === null &&
+    next.config.vip?.address === running.vip?.address;
+  return { ...plan, restarts: plan.restarts && resumes };
+}
+
+function logWarnings(config: RunningConfig, log: Log, warnings: readonly string[]): void {
+  for (const warning of warnings) log.write("warning", warning, {});
+  // Startup does not wait for systemd's answer.
+  void ownStart(config).then((problem) => {
+    if (problem !== null) log.write("warning", `${problem.because}; ${problem.remedy}`, {});
+  });
+}

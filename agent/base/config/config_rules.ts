@@ -1,0 +1,201 @@
+/**
+ * Checks that involve several keys. The most important one: a primary that loses its quorum must be
+ * fenced before another node can be elected.
+ */
+import { repositoryRules } from "./repository_keys.ts";
+import { displayName, findSetting } from "./config_schema.ts";
+import type { Config, Values } from "./config_shape.ts";
+import { defaultTiming } from "./timing.ts";
+import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
+import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
+import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { verifyRules } from "./verify_keys.ts";
+
+export interface RuleFinding {
+  readonly severity: "problem" | "warning";
+  /** The key whose line is reported. */
+  readonly key: string;
+  /** The other keys that the rule depends on. */
+  readonly among: readonly string[];
+  readonly sentence: string;
+}
+
+export interface RuleInput {
+  readonly config: Config;
+  readonly values: Values;
+  /** The keys that the file sets. */
+  readonly given: ReadonlySet<string>;
+}
+
+type Findings = Iterable<RuleFinding>;
+
+const rules = [
+  timing,
+  virtualIp,
+  texts,
+  logins,
+  secrets,
+  agents,
+  webhooks,
+  sysvars,
+  repositoryRules,
+  verifyRules,
+];
+
+export function checkRules(input: RuleInput): readonly RuleFinding[] {
+  return rules.flatMap((rule) => [...rule(input)]);
+}
+
+function* timing({ config: { raft, rpc }, given }: RuleInput): Findings {
+  const { heartbeatMs, electionMs, leaseMs, fenceMs } = raft;
+  const leaseKeys = ["raft.lease-timeout", "raft.admit-defeat-hearbeat-count"];
+  const limits = leaseKeys.filter((key) => given.has(key));
+  const key = limits[0] ?? "raft.election-timeout";
+  const among = ["heartbeat", "election", "fence"].map((name) => `raft.${name}-timeout`)
+    .concat(leaseKeys);
+  if (heartbeatMs * 2 >= leaseMs) {
+    let enoughMs = Math.ceil(heartbeatMs / 50) * 100;
+    while (defaultTiming(enoughMs).leaseMs <= 2 * heartbeatMs) enoughMs += 100;
+    const remove = limits.map((key) => ` and remove ${displayName(key)}`).join("");
+    const sentence = `Two heartbeats must fit into the lease, found 2 * ${heartbeatMs} ms in ` +
+      `${leaseMs} ms: lower heartbeat-timeout, or raise election-timeout to ${enoughMs} or more`;
+    yield problem(key, among, sentence + remove);
+  }
+  if (leaseMs + fenceMs >= electionMs) {
+    const sentence = `The primary must be fenced before an election: lease-timeout ${leaseMs} + ` +
+      `fence-timeout ${fenceMs} must be less than election-timeout ${electionMs}: raise ` +
+      `election-timeout to ${leaseMs + fenceMs + 50} or more, or remove the other two keys`;
+    yield problem(key, among, sentence);
+  }
+  if (rpc.requestMs >= electionMs) {
+    const sentence = `A call must end before an election begins, found ${rpc.requestMs} ms with ` +
+      `an election-timeout of ${electionMs} ms: set request-timeout to ` +
+      `${Math.floor(electionMs / 2)} or less`;
+    yield problem("rpc.request-timeout", ["raft.election-timeout"], sentence);
+  }
+}
+
+function* virtualIp({ config: { vip, raft, server }, values, given }: RuleInput): Findings {
+  if (vip === null) {
+    if (values.get("vip.interface") === "") return;
+    return yield problem("vip.interface", ["vip.address"], "Interface without an address: set one");
+  }
+  const { address, prefix, leaseMs } = vip;
+  if (vip.interface === "") {
+    const sentence = `No interface for ${address}: set interface, for example "eth0"`;
+    yield problem("vip.address", ["vip.interface"], sentence);
+  }
+  if (address === server.endpoint.host) {
+    const sentence = `${address} is this host's own address (server.endpoint): the virtual IP ` +
+      "moves between hosts, so choose an unused address";
+    yield problem("vip.address", ["server.endpoint"], sentence);
+  }
+  if (!isIpv6(address) && prefix > 32) {
+    yield problem("vip.prefix", ["vip.address"], `An IPv4 prefix is at most 32, found ${prefix}`);
+  }
+  const among = ["raft.election-timeout", "raft.heartbeat-timeout", "vip.lease"];
+  const key = given.has("vip.lease") ? "vip.lease" : "vip.address";
+  if (leaseMs % 1000 !== 0) {
+    const sentence = `The kernel counts whole seconds: set lease to ` +
+      `${Math.ceil(leaseMs / 1000) * 1000}, found ${leaseMs}`;
+    yield problem(key, among, sentence);
+  }
+  if (leaseMs < 2 * raft.heartbeatMs) {
+    const sentence = `The lease must last two heartbeats of ${raft.heartbeatMs} ms, found ` +
+      `${leaseMs} ms: remove the lease key`;
+    yield problem(key, among, sentence);
+  }
+  if (raft.electionMs <= leaseMs + 100) {
+    const sentence = "The virtual IP must expire before an election: set raft.election-timeout " +
+      `to ${leaseMs + 200} or more, found ${raft.electionMs} ms with a lease of ${leaseMs} ms`;
+    yield problem(key, among, sentence);
+  }
+}
+
+/** Leftovers of templates and editors. A password may really look like that, so it only warns. */
+function* texts({ values, given }: RuleInput): Findings {
+  for (const key of given) {
+    const text = values.get(key);
+    if (typeof text !== "string" || key.endsWith("-command")) continue;
+    const secret = findSetting(key)?.secret;
+    const report = (sentence: string) => (secret ? warning : problem)(key, [], sentence);
+    const placeholder = /\$\{[^}]*\}|\{\{.*\}\}|^<[^<>]+>$/.exec(text)?.[0];
+    if (placeholder !== undefined) {
+      const what = secret ? "what looks like a placeholder" : `the placeholder ${placeholder}`;
+      yield report(`Contains ${what}: replace it with the real value`);
+    }
+    if (hasReplacementCharacters(text)) {
+      yield report("Contains invalid characters: save the file as UTF-8");
+    }
+    if (secret && hasUnusualSpace(text)) yield report(`Has ${unusualSpace}`);
+  }
+}
+
+function* logins({ config, values, given }: RuleInput): Findings {
+  for (const section of ["mysql", "replication"] as const) {
+    const [inline, file] = [`${section}.passwd`, `${section}.passwd-file`];
+    if (values.get(inline) !== "" && given.has(file)) {
+      yield problem(inline, [file], "Given twice: keep passwd-file and remove passwd");
+    }
+    const { mode, caFile } = config[section].transport;
+    const [key, ca] = [`${section}.ssl-mode`, `${section}.ssl-ca`];
+    const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
+    // Without a CA file, MySQL would accept any certificate.
+    if (verifies && caFile === null) yield problem(key, [ca], `${mode} needs a CA file: set ${ca}`);
+    if (!verifies && caFile !== null) {
+      yield warning(ca, [key], `Has no effect with ssl-mode ${mode}: use VERIFY_CA`);
+    }
+  }
+}
+
+function* secrets({ config: { server, rpc, replication } }: RuleInput): Findings {
+  if (isLoopback(server.endpoint.host)) return;
+  if (rpc.secretFile === null) {
+    const sentence = "No rpc.secret-file: only callers on this host are served, so no other node " +
+      "can join; put the same random string into a file with mode 0600 on every node";
+    yield warning("server.endpoint", [], sentence);
+  }
+  if (replication.password.kind === "inline" && replication.password.secret.empty) {
+    const sentence = `Account "${replication.user}" has no password: set replication.passwd-file`;
+    yield warning("replication.user", [], sentence);
+  }
+}
+
+function* agents({ config: { rpc } }: RuleInput): Findings {
+  const wrong = JSON.stringify(rpc.agents.find((id) => parseEndpoint(id) === null));
+  if (wrong) yield problem("rpc.agents", [], `${wrong} is not an address: use HOST or HOST:PORT`);
+}
+
+/** The URLs are secrets, so the messages never quote them. */
+function* webhooks({ config: { webhooks: { urls, secretFile } } }: RuleInput): Findings {
+  const key = "webhooks.urls";
+  for (const [index, url] of urls.map((text) => URL.parse(text)).entries()) {
+    if (url !== null && /^https?:$/.test(url.protocol) && url.hash === "") continue;
+    const sentence = `URL ${index + 1} is invalid: use the form "https://alerts.example/path", ` +
+      "and separate URLs with spaces";
+    yield problem(key, [], sentence);
+  }
+  if (urls.length > 8) yield problem(key, [], `Found ${urls.length} URLs; the maximum is 8`);
+  if (urls.length > 0 && secretFile === null) {
+    yield warning(key, [], "Webhook requests are not signed: set webhooks.secret-file");
+  }
+}
+
+function* sysvars({ values }: RuleInput): Findings {
+  for (const key of ["mysql.master-sysvars", "mysql.slave-sysvars"]) {
+    try {
+      yield* parseSysvars(String(values.get(key))).dropped.map((text) => warning(key, [], text));
+    } catch (error) {
+      yield problem(key, [], messageOf(error));
+    }
+  }
+}
+
+function problem(key: string, among: readonly string[], sentence: string): RuleFinding {
+  return { severity: "problem", key, among, sentence };
+}
+
+function warning(key: string, among: readonly string[], sentence: string): RuleFinding {
+  return { severity: "warning", key, among, sentence };
+}

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { parseConfig } from "./config.ts";
+import { repositorySettings, workDirectoryOf } from "./repository_keys.ts";
+
+const s3 = 'url = "s3://backups/a/b/"\ns3-endpoint = "https://s3.example.com/"\n';
+const read = (section: string) => parseConfig(`[repository]\n${section}`);
+
+Deno.test("there is no repository unless url is set", () => {
+  const result = read('schedule = "0 3 * * *"');
+  assert.ok(result.kind !== "wrong");
+  assert.equal(repositorySettings(result.config), null);
+  assert.equal(workDirectoryOf(result.config), "/var/lib/xenon-work");
+});
+
+Deno.test("an S3 repository needs an endpoint and explicit credentials", () => {
+  const result = read(`${s3}s3-credentials-file = "/etc/xenon/s3"`);
+  assert.ok(result.kind !== "wrong");
+  assert.deepEqual(repositorySettings(result.config)?.location, {
+    kind: "s3",
+    endpoint: "https://s3.example.com",
+    region: "us-east-1",
+    bucket: "backups",
+    virtualHosted: false,
+    caFile: null,
+    prefix: "a/b/",
+    credentials: { file: "/etc/xenon/s3" },
+  });
+});
+
+Deno.test("each mistake names its key", () => {
+  const mistakes = [
+    ['url = "backups"', "url"],
+    ['url = "s3://backups/../other"', "url"],
+    ['url = "s3://backups"', "s3-endpoint"],
+    [s3, "s3-credentials-file"],
+    ['url = "/backup"\nschedule = "nightly"', "schedule"],
+    ['url = "/backup"\ntime-zone = "Berlin"', "time-zone"],
+  ] as const;
+  for (const [section, key] of mistakes) {
+    const result = read(section);
+    assert.ok(result.kind === "wrong", section);
+    assert.match(JSON.stringify(result.problems), new RegExp(`repository\\.${key} `));
+  }
+});
+
+Deno.test("a schedule with six fields is accepted with a warning that says how it is read", () => {
+  const result = read('url = "/backup"\nschedule = "0 2 * * * *"');
+  assert.ok(result.kind !== "wrong");
+  assert.match(
+    JSON.stringify(result.warnings),
+    /schedule has 6 fields.*second 0, minute 2, hour \*/,
+  );
+});

@@ -1,0 +1,102 @@
+/**
+ * File access for the agent's state. Every call names its call site, so that a test can make
+ * only that one fail.
+ */
+import { messageOf } from "../../../lib/message_of.ts";
+import { writeAtomically } from "../../../lib/atomic_file.ts";
+
+/** A slower disk is treated as failed, because the agent cannot persist votes with it. */
+const DISK_MS_MAX = 10_000;
+
+/** The agent's files are small, so a larger file is not one of them. */
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Writes to one path are serialized, because they share a temporary file. */
+const pendingByPath = new Map<string, Promise<void>>();
+
+/** The file's text, or null if it does not exist. */
+export async function read(call: string, path: string): Promise<string | null> {
+  const subject = `Cannot read ${JSON.stringify(path)} for ${call}`;
+  try {
+    return await withDeadline(readText(path));
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return null;
+    throw failure(subject, error);
+  }
+}
+
+/** Replaces a file atomically. Once it resolves, the text survives a power loss. */
+export async function writeDurably(call: string, path: string, text: string): Promise<void> {
+  const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
+  const before = pendingByPath.get(path) ?? Promise.resolve();
+  const writing = before.catch(ignoreOther).then(() =>
+    writeAtomically(path, text, { temporary: `${path}.new` })
+  );
+  pendingByPath.set(path, writing);
+  // Wait for the write itself, not its timeout: a late write must finish before the next one
+  // starts.
+  writing.catch(ignoreOther).then(() => {
+    if (pendingByPath.get(path) === writing) pendingByPath.delete(path);
+  });
+  try {
+    await withDeadline(writing);
+  } catch (error) {
+    throw failure(subject, error);
+  }
+}
+
+/** The file names in a directory; empty if it does not exist. */
+export async function list(call: string, directory: string): Promise<readonly string[]> {
+  const subject = `Cannot list ${JSON.stringify(directory)} for ${call}`;
+  try {
+    return await withDeadline(readNames(directory));
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return [];
+    throw failure(subject, error);
+  }
+}
+
+/** Removes a file. Succeeds if it does not exist. */
+export async function remove(call: string, path: string): Promise<void> {
+  const subject = `Cannot remove ${JSON.stringify(path)} for ${call}`;
+  try {
+    await withDeadline(Deno.remove(path));
+  } catch (error) {
+    if (!(error instanceof Deno.errors.NotFound)) throw failure(subject, error);
+  }
+}
+
+async function readNames(directory: string): Promise<readonly string[]> {
+  const names: string[] = [];
+  for await (const entry of Deno.readDir(directory)) if (entry.isFile) names.push(entry.name);
+  return names;
+}
+
+async function readText(path: string): Promise<string> {
+  const { size } = await Deno.stat(path);
+  if (size > FILE_BYTES_MAX) {
+    throw new RangeError(`it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
+  }
+  return await Deno.readTextFile(path);
+}
+
+/** An earlier write's failure was reported to its own caller, and does not block the next write. */
+function ignoreOther(): void {}
+
+async function withDeadline<T>(work: Promise<T>): Promise<T> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => {
+      reject(new Error(`the disk did not answer within ${DISK_MS_MAX} ms`));
+    }, DISK_MS_MAX);
+  });
+  try {
+    return await Promise.race([work, late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function failure(subject: string, cause: unknown): Error {
+  return new Error(`${subject}: ${messageOf(cause)}`, { cause });
+}

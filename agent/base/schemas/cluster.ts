@@ -1,0 +1,201 @@
+/** Parameters and results of the RPC methods for membership, switchover and failover. */
+import * as v from "valibot";
+import { membersMax } from "./membership.ts";
+
+const lines = v.optional(v.array(v.string()), []);
+const names = v.pipe(v.array(v.string()), v.readonly());
+const refusal = v.nullable(
+  v.object({
+    sentence: v.string(),
+    reasons: v.pipe(v.array(v.looseObject({ name: v.string() })), v.readonly()),
+  }),
+);
+
+/** A null `forMs` disables the node until an operator enables it. */
+export const disableParams = v.object({
+  forMs: v.optional(v.nullable(v.pipe(v.number(), v.finite(), v.minValue(1))), null),
+});
+
+/** The highest `number` wins; a `forMs` of 0 ends the pause. */
+export const pauseParams = v.object({
+  number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  forMs: v.pipe(v.number(), v.finite(), v.minValue(0)),
+  reason: v.pipe(v.string(), v.maxLength(200)),
+});
+
+export const successorsSchema = v.object({
+  /** What a client is doing on the primary that would delay a switchover; null if nothing. */
+  busy: v.optional(v.nullable(v.string()), null),
+  /** The best candidate first. */
+  successors: v.pipe(
+    v.array(v.object({
+      id: v.string(),
+      /** Transactions that the replica must apply first. */
+      unapplied: v.number(),
+      /** The time that takes; 0 until its apply rate is known. */
+      unappliedMs: v.optional(v.number(), 0),
+      priority: v.optional(v.number(), 100),
+      zone: v.optional(v.string(), ""),
+      /** Why a switchover to it would fail; null if nothing blocks it. */
+      refused: refusal,
+    })),
+    v.readonly(),
+  ),
+});
+
+export type SuccessorsAnswer = v.InferOutput<typeof successorsSchema>;
+
+export const scheduleParams = v.object({
+  at: v.pipe(v.number(), v.finite()),
+  to: v.nullable(v.pipe(v.string(), v.maxLength(300))),
+});
+
+const schedule = v.nullable(v.object({ at: v.string(), to: v.nullable(v.string()) }));
+export const scheduledSchema = v.object({ date: v.number(), order: schedule });
+export const cancelledSchema = v.object({ cancelled: schedule });
+
+/** Whether the called node could become the primary, with which members, and what might be lost. */
+export const surveySchema = v.object({
+  cluster: v.string(),
+  /** The nodes that the reachable members could elect without losing a transaction. */
+  electable: names,
+  /** Why this node may not continue without the unreachable members; null if it may. */
+  refused: refusal,
+  silent: v.pipe(v.array(v.object({ id: v.string(), because: v.string() })), v.readonly()),
+  /** The last leader that any of them followed, and the time since its last heartbeat. */
+  lastLeader: v.nullable(v.object({ id: v.string(), term: v.number() })),
+  silentMs: v.nullable(v.number()),
+  /** The GTIDs that this node has, and those that it acknowledged but no longer has. */
+  held: v.string(),
+  lost: v.string(),
+  /** The cluster without the unreachable members. */
+  next: v.object({ members: names, n: v.number(), q: v.number(), k: v.number() }),
+});
+
+export type FailoverSurvey = v.InferOutput<typeof surveySchema>;
+
+/** `without` lists the members that were unreachable when the operator confirmed. */
+export const failoverParams = v.object({
+  without: v.pipe(v.array(v.string()), v.maxLength(membersMax)),
+});
+
+export const nodesParams = v.object({
+  nodes: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(membersMax)),
+});
+
+export const addParams = v.object({
+  ...nodesParams.entries,
+  alone: v.optional(v.boolean(), false),
+  primary: v.optional(v.string()),
+  ignoreManagers: v.optional(v.boolean(), false),
+});
+
+export const addPlanSchema = v.object({ sentences: lines, report: lines, obstacles: lines });
+
+/** One change of the member list, forwarded to the leader. */
+export const changeParams = v.variant("kind", [
+  v.object({
+    kind: v.literal("add"),
+    id: v.string(),
+    member: v.string(),
+    idle: v.boolean(),
+    witness: v.exactOptional(v.boolean()),
+  }),
+  v.object({
+    kind: v.literal("remove"),
+    id: v.string(),
+    onlyIdle: v.optional(v.boolean(), false),
+  }),
+]);
+
+export const changedSchema = v.object({ sentences: lines });
+
+/** See `Introduction`. The optional fields are missing from older agents. */
+export const introductionSchema = v.object({
+  id: v.string(),
+  member: v.string(),
+  cluster: v.nullable(v.string()),
+  members: v.array(v.string()),
+  idle: v.optional(v.array(v.string()), []),
+  superIdle: v.optional(v.boolean(), false),
+  takesNoWrites: v.optional(v.boolean(), false),
+  founding: v.boolean(),
+  witness: v.boolean(),
+  held: v.string(),
+  purged: v.optional(v.string(), ""),
+  problems: v.array(v.string()),
+  needRestart: v.optional(v.array(v.string())),
+  priority: v.optional(v.number()),
+  adoptedPrimary: v.optional(v.string()),
+  starting: v.optional(v.boolean(), false),
+  config: v.optional(v.object({
+    vip: v.string(),
+    heartbeatMs: v.number(),
+    electionMs: v.number(),
+    vipLeaseMs: v.optional(v.number()),
+    listensLocally: v.string(),
+    outdated: v.boolean(),
+  })),
+  server: v.optional(v.object({
+    uuid: v.string(),
+    serverId: v.number(),
+    version: v.string(),
+    dataFolder: v.string(),
+    lowerCaseTableNames: v.number(),
+  })),
+});
+
+export const admitParams = v.object({ existing: v.optional(v.boolean(), false) });
+
+export const admissionSchema = v.object({
+  host: v.string(),
+  port: v.number(),
+  user: v.nullable(v.string()),
+  door: v.nullable(v.object({
+    port: v.number(),
+    bindAddress: v.string(),
+    skipNetworking: v.boolean(),
+    files: v.record(v.string(), v.string()),
+  })),
+});
+
+export const visitParams = v.object({
+  nodes: v.pipe(
+    v.array(v.object({
+      id: v.string(),
+      host: v.string(),
+      port: v.number(),
+      user: v.nullable(v.string()),
+    })),
+    v.maxLength(membersMax),
+  ),
+});
+
+export const visitSchema = v.object({
+  sights: v.array(v.object({
+    from: v.string(),
+    to: v.string(),
+    agent: v.nullable(v.string()),
+    mysql: v.nullable(v.variant("kind", [
+      v.object({
+        kind: v.literal("in"),
+        serverUuid: v.string(),
+        serverId: v.number(),
+        greetingMs: v.number(),
+        loggedInMs: v.number(),
+      }),
+      v.object({
+        kind: v.literal("failed"),
+        reason: v.fallback(
+          v.picklist(["refused", "unreachable", "denied", "timeout", "lost", "sql"]),
+          "sql",
+        ),
+        errorNumber: v.number(),
+        code: v.optional(v.string()),
+        because: v.string(),
+        connected: v.boolean(),
+        greetingMs: v.nullable(v.number()),
+      }),
+    ])),
+  })),
+});

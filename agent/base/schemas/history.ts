@@ -1,0 +1,175 @@
+/**
+ * One node's record of a leadership change: the winner records how it was elected, and the former
+ * leader why it stopped. `changes.ts` combines them.
+ */
+import * as v from "valibot";
+import type { Link } from "../../../raft/reason.ts";
+
+/** Recorded by the elected node. */
+export interface Won extends PartBase {
+  readonly kind: "won";
+  /** The last leader that it knew; null at bootstrap. */
+  readonly before: { readonly id: string; readonly term: number } | null;
+  readonly stood: CampaignCause;
+  /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
+  readonly forced?: boolean;
+  /** Time from that leader's last heartbeat to the election; null if it never heard one. */
+  readonly silentMs: number | null;
+  readonly votes: readonly GivenVote[];
+  readonly steps: readonly HistoryStep[];
+  /** Time from its first step until its server was writable, or null. */
+  readonly openMs: number | null;
+}
+
+/** Recorded by the former leader. */
+export interface Lost extends PartBase {
+  readonly kind: "lost";
+  /** Why its leadership ended, outermost reason first. */
+  readonly reasons: readonly Link[];
+  readonly sentence: string;
+  /** Whether its server was ever writable in that term. */
+  readonly opened: boolean;
+  /** Time until it heard of a writable leader again, or null. */
+  readonly awayMs: number | null;
+  /** Its rewound GTIDs. */
+  readonly givenUp: string;
+  /** The pending request from an operator or stop signal: leave or disable. */
+  readonly wish: string | null;
+}
+
+export type Part = Won | Lost;
+
+interface PartBase {
+  readonly cluster: string;
+  /** The term that was won or lost. */
+  readonly term: number;
+  readonly node: string;
+  /** ISO 8601, by that node's clock. */
+  readonly at: string;
+  /** A higher revision of the same record replaces a lower one. */
+  readonly revision: number;
+}
+
+/** Why a node campaigned. The names appear in JSON output and must not change. */
+export const campaignCauses = [
+  "founding",
+  /** The former leader named it as its successor. */
+  "named",
+  /** An operator requested it while there was no leader. */
+  "asked",
+  /** The leader's host refused connections to its agent. */
+  "agent_gone",
+  "silence",
+] as const;
+export type CampaignCause = typeof campaignCauses[number];
+
+export interface GivenVote {
+  readonly node: string;
+  readonly granted: string;
+  /** The voter's GTID set; null if it is too long to store. */
+  readonly held: string | null;
+}
+
+export interface HistoryStep {
+  /** asking, freezing, voting, elected, promoting or open. */
+  readonly name: string;
+  readonly sentence: string;
+  /** Time since the first step. */
+  readonly ms: number;
+}
+
+const partsMax = 200;
+/** The limit for the whole file, and so for one RPC reply. */
+const charactersMax = 400_000;
+const setCharactersMax = 2_000;
+const messageCharactersMax = 500;
+const stepsMax = 60;
+
+const text = v.pipe(v.string(), v.maxLength(charactersMax));
+const number = v.pipe(v.number(), v.finite());
+const baseFields = { cluster: text, term: number, node: text, at: text, revision: number };
+const wonSchema = v.object({
+  kind: v.literal("won"),
+  ...baseFields,
+  before: v.nullable(v.object({ id: text, term: number })),
+  stood: v.picklist(campaignCauses),
+  forced: v.exactOptional(v.boolean()),
+  silentMs: v.nullable(number),
+  votes: v.array(v.object({ node: text, granted: text, held: v.nullable(text) })),
+  steps: v.array(v.object({ name: text, sentence: text, ms: number })),
+  openMs: v.nullable(number),
+});
+const lostSchema = v.object({
+  kind: v.literal("lost"),
+  ...baseFields,
+  reasons: v.array(v.looseObject({ name: text })),
+  sentence: text,
+  opened: v.boolean(),
+  awayMs: v.nullable(number),
+  givenUp: text,
+  wish: v.nullable(text),
+});
+const partSchema = v.variant("kind", [wonSchema, lostSchema]);
+
+/** Skips records that cannot be decoded, such as new kinds from a later release. */
+export function readParts(values: unknown): readonly Part[] {
+  if (!Array.isArray(values)) return [];
+  return values.slice(0, partsMax).flatMap((value) => {
+    const result = v.safeParse(partSchema, value);
+    return result.success ? [result.output as Part] : [];
+  });
+}
+
+/**
+ * Merges two lists, keeping the latest revision of each record and the newest records up to the
+ * limits.
+ */
+export function joinParts(one: readonly Part[], other: readonly Part[]): readonly Part[] {
+  const parts = new Map<string, Part>();
+  for (const part of [...one, ...other]) {
+    const known = parts.get(keyOf(part));
+    if (known === undefined || part.revision > known.revision) parts.set(keyOf(part), part);
+  }
+  // Sort by time, because the terms of this node's earlier clusters are not comparable.
+  const newest = [...parts.values()].sort((left, right) =>
+    left.at < right.at ? 1 : left.at > right.at ? -1 : right.term - left.term
+  );
+  let left = charactersMax;
+  return newest.slice(0, partsMax).filter((part) => {
+    const { length } = JSON.stringify(part);
+    if (length > left) return false;
+    left -= length;
+    return true;
+  });
+}
+
+function keyOf({ cluster, term, node, kind }: Part): string {
+  return [cluster, term, node, kind].join(" ");
+}
+
+/** Null if the set is too long to store. */
+export function truncateSet(set: string): string | null {
+  return set.length <= setCharactersMax ? set : null;
+}
+
+/** Drops details that are too long to store. */
+export function truncateReasons(reasons: readonly Link[]): readonly Link[] {
+  const short = (value: unknown) => typeof value !== "string" || value.length <= setCharactersMax;
+  return reasons.map(({ name, ...facts }) => {
+    return {
+      ...Object.fromEntries(Object.entries(facts).filter(([, value]) => short(value))),
+      name,
+    };
+  });
+}
+
+export function truncateMessage(sentence: string): string {
+  const short = sentence.slice(0, messageCharactersMax);
+  return short === sentence ? sentence : `${short}...`;
+}
+
+/** Keeps the first steps, which show the cause, and the last, which show the outcome. */
+export function truncateSteps(steps: readonly HistoryStep[]): readonly HistoryStep[] {
+  if (steps.length <= stepsMax) return steps;
+  return [...steps.slice(0, stepsMax / 2), ...steps.slice(-stepsMax / 2)];
+}

@@ -1,0 +1,244 @@
+/**
+ * Every RPC method of an agent: who may call it, whether it changes anything, and the schemas of its
+ * parameters and result. Handlers (`serve.ts`) and callers (`call_peer.ts`) are typed from this table.
+ *
+ * Clusters are upgraded host by host: a new field must be optional, and an older agent may not know a new method.
+ */
+import * as v from "valibot";
+import { offerSchema } from "../../../backup/clone/offer.ts";
+import { settingsSchema as fixedSettingsSchema } from "../../../backup/fixed_settings.ts";
+import { inventorySchema } from "../../../backup/inventory.ts";
+import * as gtid from "./gtid_mode.ts";
+import * as release from "./release.ts";
+import { nodeReplicationSchema } from "./replication.ts";
+import { stepResultSchema, stepSchema } from "./adoption.ts";
+import * as backup from "./backup.ts";
+import { checkupSchema, proofSchema } from "./checkup.ts";
+import * as errant from "./errant.ts";
+import * as auth from "./auth.ts";
+import { sampleSchema } from "../../features/status/samples.ts";
+import { nodeStatusSchema } from "./status.ts";
+import * as tls from "./tls.ts";
+import { connectionsParams } from "../../features/vip/connections.ts";
+import * as verify from "./verify.ts";
+import { isRecord } from "./json.ts";
+import * as cluster from "./cluster.ts";
+import * as jobs from "./jobs.ts";
+import * as mysql from "./mysql.ts";
+import * as node from "./node.ts";
+import * as sender from "./sender.ts";
+
+/** In ascending order. "admin" is the role of the cluster secret; no token has it. */
+export const accessRoles = ["viewer", "operator", "admin"] as const;
+
+export type AccessRole = typeof accessRoles[number];
+
+export interface MethodAccess {
+  /** The lowest role that may call the method. */
+  readonly role: AccessRole;
+  /** True if a call is written to the audit log. */
+  readonly changes: boolean;
+  /** The parameters contain a secret: they are encrypted in transit, and never logged or quoted. */
+  readonly confidential?: boolean;
+}
+
+function withAccess(access: MethodAccess) {
+  return <P extends v.GenericSchema, R extends v.GenericSchema>(params: P, result: R) => {
+    return { ...access, params, result };
+  };
+}
+
+const read = withAccess({ role: "viewer", changes: false });
+/** A read that is expensive, or reveals who did what. */
+const inspect = withAccess({ role: "operator", changes: false });
+const change = withAccess({ role: "operator", changes: true });
+/** A change that could reveal a secret or the data, run a command as root, or lose transactions. */
+const admin = withAccess({ role: "admin", changes: true });
+/** Routine traffic between agents, and probes that connect to an address that the caller chooses. */
+const internal = withAccess({ role: "admin", changes: false });
+
+/** No parameters, or a result that callers ignore. */
+const none = v.unknown();
+/** What was done, as lines for the operator. */
+const report = v.object({ sentences: v.array(v.string()) });
+
+export const methods = {
+  // The envelope has its own version and decoder, in wire_raft.ts.
+  "raft.message": internal(v.unknown(), v.unknown()),
+  "raft.mayLead": internal(none, none),
+  "raft.successors": read(none, cluster.successorsSchema),
+  "raft.tryToLeader": change(none, report),
+  "raft.enable": change(none, report),
+  "raft.disable": change(cluster.disableParams, report),
+  "raft.pause": change(cluster.pauseParams, report),
+  "raft.orderSwitchover": change(cluster.scheduleParams, cluster.scheduledSchema),
+  "raft.cancelSwitchover": change(none, cluster.cancelledSchema),
+
+  "node.ping": read(none, none),
+  "node.status": read(none, nodeStatusSchema),
+  "node.introduce": read(none, cluster.introductionSchema),
+  "node.history": read(none, node.historySchema),
+  "node.log": read(node.logParams, node.logPageSchema),
+  "node.settings": read(none, node.settingsSchema),
+  "node.takenBack": read(none, node.rewindsSchema),
+  "node.samples": read(none, v.object({ samples: v.array(sampleSchema) })),
+  "node.vip": read(none, v.object({ held: v.boolean() })),
+  "node.vipConnections": internal(connectionsParams, none),
+  "node.variables": read(none, v.record(v.string(), v.string())),
+  "node.checkup": read(none, checkupSchema),
+  "node.replication": read(none, nodeReplicationSchema),
+  "node.reload": change(none, node.reloadedSchema),
+  "node.switch": change(node.switchParams, report),
+  "node.tryWebhooks": change(none, node.webhookTestSchema),
+  "node.set": admin(node.setParams, node.setSchema),
+  "node.admit": internal(cluster.admitParams, cluster.admissionSchema),
+  "node.visit": internal(cluster.visitParams, cluster.visitSchema),
+  "node.dismiss": internal(v.object({ user: v.string() }), none),
+
+  "tls.hello": internal(none, tls.helloSchema),
+  "tls.status": read(none, tls.statusSchema),
+  "tls.setMode": admin(tls.setModeParams, none),
+  "secret.step": { ...admin(tls.secretStepParams, none), confidential: true },
+
+  "cluster.examine": read(none, proofSchema),
+  "cluster.survey": read(none, cluster.surveySchema),
+  // Not a parameter of cluster.add, because an older agent would ignore it and make the change.
+  "cluster.planAdd": internal(cluster.addParams, cluster.addPlanSchema),
+  "cluster.add": admin(cluster.addParams, report),
+  "cluster.addIdle": admin(cluster.nodesParams, report),
+  "cluster.remove": admin(cluster.nodesParams, report),
+  "cluster.removeIdle": admin(cluster.nodesParams, report),
+  "cluster.change": admin(cluster.changeParams, cluster.changedSchema),
+  "cluster.failover": admin(cluster.failoverParams, none),
+
+  "mysql.work": read(none, mysql.workPageSchema),
+  "mysql.start": change(none, mysql.workPageSchema),
+  "mysql.shutdown": change(mysql.shutdownParams, mysql.workPageSchema),
+  "mysql.kill": change(none, report),
+  "mysql.hold": change(mysql.holdParams, report),
+  "mysql.release": change(mysql.releaseParams, report),
+  "mysql.prestop": admin(mysql.prestopParams, report),
+  "mysql.setGlobal": admin(mysql.setGlobalParams, report),
+  "user.list": read(none, mysql.accountsSchema),
+  "user.change": { ...admin(mysql.accountChangeParams, report), confidential: true },
+
+  "backup.status": read(none, backup.backupStatusSchema),
+  "backup.start": change(backup.startParamsSchema, backup.startedSchema),
+
+  "jobs.list": read(none, jobs.jobListSchema),
+  "jobs.read": read(jobs.readParams, jobs.jobPageSchema),
+  "jobs.submit": change(jobs.submitParams, jobs.jobNumberSchema),
+  "jobs.cancel": change(jobs.cancelParams, jobs.jobNumberSchema),
+
+  "errant.report": read(errant.reportParams, errant.reportSchema),
+  "errant.tables": read(errant.tablesParams, errant.tablesSchema),
+  "errant.checksum": inspect(errant.checksumParams, errant.checksumSchema),
+  "errant.unlock": inspect(none, none),
+  "errant.commit": change(errant.commitParams, errant.commitSchema),
+  "errant.clear": change(errant.clearParams, errant.reportSchema),
+
+  "verify.tables": inspect(...verify.operations.tables),
+  "verify.describe": inspect(...verify.operations.describe),
+  "verify.position": inspect(...verify.operations.position),
+  "verify.split": inspect(...verify.operations.split),
+  "verify.snapshot": inspect(...verify.operations.snapshot),
+  "verify.checksums": inspect(...verify.operations.checksums),
+  "verify.lock": change(...verify.operations.lock),
+  "verify.unlock": inspect(...verify.operations.unlock),
+  "verify.close": inspect(verify.closeParams, none),
+  "verify.report": inspect(verify.reportParams, verify.reportSchema),
+  "verify.record": admin(verify.recordParams, none),
+
+  "copy.size": internal(none, v.object({ bytes: v.nullable(v.pipe(v.number(), v.minValue(0))) })),
+  "copy.settings": internal(none, fixedSettingsSchema),
+  "copy.inventory": internal(none, inventorySchema),
+  "copy.position": internal(none, v.object({ executed: v.string(), owned: v.string() })),
+  "copy.offer": admin(none, offerSchema),
+  "copy.admit": admin(none, none),
+  "backup.check": internal(sender.checkParams, sender.checkedSchema),
+  "backup.send": admin(sender.sendParams, none),
+  "backup.sent": internal(sender.transferParams, sender.sentSchema),
+  "backup.stop": admin(sender.transferParams, none),
+
+  "token.list": internal(none, auth.tokenListSchema),
+  "token.sync": internal(auth.syncParams, auth.syncSchema),
+  "token.create": admin(auth.createParams, auth.tokenListSchema),
+  "token.expire": admin(auth.expireParams, auth.tokenListSchema),
+  "token.revoke": admin(auth.revokeParams, auth.tokenListSchema),
+  "dashboard.link": admin(
+    v.object({ user: v.pipe(v.string(), v.maxLength(64)), viewer: v.boolean() }),
+    v.object({ url: v.string(), role: v.picklist(auth.tokenRoles), minutes: v.number() }),
+  ),
+  "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
+
+  "adoption.step": admin(stepSchema, stepResultSchema),
+  "gtid.violations": read(none, gtid.violationsSchema),
+  "gtid.anonymous": read(none, gtid.anonymousSchema),
+  "gtid.step": admin(gtid.gtidStepSchema, release.changeReportSchema),
+  "release.inspect": read(none, release.inspectionSchema),
+  "release.probe": internal(release.probeParamsSchema, release.probeSchema),
+  "release.detach": admin(release.planParamsSchema, none),
+  "release.step": admin(release.stepParamsSchema, release.changeReportSchema),
+  "release.finish": admin(release.planParamsSchema, none),
+};
+
+type Table = typeof methods;
+type DeepReadonly<T> = unknown extends T ? T
+  : T extends string ? T
+  : { readonly [K in keyof T]: DeepReadonly<T[K]> };
+
+export type MethodName = keyof Table;
+/** The parameters as a caller sends them. */
+export type Input<M extends MethodName> = DeepReadonly<v.InferInput<Table[M]["params"]>>;
+/** The parameters as the handler receives them, with defaults filled in. */
+export type Params<M extends MethodName> = v.InferOutput<Table[M]["params"]>;
+/** The result as the handler returns it. */
+export type Returned<M extends MethodName> = DeepReadonly<v.InferInput<Table[M]["result"]>>;
+/** The result as the caller receives it. */
+export type Result<M extends MethodName> = v.InferOutput<Table[M]["result"]>;
+
+export type Report = DeepReadonly<v.InferInput<typeof report>>;
+
+/** The methods whose result is a list of lines for the operator. */
+export type ReportingMethod = {
+  [M in MethodName]: Result<M> extends { sentences: string[] } ? M : never;
+}[MethodName];
+
+/** A method with its parameters. */
+export interface MethodCall<M extends MethodName> {
+  readonly method: M;
+  readonly params: Input<M>;
+}
+
+export function isMethod(name: string): name is MethodName {
+  return Object.hasOwn(methods, name);
+}
+
+/** A method that is missing from the table needs the cluster secret and is audited. */
+export function accessOf(name: string): MethodAccess {
+  return isMethod(name) ? methods[name] : { role: "admin", changes: true, confidential: true };
+}
+
+/** A checksum with a lock changes no data, but blocks writes to the table. */
+export function isChange(method: string, params: unknown): boolean {
+  return accessOf(method).changes ||
+    (method === "errant.checksum" && isRecord(params) && params.lock === true);
+}
+
+/** The call as the transport takes it. */
+export function requestOf<M extends MethodName>({ method, params }: MethodCall<M>) {
+  return { method, params, ...accessOf(method).confidential && { confidential: true } };
+}
+
+/** Unknown keys are dropped, so an older caller can read the result of a newer agent. */
+export function decodeResult<M extends MethodName>(
+  method: M,
+  value: unknown,
+): { readonly ok: Result<M> } | { readonly because: string } {
+  const decoded = v.safeParse(methods[method].result, value);
+  if (decoded.success) return { ok: decoded.output as Result<M> };
+  const [issue] = decoded.issues;
+  const problem = `"${v.getDotPath(issue) ?? "result"}" is ${issue.received}`;
+  const expected = issue.expected === null ? "" : `, expected ${issue.expected}`;
+  return { because: `Cannot read the result of ${method}: ${problem}${expected}` };
+}

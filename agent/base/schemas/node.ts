@@ -1,0 +1,98 @@
+/** Parameters and results of the RPC methods for one agent's configuration, log and history. */
+import * as v from "valibot";
+import { disturbancesSchema } from "../../features/history/disturbances.ts";
+import { readParts } from "./history.ts";
+import { rewindSchema } from "./rewind.ts";
+
+const listMax = 1_000;
+const text = v.pipe(v.string(), v.maxLength(10_000));
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const value = v.nullable(v.union([text, v.number(), v.boolean()]));
+
+/** Entries of a kind that only a newer agent knows are dropped. */
+export const historySchema = v.object({
+  parts: v.pipe(v.array(v.unknown()), v.readonly(), v.transform((parts) => readParts(parts))),
+  disturbances: v.optional(disturbancesSchema, []),
+});
+
+export const rewindsSchema = v.object({ taken: v.array(rewindSchema) });
+
+const instant = v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/));
+
+export const logParams = v.object({ since: instant, until: instant });
+
+export const logPageSchema = v.object({
+  lines: v.pipe(
+    v.array(v.object({ time: v.string(), line: v.string() })),
+    v.readonly(),
+  ),
+  now: v.string(),
+  forgotBefore: v.nullable(v.string()),
+});
+
+export const settingsSchema = v.object({
+  settings: v.pipe(
+    v.array(v.object({
+      section: text,
+      key: text,
+      value,
+      origin: v.picklist(["file", "derived", "default"]),
+    })),
+    v.maxLength(listMax),
+    v.readonly(),
+  ),
+});
+
+/** If `findings` contains a problem, no setting was changed. */
+export const reloadedSchema = v.object({
+  path: text,
+  findings: v.pipe(
+    v.array(v.object({
+      severity: v.picklist(["problem", "warning"]),
+      line: count,
+      column: count,
+      key: text,
+      sentence: text,
+    })),
+    v.maxLength(listMax),
+    v.readonly(),
+  ),
+  changes: v.pipe(
+    v.array(v.object({ key: text, from: value, to: value, effect: text })),
+    v.maxLength(listMax),
+    v.readonly(),
+  ),
+});
+
+export type Reloaded = v.InferOutput<typeof reloadedSchema>;
+
+/** With `write` false the setting is only checked. */
+export const setParams = v.object({
+  key: v.pipe(v.string(), v.maxLength(200)),
+  value: v.pipe(v.string(), v.maxLength(4096)),
+  write: v.boolean(),
+});
+
+/** `effect` is when the setting applies; a newer agent may know more values. */
+export const setSchema = v.object({
+  path: text,
+  key: text,
+  from: value,
+  to: value,
+  effect: text,
+  written: v.boolean(),
+});
+
+export type SettingAnswer = v.InferOutput<typeof setSchema>;
+
+export const switchParams = v.object({
+  name: v.picklist(["monitor", "purgeBinlog", "checkSemiSync"]),
+  on: v.boolean(),
+});
+
+/** Each URL without its secret parts, and why delivery failed. */
+export const webhookTestSchema = v.object({
+  tried: v.pipe(v.array(v.object({ url: text, because: v.nullable(text) })), v.readonly()),
+});
+
+export type WebhookTestResults = v.InferOutput<typeof webhookTestSchema>["tried"];

@@ -1,0 +1,269 @@
+/**
+ * Schemas of the Raft messages and of the durable state. Fields that are optional or have a default
+ * are missing from older agents and older state files.
+ */
+import * as v from "valibot";
+import type { Envelope } from "../../../raft/message.ts";
+import { STATE_CHARACTERS_MAX } from "./envelope.ts";
+import { count, id, idMax, membershipSchema, membersMax } from "./membership.ts";
+import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
+
+/** A node refuses messages of a later version. */
+const RAFT_VERSION = 1;
+
+const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
+/** Anything that fits into the state file must be readable again. */
+const stored = v.pipe(v.string(), v.maxLength(STATE_CHARACTERS_MAX));
+const number = v.pipe(v.number(), v.finite());
+const reason = v.nullable(text);
+/** Older agents send only the message text. */
+const reasonName = v.exactOptional(id);
+
+const unapplied = v.optional(count, 0);
+const unappliedMs = v.exactOptional(count);
+const suspect = v.exactOptional(v.boolean());
+const priority = v.exactOptional(count);
+const zone = v.exactOptional(text);
+const trouble = v.optional(v.nullable(id), null);
+const sourceSchema = v.object({ id, host: id, port: count });
+const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
+const leaderships = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
+const checked = v.exactOptional(leaderships);
+const foundingSchema = v.object({
+  cluster: id,
+  founder: v.optional(id, "an unknown node"),
+  members: v.pipe(v.array(id), v.maxLength(membersMax)),
+});
+const incarnationSchema = v.nullable(v.object({ boot: id, process: id }));
+const forgetsSchema = v.object({ process: v.nullable(stored), host: v.nullable(stored) });
+
+const pauseNumbers = { number: count, reason: v.pipe(v.string(), v.maxLength(idMax)) };
+const pauseNotice = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
+
+/** The state that survives a restart. */
+export const durableSchema = v.object({
+  term: count,
+  votedFor: v.nullable(id),
+  membership: v.nullable(membershipSchema),
+  member: id,
+  promised: stored,
+  committed: v.exactOptional(stored),
+  lastLeader: lastLeaderSchema,
+  checked: v.optional(leaderships, []),
+  resigned: count,
+  resumable: v.exactOptional(v.object({ term: count, attempts: count })),
+  disabled: v.boolean(),
+  pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),
+  uncertain: v.nullable(stored),
+  incarnation: incarnationSchema,
+  forgets: v.optional(forgetsSchema, { process: null, host: null }),
+  relayLog: v.optional(v.nullable(v.object({ name: stored, file: count })), null),
+  origin: stored,
+  resetOrigin: v.exactOptional(stored),
+  founding: v.nullable(foundingSchema),
+});
+
+const handoverSchema = v.nullable(v.object({
+  candidate: sourceSchema,
+  repointed: v.pipe(v.array(id), v.maxLength(membersMax)),
+}));
+
+const voteReplySchema = v.object({
+  kind: v.literal("voteReply"),
+  term: count,
+  granted: v.picklist(["yes", "conditional", "no"]),
+  refused: reason,
+  refusedName: reasonName,
+  termOfVoter: count,
+  held: text,
+  membership: v.nullable(membershipSchema),
+  canTakeOver: v.exactOptional(v.boolean()),
+  leaderSilentMs: v.nullable(number),
+});
+
+const messageSchema = v.variant("kind", [
+  v.object({
+    kind: v.literal("heartbeat"),
+    term: count,
+    membership: membershipSchema,
+    source: sourceSchema,
+    sentAt: number,
+    base: v.object({ position: text, origin: text }),
+    loaded: v.optional(text, ""),
+    skip: v.exactOptional(text),
+    logEnd: reason,
+    opened: v.boolean(),
+    interim: v.exactOptional(v.boolean()),
+    first: v.exactOptional(v.array(id)),
+    forHeld: v.exactOptional(v.object({ spare: v.boolean(), purged: text })),
+    handover: handoverSchema,
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("heartbeatReply"),
+    term: count,
+    sentAt: number,
+    listTerm: v.optional(v.nullable(count), null),
+    epoch: count,
+    unsettled: v.exactOptional(v.boolean()),
+    refused: reason,
+    refusedName: reasonName,
+    held: text,
+    errant: v.optional(v.boolean(), false),
+    errantSet: v.exactOptional(text),
+    emptied: v.exactOptional(v.boolean()),
+    unfit: reason,
+    unfitName: reasonName,
+    receivingFrom: reason,
+    inStep: v.boolean(),
+    unapplied,
+    unappliedMs,
+    applyingMs: v.optional(number, 0),
+    trouble,
+    // An older agent acknowledges whenever it is a voter.
+    acknowledges: v.optional(v.boolean(), true),
+    purged: v.exactOptional(text),
+    source: sourceSchema,
+    priority,
+    suspect,
+    zone,
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("preVote"),
+    term: count,
+    membership: membershipSchema,
+    held: text,
+    errantSet: v.exactOptional(text),
+    checked,
+    unapplied,
+    priority,
+    suspect,
+    zone,
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("preVoteReply"),
+    term: count,
+    refused: reason,
+    refusedName: reasonName,
+    termOfVoter: count,
+    membership: v.optional(v.nullable(membershipSchema), null),
+    committed: v.exactOptional(text),
+    restarted: v.exactOptional(v.boolean()),
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("vote"),
+    suspect,
+    term: count,
+    consented: v.optional(v.boolean(), false),
+    membership: membershipSchema,
+    held: text,
+    errant: v.optional(v.boolean(), false),
+    errantSet: v.exactOptional(text),
+    lastLeader: lastLeaderSchema,
+    checked,
+    source: sourceSchema,
+  }),
+  voteReplySchema,
+  v.object({ kind: v.literal("resign"), term: count }),
+  v.object({
+    kind: v.literal("resignReply"),
+    term: count,
+    held: text,
+    unapplied,
+    unappliedMs,
+    priority,
+    suspect,
+    zone,
+    trouble,
+    unfit: reason,
+    unfitName: reasonName,
+  }),
+  v.object({
+    kind: v.literal("consent"),
+    term: count,
+    until: text,
+    vote: v.nullable(voteReplySchema),
+    released: v.boolean(),
+  }),
+  v.object({ kind: v.literal("takeover"), term: count }),
+  v.object({ kind: v.literal("foundingPromise"), founding: foundingSchema }),
+  v.object({ kind: v.literal("foundingRelease"), cluster: id }),
+  v.object({
+    kind: v.literal("foundingStore"),
+    membership: membershipSchema,
+    begun: v.optional(v.boolean(), false),
+  }),
+  v.object({ kind: v.literal("foundingGo"), cluster: id, first: id }),
+  v.object({ kind: v.literal("survey") }),
+  v.object({
+    kind: v.literal("surveyReply"),
+    term: count,
+    membership: v.nullable(membershipSchema),
+    leader: v.nullable(id),
+    leaderSilentMs: v.nullable(number),
+    lastLeader: lastLeaderSchema,
+    checked,
+    held: text,
+    promised: text,
+    committed: v.exactOptional(text),
+    uncertain: v.boolean(),
+    ready: v.boolean(),
+    votes: v.boolean(),
+    unfit: reason,
+    unfitName: reasonName,
+  }),
+  v.object({
+    kind: v.literal("override"),
+    membership: membershipSchema,
+    before: v.object({ term: v.exactOptional(count), epoch: count }),
+  }),
+  v.object({
+    kind: v.literal("verdict"),
+    refused: reason,
+    refusedName: reasonName,
+    held: text,
+    member: id,
+    membership: v.nullable(membershipSchema),
+    founding: v.nullable(foundingSchema),
+  }),
+]);
+
+const envelopeSchema = v.object({
+  version: count,
+  cluster: v.nullable(id),
+  from: id,
+  member: id,
+  to: id,
+  message: messageSchema,
+});
+
+export type Decoded =
+  | { readonly kind: "decoded"; readonly envelope: Envelope }
+  | { readonly kind: "refused"; readonly because: string };
+
+/** Adds the version. */
+export function encodeEnvelope(envelope: Envelope): unknown {
+  return { version: RAFT_VERSION, ...envelope };
+}
+
+export function decodeEnvelope(value: unknown): Decoded {
+  const version = (value as { readonly version?: unknown } | null)?.version;
+  if (typeof version === "number" && version > RAFT_VERSION) {
+    const because =
+      `The sender uses protocol version ${version}, but this node supports only version ${RAFT_VERSION}`;
+    return { kind: "refused", because };
+  }
+  const result = v.safeParse(envelopeSchema, value);
+  if (result.success) {
+    // The brands of ids and positions exist only in the types.
+    return { kind: "decoded", envelope: result.output as unknown as Envelope };
+  }
+  const issue = result.issues[0];
+  const path = v.getDotPath(issue) ?? "the message";
+  const wanted = issue.expected ?? "something else";
+  const because = `Cannot read the message: "${path}" is ${issue.received}, expected ${wanted}`;
+  return { kind: "refused", because };
+}

@@ -1,0 +1,103 @@
+/** The answer to `node.replication`: the replication that a node's server takes part in. */
+import * as v from "valibot";
+import type { ReplicationState } from "../../../mysql/replication/state.ts";
+import type { OtherManager } from "../../features/adoption/other_managers.ts";
+
+export interface NodeReplication {
+  /** `host:port` of the agent. */
+  readonly id: string;
+  /** `host:port` at which the other nodes reach its server. */
+  readonly mysql: string;
+  readonly witness: boolean;
+  /** Null for a witness, and if the server could not be read. */
+  readonly server: ReplicationState | null;
+  /** Why the server could not be read; "" otherwise. */
+  readonly error: string;
+  /** Null if no virtual IP is configured. */
+  readonly vip: VipState | null;
+  readonly managers: readonly OtherManager[];
+}
+
+export interface VipState {
+  readonly address: string;
+  /** "leased": the kernel removes it unless it is renewed. "unknown": ip(8) failed. */
+  readonly state: "absent" | "permanent" | "leased" | "unknown";
+  /** Where it is on this host, which may differ from the configuration; "" if it is not there. */
+  readonly interface: string;
+}
+
+const position = v.object({ file: v.string(), position: v.number() });
+const semiSync = { plugin: v.string(), enabled: v.boolean(), active: v.boolean() };
+
+const channelSchema = v.object({
+  name: v.string(),
+  sourceHost: v.string(),
+  sourcePort: v.number(),
+  sourceUuid: v.string(),
+  sourceServerId: v.number(),
+  user: v.string(),
+  autoPosition: v.boolean(),
+  receiver: v.picklist(["running", "connecting", "stopped"]),
+  applier: v.picklist(["running", "stopped"]),
+  receiverError: v.string(),
+  applierError: v.string(),
+  lagSeconds: v.nullable(v.number()),
+  delaySeconds: v.number(),
+  retrieved: v.string(),
+  read: position,
+  applied: position,
+  filters: v.array(v.string()),
+});
+
+const serverSchema = v.object({
+  serverUuid: v.string(),
+  serverId: v.number(),
+  version: v.string(),
+  readOnly: v.boolean(),
+  superReadOnly: v.boolean(),
+  gtidMode: v.string(),
+  enforceGtidConsistency: v.string(),
+  gtidExecuted: v.string(),
+  gtidOwned: v.string(),
+  gtidPurged: v.string(),
+  logBin: v.boolean(),
+  logReplicaUpdates: v.boolean(),
+  binlogEnd: v.nullable(position),
+  hasData: v.boolean(),
+  channels: v.array(channelSchema),
+  readers: v.array(v.object({
+    host: v.string(),
+    user: v.string(),
+    serverUuid: v.string(),
+    serverId: v.nullable(v.number()),
+    byGtid: v.boolean(),
+    semiSync: v.boolean(),
+  })),
+  semiSyncSource: v.nullable(v.object({
+    ...semiSync,
+    waitPoint: v.string(),
+    waitCount: v.number(),
+    timeoutMs: v.number(),
+    clients: v.number(),
+  })),
+  semiSyncReplica: v.nullable(v.object(semiSync)),
+  groupReplication: v.boolean(),
+});
+
+export const nodeReplicationSchema = v.object({
+  id: v.string(),
+  mysql: v.string(),
+  witness: v.boolean(),
+  server: v.nullable(serverSchema),
+  error: v.string(),
+  vip: v.nullable(v.object({
+    address: v.string(),
+    state: v.picklist(["absent", "permanent", "leased", "unknown"]),
+    interface: v.string(),
+  })),
+  managers: v.array(v.object({
+    name: v.string(),
+    pid: v.nullable(v.number()),
+    advice: v.string(),
+  })),
+});

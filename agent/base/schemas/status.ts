@@ -1,0 +1,220 @@
+/**
+ * The status record of a node, as commands, the API and other agents receive it. The keys are
+ * public. Optional keys are missing from older agents.
+ */
+import * as v from "valibot";
+import { repositorySummarySchema } from "./backup.ts";
+import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
+import { publishSchema } from "./publish.ts";
+import { readerSchema } from "./readers.ts";
+import { summarySchema, suspicionSchema } from "./verify.ts";
+
+/** The Raft roles as `cluster status` shows them. */
+export const roles = [
+  "LEADER",
+  "FOLLOWER",
+  "CANDIDATE",
+  "IDLE",
+  "INVALID",
+  "LEARNER",
+  "WITNESS",
+] as const;
+
+export type Role = typeof roles[number];
+
+const mysqldStates = ["RUNNING", "NOTRUNNING"] as const;
+
+export const membersMax = 64;
+const nameLengthMax = 300;
+
+const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
+const name = v.pipe(v.string(), v.maxLength(nameLengthMax));
+const names = v.pipe(v.array(name), v.maxLength(membersMax), v.readonly());
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const seconds = v.pipe(v.number(), v.finite(), v.minValue(0));
+
+const troublesMax = 64;
+/** The names are not an enumeration, because a newer agent may know more. */
+const troubles = v.pipe(
+  v.array(v.object({ name, sentence: text })),
+  v.maxLength(troublesMax),
+  v.readonly(),
+);
+
+const reasonsMax = 64;
+/** Each reason has its own further keys. */
+const reasons = v.pipe(v.array(v.looseObject({ name })), v.maxLength(reasonsMax), v.readonly());
+
+/**
+ * `node` is the voter that could not help in a failover; null if the reason is about the cluster.
+ */
+const marginReasons = v.pipe(
+  v.array(v.object({ name, node: v.nullable(name) })),
+  v.maxLength(reasonsMax),
+  v.readonly(),
+);
+
+const settingsMax = 64;
+const settings = v.pipe(
+  v.array(v.object({ name, value: name })),
+  v.maxLength(settingsMax),
+  v.readonly(),
+);
+
+const mysqlSchema = v.object({
+  state: v.picklist(["ALIVE", "DEAD"]),
+  /** The observed state, not the desired one; empty while unknown. */
+  option: v.picklist(["READONLY", "READWRITE", ""]),
+  /** GTID sets in MySQL's text form. */
+  executed: text,
+  received: text,
+  receiverRunning: v.boolean(),
+  applierRunning: v.boolean(),
+  /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
+  secondsBehind: name,
+  lastError: text,
+  sourceLogFile: name,
+  sourceLogPosition: count,
+  /** "host:port" of the MySQL server, not of the agent. */
+  endpoint: name,
+  serverUuid: name,
+  version: name,
+  semiSync: v.object({ source: v.boolean(), replica: v.boolean(), k: count, clients: count }),
+});
+
+const countersSchema = v.object({
+  leaderPromotes: count,
+  leaderDegrades: count,
+  leaderGetHeartbeats: count,
+  leaderGetVotes: count,
+  candidatePromotes: count,
+  candidateDegrades: count,
+  stateUptimeSeconds: seconds,
+});
+
+export const nodeStatusSchema = v.object({
+  version: v.literal(1),
+  /** "host:port" of the agent. */
+  id: name,
+  /** The cluster's id, null before the node has joined one. */
+  cluster: v.nullable(name),
+  role: v.picklist(roles),
+  term: count,
+  epoch: count,
+  /** Id of the leader this node follows, empty while unknown. */
+  leader: name,
+  voters: names,
+  idle: names,
+  witness: v.nullable(name),
+  /** Every member in the stored order, which is the row order of all tables. */
+  members: names,
+  /** n voters, a quorum of q, and k acknowledgements for each commit. */
+  quorum: v.object({ n: count, q: count, k: count }),
+  /** The failure tolerance, and the reasons why it is not higher. */
+  margin: v.object({ losses: count, sentence: text, reasons: v.optional(marginReasons, []) }),
+  /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */
+  away: v.optional(
+    v.nullable(v.object({ ms: seconds, crashMs: v.exactOptional(seconds), sentence: text })),
+    null,
+  ),
+  /** The delay that the agent currently adds to commits; absent if there is none. */
+  commitThrottleMs: v.exactOptional(seconds),
+  /** On a leader that has a `[publish] command`. */
+  publish: v.exactOptional(publishSchema),
+  /** The status message. */
+  sentence: text,
+  /** The reasons behind the message, the outermost first. See `raft/reason.ts`. */
+  reasons: v.optional(reasons, []),
+  /** `[raft] priority`. */
+  priority: v.optional(count, 100),
+  /** `[raft] zone`; empty for none. */
+  zone: v.optional(name, ""),
+  /** The last pause of failovers; null before the first. */
+  pause: v.exactOptional(v.nullable(v.object({
+    /** A later pause or resume has a higher number. */
+    number: count,
+    /** 0 once it has ended. */
+    leftMs: seconds,
+    /** By the clock of that host. */
+    until: name,
+    reason: text,
+  }))),
+  /** On the leader, the longer timeout for its server after a failover; see `cooldown.ts`. */
+  cooldown: v.exactOptional(v.nullable(v.object({
+    leftMs: seconds,
+    until: name,
+    patienceMs: seconds,
+    sentence: text,
+  }))),
+  /** On the leader, a scheduled switchover, and why it failed. */
+  switchover: v.exactOptional(v.nullable(v.object({
+    at: name,
+    /** Null leaves the choice to the leader. */
+    to: v.nullable(name),
+    refused: v.nullable(text),
+  }))),
+  /** Why this node cannot be promoted now; null if it can. */
+  unfit: v.optional(v.nullable(v.object({ sentence: text, reasons })), null),
+  /** Errant transactions, which elections ignore. */
+  errant: v.optional(text, ""),
+  /** Health warnings: problems that would affect the next failover. */
+  troubles: v.optional(troubles, []),
+  /** Replicas and other binary log readers that are not members; absent if there are none. */
+  readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** Absent without a backup repository. */
+  repository: v.exactOptional(repositorySummarySchema),
+  /** Why this server's data may differ from that of the others; null if it is not suspect. */
+  suspect: v.exactOptional(v.nullable(suspicionSchema)),
+  /** The last result of `cluster verify`; absent before the first. */
+  verification: v.exactOptional(summarySchema),
+  mysqld: v.object({
+    running: v.picklist(mysqldStates),
+    monitor: v.picklist(["ON", "OFF"]),
+    /** MySQL is restarting, and the node will vote again once it is up. */
+    restarting: v.exactOptional(v.boolean()),
+  }),
+  backup: v.object({
+    state: name,
+    lastError: text,
+    /** The newest verified backup on this host. */
+    last: v.optional(v.nullable(v.object({ endedAt: name, sentence: text })), null),
+  }),
+  mysql: mysqlSchema,
+  uptimeSeconds: seconds,
+  counters: countersSchema,
+  /** Milliseconds since the last poll of MySQL. */
+  ageMs: seconds,
+  agentVersion: name,
+  /**
+   * What a new primary waits for before it becomes writable, as radondb/xenon names it; otherwise
+   * empty.
+   */
+  promotion: v.optional(name, ""),
+  /** The settings that `cluster xenon` lists. */
+  settings: v.optional(settings, []),
+});
+
+type DeepReadonly<T> = unknown extends T ? T
+  : { readonly [K in keyof T]: DeepReadonly<T[K]> };
+
+export type NodeStatus = DeepReadonly<v.InferOutput<typeof nodeStatusSchema>>;
+
+export type DecodedStatus =
+  | { readonly kind: "decoded"; readonly status: NodeStatus }
+  | { readonly kind: "refused"; readonly because: string };
+
+/**
+ * Unknown keys are dropped, so an older command can read a newer agent while the record's version
+ * is 1.
+ */
+export function decodeNodeStatus(value: unknown): DecodedStatus {
+  const result = v.safeParse(nodeStatusSchema, value);
+  if (result.success) return { kind: "decoded", status: result.output };
+  const issue = result.issues[0];
+  const path = v.getDotPath(issue) ?? "the record";
+  const wanted = issue.expected ?? "something else";
+  return {
+    kind: "refused",
+    because: `Cannot read the node status: "${path}" is ${issue.received}, expected ${wanted}`,
+  };
+}

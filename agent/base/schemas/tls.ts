@@ -1,0 +1,25 @@
+/** Parameters and results of the RPC methods for TLS and for the cluster secret. */
+import * as v from "valibot";
+import { tlsModes } from "../config/tls_keys.ts";
+
+const mode = v.picklist(tlsModes);
+
+/** `verified` is true if the caller presented a certificate that this node trusts. */
+export const helloSchema = v.object({ verified: v.boolean() });
+
+export const statusSchema = v.object({
+  mode,
+  /** Milliseconds since 1970; null while TLS is off. */
+  expiresAt: v.nullable(v.number()),
+  caExpiresAt: v.nullable(v.number()),
+  /** Problems with the files, and members that cannot be reached with mutual TLS. */
+  problems: v.array(v.string()),
+});
+
+/** With `write` false, the change is only validated. */
+export const setModeParams = v.object({ mode, write: v.boolean() });
+
+export const secretStepParams = v.object({
+  step: v.picklist(["check", "accept", "use", "finish"]),
+  secret: v.pipe(v.string(), v.regex(/^[!-~]{16,256}$/)),
+});

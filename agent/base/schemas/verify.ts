@@ -1,0 +1,159 @@
+/** The request, checkpoint and result of a verification, and the `verify.*` methods. */
+import * as v from "valibot";
+import { differenceKinds } from "../../../mysql/verify/compare_table.ts";
+import { lockKinds, snapshotRangesMax } from "../../../mysql/verify/compared_server.ts";
+
+const text = v.string();
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const between = (min: number, max: number) => v.pipe(count, v.minValue(min), v.maxValue(max));
+const list = <T extends v.GenericSchema>(item: T) => v.pipe(v.array(item), v.readonly());
+
+export const lagMsMax = 600_000;
+
+const tableName = v.object({ schema: text, name: text });
+const table = v.object({ ...tableName.entries, layout: text });
+const range = v.object({ after: v.nullable(list(text)), through: v.nullable(list(text)) });
+const position = v.object({ executed: text, owned: text });
+
+/** A call returns null while it runs, and is repeated with its number. */
+const callEntries = { session: v.pipe(text, v.maxLength(200)), call: count };
+
+function operation<P extends v.ObjectEntries, R extends v.GenericSchema>(request: P, value: R) {
+  return [v.object({ ...callEntries, ...request }), v.nullable(v.object({ value }))] as const;
+}
+
+/** The parameters and the result of each operation of a `ComparedServer`. */
+export const operations = {
+  tables: operation(
+    { after: v.nullable(tableName) },
+    list(v.object({ ...tableName.entries, bytes: v.number(), rows: v.number() })),
+  ),
+  describe: operation(
+    { table: tableName },
+    v.nullable(v.object({
+      engine: text,
+      key: list(v.object({ name: text, type: text, collation: text, nullable: v.boolean() })),
+      definition: v.object({ layout: text, portable: text, full: text, series: text }),
+    })),
+  ),
+  position: operation({}, position),
+  split: operation({ table, range, rows: between(1, 2 ** 48) }, v.nullable(list(range))),
+  snapshot: operation({ after: text, waitMs: between(1, lagMsMax) }, v.nullable(position)),
+  checksums: operation(
+    { table, ranges: v.pipe(v.array(range), v.maxLength(snapshotRangesMax)) },
+    v.nullable(list(v.object({ rows: count, sum: text }))),
+  ),
+  lock: operation({ table, range, kind: v.picklist(lockKinds) }, v.nullable(v.boolean())),
+  unlock: operation({}, v.boolean()),
+};
+
+export const closeParams = v.object({ session: callEntries.session });
+
+export const requestSchema = v.object({
+  /** `SCHEMA` or `SCHEMA.TABLE`; empty for all. */
+  tables: v.optional(list(text), []),
+  /** The replicas to compare with the primary; empty for all. */
+  nodes: v.optional(list(text), []),
+  /** Null uses the configuration. */
+  maxLagMs: v.optional(v.nullable(between(1, lagMsMax)), null),
+  /** The number of an unfinished job on this node, whose tables and nodes then apply. */
+  resume: v.optional(v.nullable(count), null),
+});
+
+const differenceSchema = v.object({
+  node: text,
+  table: text,
+  kind: v.picklist([...differenceKinds, "unreadable"]),
+  ranges: list(v.object({ keyRange: text, primaryRows: count, replicaRows: count })),
+});
+
+/** What a verification has found so far. The key ranges are row values. */
+export const reportSchema = v.object({
+  /** The time of the last checkpoint. */
+  savedAt: count,
+  /** The `tables` of the request. */
+  selection: list(text),
+  primary: text,
+  /** All members with data, as they were at the start. */
+  members: list(v.object({
+    id: text,
+    serverUuid: text,
+    /** `changedAt` of its suspicion; null if it was not suspect. */
+    suspectSince: v.nullable(count),
+    selected: v.boolean(),
+    /** Why it is not compared, or null. */
+    skipped: v.nullable(text),
+    differingTables: count,
+    uncomparedTables: count,
+  })),
+  tables: count,
+  rows: count,
+  /** Limited in size, unlike the counts of the members. */
+  differences: list(differenceSchema),
+});
+
+export const checkpointSchema = v.object({
+  report: reportSchema,
+  /** The last table that `report` includes. */
+  finished: v.nullable(tableName),
+  /** The table in progress. */
+  current: v.nullable(v.object({
+    table: tableName,
+    cursor: v.nullable(v.object({ layout: text, after: list(text) })),
+    rows: count,
+    differences: list(v.object({
+      replica: text,
+      kind: differenceSchema.entries.kind,
+      range: v.exactOptional(
+        v.object({ ...range.entries, primaryRows: count, replicaRows: count }),
+      ),
+    })),
+  })),
+});
+
+/** The last result, which every member stores. It has no table names or row values. */
+export const summarySchema = v.object({
+  result: v.picklist(["equal", "different", "incomplete"]),
+  endedAt: count,
+  /** Where the job ran, and its number there. */
+  node: text,
+  job: count,
+  /** Only chosen tables or nodes were compared. */
+  partial: v.boolean(),
+  tables: count,
+  rows: count,
+  differing: list(text),
+  uncompared: list(text),
+});
+
+/** Why a server's data may differ from that of the others, although its GTID set does not. */
+export const suspicionSchema = v.object({
+  /** A rebuilt server has a new UUID. */
+  serverUuid: text,
+  /** Only a verification that started after the last change can clear it. */
+  changedAt: count,
+  /** The settings that skip changes with which it has replicated. */
+  settings: list(text),
+  /** It still replicates with one of them. */
+  skipping: v.boolean(),
+  differs: v.boolean(),
+  /** The suspect member from which it was rebuilt. */
+  donor: v.exactOptional(text),
+});
+
+export const recordParams = v.object({
+  serverUuid: text,
+  suspectSince: v.nullable(count),
+  verdict: v.picklist(["verified", "differs", "unknown"]),
+  /** Null while the job is running. */
+  summary: v.nullable(summarySchema),
+});
+
+export const reportParams = v.object({ job: count });
+
+export type VerifyRequest = v.InferOutput<typeof requestSchema>;
+export type VerifyReport = v.InferOutput<typeof reportSchema>;
+export type Checkpoint = v.InferOutput<typeof checkpointSchema>;
+export type VerifySummary = v.InferOutput<typeof summarySchema>;
+export type Suspicion = v.InferOutput<typeof suspicionSchema>;
+export type MemberResult = v.InferOutput<typeof recordParams>;

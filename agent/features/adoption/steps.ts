@@ -1,0 +1,225 @@
+/** One node's steps of `cluster add`, before it is in a cluster. `adopt.ts` decides their order. */
+import type { AdoptingPrimary } from "../../../mysql/operations/adopt_primary.ts";
+import type { AdoptingReplica } from "../../../mysql/operations/adopt_replica.ts";
+import { DatabaseError } from "../../../mysql/client/client_error.ts";
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { withStoppedHeld } from "../../../mysql/replication/threads.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { semiSyncSettingsOf } from "../../../mysql/plans/plan_adopt.ts";
+import { ADOPTED_TERM } from "../../../raft/adoption.ts";
+import { isManaged } from "../../../raft/state.ts";
+import type { Envelope, Message } from "../../../raft/message.ts";
+import type { Config } from "../../../raft/types.ts";
+import type { Clock, Database, Log } from "../../base/ports.ts";
+import { gtidPositions, position } from "../../base/schemas/positions.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Store } from "../../base/state/store.ts";
+import type { VirtualIp } from "../vip/vip.ts";
+import { wait } from "../../../lib/clock.ts";
+import type { Watch } from "../watch/watch.ts";
+import { type AdoptionJournal, emptyJournal } from "../../base/schemas/adoption_journal.ts";
+import type { AdoptionStep } from "../../base/schemas/adoption.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { Returned } from "../../base/schemas/methods.ts";
+
+export interface AdoptingServer {
+  readonly primary: Pick<AdoptingPrimary, keyof AdoptingPrimary>;
+  readonly replica: Pick<AdoptingReplica, keyof AdoptingReplica>;
+}
+
+export interface StepsOptions {
+  readonly config: Pick<Config, "id" | "witness">;
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly log: Log;
+  readonly adopting: AdoptingServer;
+  readonly database: Pick<Database, "fence" | "prepare">;
+  readonly vip: Pick<VirtualIp, "drop">;
+  readonly watch: Pick<Watch, "facts" | "answeredAt" | "changed" | "hurry">;
+  /** Sends a message to this node's own Raft core. */
+  readonly own: (envelope: Envelope) => Promise<Message>;
+}
+
+/** An adoption without a step for this long was abandoned, for example because its agent was killed. */
+const abandonedMs = 45_000;
+const fenceMs = 5_000;
+const lookMs = 5_000;
+const pollMs = 5;
+
+/** Runs one step at a time. */
+export class AdoptionSteps {
+  readonly #options: StepsOptions;
+  #queue: Promise<unknown> = Promise.resolve();
+  #steppedAt = -Infinity;
+  #restoring = false;
+
+  constructor(options: StepsOptions) {
+    this.#options = options;
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "adoption.step": (step) => {
+        return this.#enqueue(step).catch((error) => {
+          if (step.step !== "replica" || !isTimeout(error)) {
+            throw new RpcError("refused", messageOf(error));
+          }
+          throw new RpcError(
+            "busy",
+            `a running statement or a lock is in the way: ${error.message}`,
+          );
+        });
+      },
+    });
+  }
+
+  /** Called after each poll of the server: undoes what an abandoned adoption left. */
+  seen(): void {
+    const { clock, store, log } = this.#options;
+    const { durable, memory: { adoption } } = store.current;
+    if (adoption === null || this.#restoring) return;
+    const finished = isManaged(durable);
+    const abandoned = (adoption.semiSync !== null || adoption.restarting) &&
+      clock.now() - this.#steppedAt >= abandonedMs;
+    if (!finished && !abandoned) return;
+    this.#restoring = true;
+    (finished ? store.remember({ adoption: null }) : this.#enqueue({ step: "restore" }))
+      .catch((error) => log.write("error", `Cannot end the adoption: ${messageOf(error)}`, {}))
+      .finally(() => this.#restoring = false);
+  }
+
+  #enqueue(step: AdoptionStep): Promise<Returned<"adoption.step">> {
+    const touch = () => this.#steppedAt = this.#options.clock.now();
+    touch();
+    const done = this.#queue.then(() => this.#run(step)).finally(touch);
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+
+  async #run(step: AdoptionStep): Promise<Returned<"adoption.step">> {
+    const { adopting, store, config } = this.#options;
+    if (step.step === "tables") return { tables: await adopting.replica.countTables() };
+    if (config.witness) return {};
+    if (isManaged(store.current.durable)) {
+      // Another command has completed the same cluster meanwhile.
+      if (step.step === "fence" || step.step === "errant" || step.step === "restore") return {};
+      throw new Error("it has joined a cluster meanwhile");
+    }
+    const answer = await this.#change(step);
+    // The protocol decides by the last poll.
+    if (step.step !== "lead") await this.#poll();
+    return answer ?? {};
+  }
+
+  async #change(
+    step: Exclude<AdoptionStep, { step: "tables" }>,
+  ): Promise<Returned<"adoption.step"> | void> {
+    const { adopting: { primary } } = this.#options;
+    switch (step.step) {
+      case "primary": {
+        const semiSync = this.#journal.semiSync ?? semiSyncSettingsOf(await this.#poll());
+        await this.#write({ semiSync });
+        await this.#options.store.remember({ errant: "" });
+        return await primary.prepare(step.k, step.servers.map((id) => ({ id, since: 0 })));
+      }
+      case "replica":
+        return await this.#attach(step);
+      case "errant": {
+        const { store } = this.#options;
+        const errant = gtidPositions.union(
+          position(store.current.memory.errant),
+          position(step.gtids),
+        );
+        return await store.remember({ errant });
+      }
+      case "mark":
+        return await primary.mark(step.k, { cluster: step.cluster, term: ADOPTED_TERM });
+      case "lead":
+        return await this.#lead(step);
+      case "restore":
+        return await this.#restore();
+      case "fence":
+        return await this.#fence();
+    }
+  }
+
+  async #attach(step: AdoptionStep & { step: "replica" }): Promise<Returned<"adoption.step">> {
+    const { source, acknowledge, keepStopped = false } = step;
+    const { adopting: { replica }, config, store } = this.#options;
+    await replica.setReadOnly();
+    const { replication } = await this.#poll();
+    if (keepStopped) {
+      await store.remember({ threads: withStoppedHeld(store.current.memory.threads) });
+    }
+    if (source !== null) {
+      if (replication?.until !== undefined) {
+        throw new Error(
+          "its applier has an UNTIL condition: let it finish, or start it without one",
+        );
+      }
+      const unverified = this.#journal.unverified || replication === null;
+      await this.#write({ restarting: true, unverified });
+      await replica.attach({ source, acknowledge, replica: { id: config.id, since: 0 } });
+      await this.#write({ restarting: false });
+    }
+    return { unverified: this.#journal.unverified };
+  }
+
+  async #lead({ k, cluster }: AdoptionStep & { step: "lead" }): Promise<void> {
+    const { adopting, own, config: { id }, store } = this.#options;
+    await adopting.primary.protect(k);
+    await this.#poll();
+    const message = { kind: "foundingGo", cluster, first: id } as const;
+    const { member } = store.current.durable;
+    const answer = await own({ cluster: null, from: id, member, to: id, message });
+    if (answer.kind === "verdict" && answer.refused !== null) throw new Error(answer.refused);
+    // Before the command reports success: a primary must not start writable after a failover.
+    await this.#options.database.prepare(true);
+  }
+
+  async #restore(): Promise<void> {
+    const { adopting: { primary, replica }, log } = this.#options;
+    const { semiSync, restarting } = this.#journal;
+    if (semiSync === null && !restarting) return;
+    if (semiSync !== null) await primary.restore(semiSync);
+    if (restarting) await replica.startThreads();
+    await this.#write({ semiSync: null, restarting: false });
+    const what = restarting ? "started replication again" : "restored the semi-sync settings";
+    log.write("warning", `The adoption did not finish: ${what}`, {});
+  }
+
+  async #fence(): Promise<void> {
+    const { database, vip, store } = this.#options;
+    const fenced = await database.fence(fenceMs);
+    if (fenced.kind === "mustKill") throw new Error(`cannot make it read-only: ${fenced.because}`);
+    if (isManaged(store.current.durable)) return;
+    await vip.drop();
+    await database.prepare();
+  }
+
+  /** Facts that were read after this call began. */
+  async #poll(): Promise<ServerFacts> {
+    const { watch, clock } = this.#options;
+    const begunAt = clock.now();
+    watch.changed();
+    watch.hurry();
+    while (watch.answeredAt <= begunAt || watch.facts === null) {
+      if (clock.now() - begunAt >= lookMs) throw new Error("its MySQL server does not respond");
+      await wait(clock, pollMs);
+    }
+    return watch.facts;
+  }
+
+  get #journal(): AdoptionJournal {
+    return this.#options.store.current.memory.adoption ?? emptyJournal;
+  }
+
+  #write(change: Partial<AdoptionJournal>): Promise<void> {
+    return this.#options.store.remember({ adoption: { ...this.#journal, ...change } });
+  }
+}
+
+function isTimeout(error: unknown): error is Error {
+  return error instanceof Error && error.cause instanceof DatabaseError &&
+    error.cause.kind === "timeout";
+}

@@ -1,0 +1,166 @@
+/** The handlers of the API's routes that change something. */
+import { wait } from "../../../lib/clock.ts";
+import type { BackupStatus, RepositoryJobKind } from "../../base/schemas/backup.ts";
+import { callAgent } from "../cluster/agents.ts";
+import { type ClusterView, gatherCluster, roundDeadlineMs } from "../cluster/gather.ts";
+import { endPause, pauseLines, startPause } from "../cluster/pause.ts";
+import { Refusal } from "../cluster/refusal.ts";
+import { describePlan, planSwitchover, runSwitchover } from "../cluster/switchover.ts";
+import { oneLine } from "../cluster/text.ts";
+import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
+import type { ActionResult } from "./schemas.ts";
+
+const deadlineMs = 30_000;
+const pollMs = 200;
+
+type Outcome = Pick<ActionResult, "messages"> & Partial<Pick<ActionResult, "ok" | "job">>;
+
+/** Decides by the current status, never a cached one. A dry run reports a refusal as its result. */
+async function act(
+  { cluster }: ApiContext,
+  dryRun: boolean,
+  run: (seen: ClusterView) => Promise<Outcome>,
+): Promise<ActionResult> {
+  try {
+    return {
+      ok: true,
+      dryRun,
+      job: null,
+      ...await run(await gatherCluster(cluster, roundDeadlineMs)),
+    };
+  } catch (error) {
+    if (!dryRun || !(error instanceof Refusal)) throw error;
+    return {
+      ok: false,
+      dryRun,
+      job: null,
+      messages: [error.message, ...error.details, `Next: ${error.next}`],
+    };
+  }
+}
+
+export const actions = {
+  switchover: (context, { to, dryRun }) =>
+    act(context, dryRun, async (seen) => {
+      const { cluster, clock } = context;
+      if (to !== undefined) requireMember(seen, to);
+      const plan = await planSwitchover(cluster, seen, to);
+      const warnings = plan.doubts.map(({ sentence }) => `Warning for ${plan.to}: ${sentence}`);
+      if (dryRun) {
+        const { sentence, lines } = describePlan(plan);
+        return {
+          messages: [
+            sentence,
+            ...lines.map((line) => `${line.node}: ${line.sentence}`),
+            ...warnings,
+          ],
+        };
+      }
+      const timing = { now: () => clock.now(), sleep: (ms: number) => wait(clock, ms) };
+      const { sentence } = await runSwitchover(cluster, plan, { deadlineMs, timing });
+      return { messages: [sentence, ...warnings] };
+    }),
+
+  pause: (context, { seconds, reason, dryRun }) =>
+    act(context, dryRun, async (seen) => {
+      const pause = {
+        forMs: seconds * 1_000,
+        reason: oneLine(reason),
+        date: context.date(),
+        deadlineMs,
+        dryRun,
+      };
+      return { messages: pauseLines(await startPause(context.cluster, seen, pause)) };
+    }),
+
+  resume: (context, { dryRun }) =>
+    act(context, dryRun, async (seen) => {
+      const options = { date: context.date(), deadlineMs, dryRun };
+      return { messages: pauseLines(await endPause(context.cluster, seen, options)) };
+    }),
+
+  rebuild: (context, { node, from = null, force, dryRun }) =>
+    act(context, dryRun, async (seen) => {
+      for (const id of [node, from ?? node]) requireMember(seen, id);
+      const params = { kind: "rebuild", wish: { from, force, dryRun } };
+      const answer = await callAgent(context.cluster, node, {
+        method: "jobs.submit",
+        params,
+        deadlineMs,
+      });
+      const job = { node, number: resultOf(node, answer).number };
+      if (dryRun) return { job, ...await dryRunResult(context, job) };
+      return { job, messages: [`The rebuild of ${node} has started as job ${job.number}`] };
+    }),
+
+  backup: (context, { kind, dryRun }) =>
+    act(context, dryRun, async ({ view }) => {
+      const { cluster } = context;
+      const leader = view?.role === "LEADER" ? view.id : cluster.local;
+      const what = kind === "drill" ? "restore drill" : "backup";
+      const call = { params: {}, deadlineMs };
+      if (dryRun) {
+        const status = await callAgent(cluster, leader, { ...call, method: "backup.status" });
+        const location = usableRepository(resultOf(leader, status), kind);
+        return { messages: [`Dry run: a ${what} would start, with the repository ${location}`] };
+      }
+      const started = await callAgent(cluster, leader, {
+        ...call,
+        method: "backup.start",
+        params: { kind },
+      });
+      const { node, job: number } = resultOf(leader, started);
+      return {
+        job: { node, number },
+        messages: [`The ${what} has started on ${node} as job ${number}`],
+      };
+    }),
+
+  cancelJob: (context, { node, number }) =>
+    act(context, false, async (seen) => {
+      requireMember(seen, node);
+      const call = { method: "jobs.cancel", params: { number }, deadlineMs } as const;
+      resultOf(node, await callAgent(context.cluster, node, call));
+      return { job: { node, number }, messages: [`Job ${number} on ${node} is being canceled`] };
+    }),
+} satisfies Partial<Handlers>;
+
+/** Returns the repository's location. */
+function usableRepository({ repository }: BackupStatus, kind: RepositoryJobKind): string {
+  if (repository === null) {
+    throw new Refusal("No backup repository is configured", {
+      next: "set url in [repository] on every member",
+    });
+  }
+  const { location, overview, error, running } = repository;
+  const next = "run xenon doctor";
+  if (error !== null) throw new Refusal(error, { next });
+  if (overview === null) throw new Refusal("No primary has opened the repository yet", { next });
+  if (running !== null) {
+    throw new Refusal(
+      `A ${running.kind} is already running on ${running.node} as job ${running.job}`,
+      { next: "wait for it" },
+    );
+  }
+  if (kind === "drill" && overview.backups.length === 0) {
+    throw new Refusal("The repository has no backup to restore", { next: "take a backup first" });
+  }
+  return location;
+}
+
+/** The dry run of a rebuild is a job that only runs the checks. */
+async function dryRunResult(
+  { cluster, clock }: ApiContext,
+  { node, number }: NonNullable<ActionResult["job"]>,
+): Promise<Outcome> {
+  const call = { method: "jobs.read", params: { number, from: 0 }, deadlineMs } as const;
+  const endsAt = clock.now() + deadlineMs;
+  for (;;) {
+    const { job, lines } = resultOf(node, await callAgent(cluster, node, call));
+    if (job.state !== "running") return { ok: job.state === "done", messages: lines };
+    if (clock.now() >= endsAt) {
+      return { ok: false, messages: [...lines, `The checks are still running as job ${number}`] };
+    }
+    await wait(clock, pollMs);
+  }
+}

@@ -1,0 +1,46 @@
+/** What the handlers of the API's routes have in common. */
+import type { Clock } from "../../../lib/clock.ts";
+import type { Principal } from "../auth/authenticate.ts";
+import type { Answer, Cluster } from "../cluster/agents.ts";
+import type { ClusterView, NodeAnswer } from "../cluster/gather.ts";
+import { Refusal } from "../cluster/refusal.ts";
+import { HttpError } from "../../transport/http/route.ts";
+import type { Feed } from "./feed.ts";
+import type { RouteName, RouteParams, RouteResult } from "./routes.ts";
+
+export interface ApiContext {
+  readonly principal: Principal;
+  readonly cluster: Cluster;
+  readonly feed: Pick<Feed, "current">;
+  readonly clock: Clock;
+  /** Milliseconds since 1970. */
+  readonly date: () => number;
+}
+
+/** A handler throws a `Refusal` (409) or an `HttpError`. */
+export type Handlers = {
+  readonly [Name in Exclude<RouteName, "events" | "rpc">]: (
+    context: ApiContext,
+    params: RouteParams<Name>,
+  ) => RouteResult<Name> | Promise<RouteResult<Name>>;
+};
+
+/** The agent connects only to members, never to an address that a client makes up. */
+export function requireMember({ nodes }: ClusterView, id: string): NodeAnswer {
+  const node = nodes.find((one) => one.id === id);
+  if (node !== undefined) return node;
+  throw new HttpError(
+    404,
+    `"${id}" is not a member; the members are ${nodes.map((one) => one.id).join(", ")}`,
+  );
+}
+
+export function resultOf<T>(node: string, answer: Answer<T>): T {
+  if (answer.kind === "answered") return answer.result;
+  if (answer.kind === "silent") throw new HttpError(502, `Cannot reach ${node}: ${answer.because}`);
+  if (answer.busy) throw new HttpError(503, answer.because);
+  throw new Refusal(`${node}: ${answer.because}`, {
+    next: "fix the cause, then try again",
+    details: answer.reasons ?? [],
+  });
+}

@@ -1,0 +1,237 @@
+/** The handlers of the API's GET routes. */
+import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
+import { type Answer, callAgent, type Cluster } from "../cluster/agents.ts";
+import { askAudit } from "../cluster/audit.ts";
+import { explainCluster } from "../cluster/explain_cluster.ts";
+import { explainNode } from "../cluster/explain_node.ts";
+import { askStatus, type ClusterView, type NodeAnswer, statusesOf } from "../cluster/gather.ts";
+import { askHistory } from "../cluster/history.ts";
+import type { Change } from "../history/changes.ts";
+import { HttpError } from "../../transport/http/route.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
+import { memberOf } from "./document.ts";
+import type { RouteParams } from "./routes.ts";
+import type { History, NodeDetails } from "./schemas.ts";
+
+const deadlineMs = 3_000;
+const allTime = { since: "0000-01-01T00:00:00.000Z", until: "9999-12-31T00:00:00.000Z" };
+
+export const reads = {
+  whoami: ({ principal: { name, role }, cluster }) => ({ name, role, node: cluster.local }),
+
+  cluster: async ({ feed }) => (await feed.current()).document,
+
+  async why({ feed, cluster }, { node }) {
+    const { seen, document } = await feed.current();
+    const { verdict, sections } = node === undefined
+      ? explainCluster(seen, (await askHistory(cluster, seen, deadlineMs)).changes[0] ?? null)
+      : explainNode(seen, requireMember(seen, node));
+    return {
+      verdict: { name: verdict.name, message: verdict.sentence },
+      warnings: document.warnings.filter((warning) => (node ?? warning.node) === warning.node),
+      sections: sections.filter(({ lines }) => lines.length > 0).map(({ title, lines }) => ({
+        title,
+        lines: lines.map(({ node, sentence }) => ({ node, message: sentence })),
+      })),
+    };
+  },
+
+  async history({ feed, cluster }) {
+    const { seen } = await feed.current();
+    const { changes, silent } = await askHistory(cluster, seen, deadlineMs);
+    return { changes: changes.map(changeOf), unreachable: [...missingIn(seen), ...silent] };
+  },
+
+  async samples({ feed, cluster }) {
+    const { seen } = await feed.current();
+    const call = { method: "node.samples", params: {}, deadlineMs } as const;
+    const replies = await Promise.all(
+      statusesOf(seen.nodes).map(async ({ id: node }) => {
+        const result = valueOf(await callAgent(cluster, node, call));
+        return result === null ? [] : [{ node, ...result }];
+      }),
+    );
+    const nodes = replies.flat();
+    const ids = seen.nodes.map(({ id }) => id);
+    return { nodes, unreachable: ids.filter((id) => !nodes.some(({ node }) => node === id)) };
+  },
+
+  node: nodeDetails,
+
+  async jobs({ feed, cluster }) {
+    const { seen } = await feed.current();
+    const replies = await Promise.all(
+      statusesOf(seen.nodes).map(async ({ id: node }) => {
+        const answer = await callAgent(cluster, node, {
+          method: "jobs.list",
+          params: {},
+          deadlineMs,
+        });
+        return { node, jobs: answer.kind === "answered" ? answer.result.jobs : null };
+      }),
+    );
+    return {
+      jobs: replies.flatMap(({ node, jobs }) => jobs?.map((job) => ({ node, ...job })) ?? []),
+      unreachable: [
+        ...missingIn(seen),
+        ...replies.flatMap(({ node, jobs }) => jobs === null ? node : []),
+      ],
+    };
+  },
+
+  async job({ feed, cluster }, { node, ...params }) {
+    requireMember((await feed.current()).seen, node);
+    const answer = await callAgent(cluster, node, { method: "jobs.read", params, deadlineMs });
+    if (answer.kind === "refused" && !answer.busy) throw new HttpError(404, answer.because);
+    const page = resultOf(node, answer);
+    return { ...page, job: { node, ...page.job } };
+  },
+
+  async backups({ feed, cluster }) {
+    // The other members have only a copy of the leader's view.
+    const node = (await feed.current()).document.primary ?? cluster.local;
+    const answer = await callAgent(cluster, node, {
+      method: "backup.status",
+      params: {},
+      deadlineMs,
+    });
+    return { repository: resultOf(node, answer).repository };
+  },
+
+  async audit({ feed, cluster }, { since, ...query }) {
+    const sinceMs = Date.parse(since ?? "1970-01-01");
+    if (Number.isNaN(sinceMs)) {
+      throw new HttpError(400, '"since" must be a time such as 2026-07-31T15:58:00Z');
+    }
+    const params = { ...query, since: new Date(sinceMs).toISOString(), deadlineMs };
+    const { entries, failures } = await askAudit(cluster, (await feed.current()).seen, params);
+    return { entries, unreachable: failures.map(({ id }) => id) };
+  },
+} satisfies Partial<Handlers>;
+
+function missingIn({ nodes }: ClusterView): readonly string[] {
+  return nodes.filter(({ kind }) => kind === "missing").map(({ id }) => id);
+}
+
+function changeOf(change: Change): History["changes"][number] {
+  const { term, at, cause, ended } = change;
+  return {
+    term,
+    at,
+    primary: change.leader,
+    previous: change.before,
+    cause: { name: cause.name, message: cause.sentence },
+    becameWritable: change.opened,
+    writeDowntime: change.writesAway,
+    votes: change.votes.map(({ node, granted, held }) => ({ node, granted, gtids: held })),
+    steps: change.steps.map(({ name, sentence, ms }) => ({ name, message: sentence, ms })),
+    rewound: change.givenUp,
+    ended: ended && { at: ended.at, name: ended.name, message: ended.sentence },
+  };
+}
+
+async function nodeDetails(
+  { feed, cluster }: ApiContext,
+  { node: id, logLines }: RouteParams<"node">,
+): Promise<NodeDetails> {
+  const { seen, document: { primary } } = await feed.current();
+  const node = requireMember(seen, id);
+  const none = {
+    ...memberOf(node),
+    primary,
+    gtids: null,
+    errant: null,
+    settings: [],
+    log: [],
+    errors: [],
+  };
+  if (node.kind === "missing") return none;
+  const call = { params: {}, deadlineMs };
+  const hasServer = node.status.role !== "WITNESS" && node.status.mysql.state === "ALIVE";
+  const [gtids, errant, settings, primarySettings, log] = await Promise.all([
+    hasServer ? compareGtids(cluster, node.status, primary) : null,
+    hasServer ? callAgent(cluster, id, { ...call, method: "errant.report" }) : null,
+    askSettings(cluster, id, hasServer),
+    primary === null ? null : askSettings(cluster, primary, true),
+    callAgent(cluster, id, { method: "node.log", params: allTime, deadlineMs }),
+  ]);
+  const parts = {
+    errant,
+    log,
+    settings: settings.agent,
+    variables: settings.mysqld,
+    "settings of the primary": primarySettings?.agent ?? null,
+    "variables of the primary": primarySettings?.mysqld ?? null,
+  };
+  const report = valueOf(errant);
+  const lines = valueOf(log)?.lines ?? [];
+  return {
+    ...none,
+    gtids,
+    errant: report && {
+      gtids: report.errant,
+      unverified: report.unverified,
+      diverged: report.diverged,
+      classes: report.classes,
+      tables: report.tables,
+    },
+    settings: compareSettings(settings.values, primarySettings?.values ?? new Map()),
+    log: lines.slice(Math.max(0, lines.length - logLines)).map(({ line }) => line),
+    errors: Object.entries(parts).flatMap(([part, answer]) =>
+      answer === null || answer.kind === "answered" ? [] : `${part}: ${answer.because}`
+    ),
+  };
+}
+
+function valueOf<T>(answer: Answer<T> | null): T | null {
+  return answer?.kind === "answered" ? answer.result : null;
+}
+
+async function compareGtids(
+  cluster: Cluster,
+  { id, mysql: { executed, received: retrieved }, errant }: NodeStatus,
+  primary: string | null,
+): Promise<NodeDetails["gtids"]> {
+  if (id === primary) return { executed, retrieved, missing: "", extra: "" };
+  const answer: NodeAnswer | null = primary === null
+    ? null
+    : await askStatus(cluster, primary, deadlineMs);
+  if (answer?.kind !== "answered" || answer.status.mysql.state !== "ALIVE") {
+    return { executed, retrieved, missing: null, extra: null };
+  }
+  const [own, theirs] = [parse(executed), parse(answer.status.mysql.executed)];
+  // The two sets are from different polls, so a replica can seem ahead by what it has just retrieved.
+  const replicated = subtract(parse(retrieved), parse(errant));
+  const extra = formatLine(subtract(subtract(own, theirs), replicated));
+  return { executed, retrieved, missing: formatLine(subtract(theirs, own)), extra };
+}
+
+/** Settings that name the host itself are expected to differ. */
+const ownSettings = new Set(["server.endpoint", "backup.ssh-host", "rpc.bind"]);
+
+type Settings = ReadonlyMap<string, NodeDetails["settings"][number]["value"]>;
+
+async function askSettings(cluster: Cluster, id: string, hasServer: boolean) {
+  const call = { params: {}, deadlineMs };
+  const [agent, mysqld] = await Promise.all([
+    callAgent(cluster, id, { ...call, method: "node.settings" }),
+    hasServer ? callAgent(cluster, id, { ...call, method: "node.variables" }) : null,
+  ]);
+  const values: Settings = new Map([
+    ...(valueOf(agent)?.settings ?? []).map(({ section, key, value }) =>
+      [`${section}.${key}`, value] as const
+    ),
+    ...Object.entries(valueOf(mysqld) ?? {}).map(([name, value]) =>
+      [`mysqld.${name}`, value] as const
+    ),
+  ]);
+  return { agent, mysqld, values };
+}
+
+function compareSettings(own: Settings, primary: Settings): NodeDetails["settings"] {
+  return [...own].map(([key, value]) => {
+    const differs = primary.has(key) && primary.get(key) !== value && !ownSettings.has(key);
+    return { key, value, primaryValue: primary.get(key) ?? null, differs };
+  });
+}

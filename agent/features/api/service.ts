@@ -1,0 +1,141 @@
+/** Assembles the HTTP API of an agent, with its access tokens, audit log and dashboard. */
+import { messageOf } from "../../../lib/message_of.ts";
+import { quorum, voters } from "../../../raft/quorum.ts";
+import type { Membership } from "../../../raft/types.ts";
+import { Feed } from "./feed.ts";
+import { createMembers } from "./members.ts";
+import { createApi } from "./server.ts";
+import { auditHooks } from "../auth/audit_calls.ts";
+import { AuditLog } from "../auth/audit_log.ts";
+import { type Authenticate, createAuthenticate } from "../auth/authenticate.ts";
+import { type TokenMembership, Tokens } from "../auth/tokens.ts";
+import { createDashboard } from "../dashboard/route.ts";
+import { read, writeDurably } from "../../base/host/files.ts";
+import type { Route } from "../../transport/http/route.ts";
+import type { Node } from "../../assembly/node.ts";
+import type { Log } from "../../base/ports.ts";
+import type { CallerHooks } from "../../transport/rpc/callers.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import { type DashboardParts, openDashboard } from "../dashboard/service.ts";
+import { openAuditFile } from "../auth/audit_file.ts";
+import { readVariables } from "../server/variables.ts";
+import type { NodeOptions } from "../../assembly/options.ts";
+
+export interface ApiParts extends DashboardParts {
+  readonly version: string;
+  readonly logger: Log;
+  readonly built: { readonly options: Pick<NodeOptions, "peers" | "vip"> };
+  readonly node: Pick<Node, "state" | "status">;
+  /** The agent's other RPC methods. */
+  readonly methods: RpcMethods;
+}
+
+export interface OpenApi extends AsyncDisposable {
+  readonly routes: readonly Route[];
+  /** All RPC methods of the agent, including those for tokens and the audit log. */
+  readonly methods: RpcMethods;
+  readonly hooks: CallerHooks;
+  readonly tokens: Tokens;
+  readonly audit: AuditLog;
+  readonly feed: Feed;
+  readonly authenticate: Authenticate;
+}
+
+const changesBytesMax = 4 * 1024 * 1024;
+const deniedBytesMax = 1024 * 1024;
+
+export async function openApi(parts: ApiParts): Promise<OpenApi> {
+  const { config, clock, logger: log, built: { options: { peers, vip } } } = parts;
+  const tls = () => config.tls.mode !== "off";
+  const [self, date] = [config.server.id, Date.now];
+  const membership = () => membershipOf(self, parts.node.state.durable.membership);
+  const { tokens, audit } = await openStores(parts, membership);
+  const dashboard = openDashboard(parts, tokens);
+  const { sessions, createLink } = dashboard;
+  const methods = {
+    ...parts.methods,
+    ...dashboard.methods,
+    ...tokens.methods(),
+    ...serve({
+      "audit.read": async (query) => ({ entries: await audit.read(query) }),
+      "node.variables": () => readVariables(config),
+      "node.vip": () => ({ held: vip.holds() }),
+    }),
+  };
+  const onFault = (error: unknown) => log.write("error", `API: ${messageOf(error)}`, {});
+  const members = () => membership() ?? { members: [], voters: [] };
+  const cluster = createMembers({ self, clock, peers, methods: () => methods, members, onFault });
+  const feed = new Feed({ cluster, clock, date, tls, vip: vip.address, onFault });
+  const authenticate = createAuthenticate({
+    tokens,
+    date,
+    verifySession: (bearer) => sessions.verify(bearer),
+  });
+  let document: Promise<Uint8Array> | null = null;
+  const openApi = () =>
+    document ??= import("./openapi.ts").then(({ openApiDocument }) =>
+      new TextEncoder().encode(JSON.stringify(openApiDocument(parts.version)))
+    );
+  const tokensAreCurrent = () => tokens.refresh();
+  tokens.start();
+  return {
+    routes: [
+      createApi({
+        cluster,
+        feed,
+        clock,
+        date,
+        authenticate,
+        tokensAreCurrent,
+        audit,
+        openApi,
+        createLink,
+      }),
+      createDashboard({ sessions, authenticate, audit }),
+    ],
+    hooks: auditHooks(audit, config.rpc.secretFile !== null),
+    ...{ methods, tokens, audit, feed, authenticate },
+    async [Symbol.asyncDispose]() {
+      dashboard[Symbol.dispose]();
+      feed[Symbol.dispose]();
+      tokens[Symbol.dispose]();
+      await audit.close();
+    },
+  };
+}
+
+async function openStores(
+  { config, clock, logger: log, built: { options: { peers } } }: ApiParts,
+  membership: () => TokenMembership | null,
+) {
+  const common = { self: config.server.id, clock, log, date: Date.now };
+  const directory = config.raft.stateDirectory;
+  const path = `${directory}/tokens.json`;
+  const file = {
+    path,
+    read: () => read("the access tokens", path),
+    write: (text: string) => writeDurably("the access tokens", path, text),
+  };
+  const files = {
+    changes: openAuditFile(`${directory}/audit.jsonl`, changesBytesMax),
+    denied: openAuditFile(`${directory}/audit-denied.jsonl`, deniedBytesMax),
+  };
+  return {
+    tokens: await Tokens.open({ ...common, peers, membership, file }),
+    audit: new AuditLog({ ...common, files }),
+  };
+}
+
+/** Null for a node that was removed, because it no longer learns of revocations. */
+function membershipOf(self: string, membership: Membership | null): TokenMembership | null {
+  const members: readonly string[] = membership?.members.map(({ id }) => id) ?? [];
+  if (membership === null || !members.includes(self)) return null;
+  const { cluster } = membership;
+  return {
+    cluster,
+    members,
+    voters: voters(membership).map(({ id }) => id),
+    quorum: quorum(membership).q,
+  };
+}

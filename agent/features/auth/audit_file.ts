@@ -1,0 +1,37 @@
+/** An append-only file for the audit log. When it is full, it replaces its predecessor PATH.1. */
+import type { AuditFile } from "./audit_log.ts";
+import { read } from "../../base/host/files.ts";
+
+/** The caller must not append concurrently. */
+export function openAuditFile(path: string, bytesMax: number): AuditFile {
+  const rotated = `${path}.1`;
+  return {
+    async append(lines) {
+      const size = await Deno.stat(path).then(({ size }) => size, () => 0);
+      const rotates = size >= bytesMax;
+      if (rotates) await Deno.rename(path, rotated);
+      using file = await Deno.open(path, { read: true, append: true, create: true, mode: 0o600 });
+      const isNew = rotates || size === 0;
+      // A crash or a full disk may have left half a line.
+      const bytes = new TextEncoder().encode(
+        isNew || await endsWithNewline(file) ? lines : `\n${lines}`,
+      );
+      for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+      await file.syncData();
+      if (!isNew) return;
+      using directory = await Deno.open(path.replace(/[^/]*$/, ""));
+      await directory.sync();
+    },
+    async read() {
+      const texts = await Promise.all([rotated, path].map((one) => read("the audit log", one)));
+      return texts.map((text) => text ?? "").join("\n");
+    },
+  };
+}
+
+async function endsWithNewline(file: Deno.FsFile): Promise<boolean> {
+  const last = new Uint8Array(1);
+  await file.seek(-1, Deno.SeekMode.End);
+  await file.read(last);
+  return last[0] === "\n".charCodeAt(0);
+}

@@ -1,0 +1,179 @@
+/** The leader's part of archiving for one term: it drives the worker, measures the lag and applies retention. */
+import type { LocalLog } from "../../../backup/archive/archiver.ts";
+import { type Damage, noDamage } from "../../../backup/repository/catalog.ts";
+import { leaseMsMin } from "../../../backup/repository/ownership.ts";
+import type { RetentionPolicy } from "../../../backup/repository/retention.ts";
+import type { RepositorySettings } from "../../../backup/repository/settings.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { contains, parse, union } from "../../../mysql/gtid.ts";
+import type { Log } from "../../base/ports.ts";
+import type { Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
+import { runInWorker, WorkerProcess } from "./worker_process.ts";
+
+/** What the leader has committed. */
+export interface LeaderPosition {
+  readonly cluster: string;
+  readonly term: number;
+  readonly forcedTerm: number;
+  readonly committed: string;
+}
+
+export interface LeaderArchiveOptions {
+  readonly settings: RepositorySettings;
+  readonly log: Log;
+  readonly localLog: () => Promise<LocalLog>;
+  /** False once this host has seen a repository at the location. */
+  readonly mayCreate: () => Promise<boolean>;
+  readonly intervalMs: () => number;
+  readonly policy: () => RetentionPolicy;
+  /** The state that the previous leader reported. */
+  readonly inherited: { readonly overview: Overview | null; readonly lagSeconds: number };
+}
+
+const restartHint =
+  ". To start an empty repository there, delete repository-location in meta-datadir";
+const refreshEveryMs = 60_000;
+const maintainEveryMs = 1_800_000;
+const maintainRetryMs = 300_000;
+/** One round may upload a transaction of several gigabytes. */
+const roundSilenceMs = 1_800_000;
+const maintainSilenceMs = 6 * 3_600_000;
+
+export class LeaderArchive implements AsyncDisposable {
+  readonly #options: LeaderArchiveOptions;
+  readonly #abort = new AbortController();
+  #worker: WorkerProcess | null = null;
+  #damage: Damage = noDamage;
+  #refreshedAt = -Infinity;
+  #maintainAt = 0;
+  #keepFormat = true;
+  #maintaining: Promise<void> | null = null;
+  /** When the newest committed set that is completely archived was read. */
+  #caughtUpAt: number;
+  /** Counts changes by other processes; `overview` is current if it has seen them all. */
+  #changes = { made: 1, seen: 0 };
+  overview: Overview | null;
+  /** Why the repository cannot be used. */
+  error: string | null = null;
+  /** Why the binary log cannot be read. */
+  logError: string | null = null;
+  maintenance: RepositoryStatus["maintenance"];
+
+  constructor(options: LeaderArchiveOptions) {
+    this.#options = options;
+    this.overview = options.inherited.overview;
+    this.#caughtUpAt = performance.now() - 1_000 * options.inherited.lagSeconds;
+  }
+
+  /** Null while the overview may be outdated. */
+  get current(): Overview | null {
+    return this.error === null && this.#changes.seen === this.#changes.made ? this.overview : null;
+  }
+
+  lagSeconds({ committed }: LeaderPosition): number {
+    const { covered = "", wanted = "" } = this.overview ?? {};
+    // A gap is reported as such, and does not count as lag.
+    if (contains(union(parse(covered), parse(wanted)), parse(committed))) {
+      this.#caughtUpAt = performance.now();
+    }
+    return Math.round((performance.now() - this.#caughtUpAt) / 100) / 10;
+  }
+
+  /** A backup or drill has ended. */
+  changed(): void {
+    this.#changes.made++;
+    this.#maintainAt = 0;
+  }
+
+  /** Every member reads the current format. */
+  allowUpgrade(): void {
+    if (this.#keepFormat) this.#maintainAt = 0;
+    this.#keepFormat = false;
+  }
+
+  /** True if the next round should start soon. */
+  async round(position: LeaderPosition): Promise<boolean> {
+    const startedAt = performance.now();
+    const { made, seen } = this.#changes;
+    // While a gap exists, another member may be filling it.
+    const refresh = made !== seen || this.overview?.gap !== "" ||
+      startedAt - this.#refreshedAt > refreshEveryMs;
+    this.lagSeconds(position);
+    try {
+      const log = await this.#options.localLog();
+      const round = {
+        ...position,
+        log,
+        leaseMs: Math.max(leaseMsMin, 3 * this.#options.intervalMs()),
+        damage: this.#damage,
+        refresh,
+        create: await this.#options.mayCreate(),
+      };
+      const options = { signal: this.#abort.signal, silenceMs: roundSilenceMs };
+      const result = await this.#usableWorker().call("archive", round, options);
+      this.error = null;
+      if (result === null) return true;
+      const { behind, logError, ...overview } = result;
+      this.logError = logError;
+      this.overview = overview;
+      this.#changes.seen = made;
+      if (refresh) this.#refreshedAt = startedAt;
+      if (!behind && logError === null) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
+      this.#maintainIfDue(overview);
+      return behind;
+    } catch (error) {
+      const vanished = error instanceof Error && error.name === "NoRepository";
+      this.error = messageOf(error) + (vanished ? restartHint : "");
+      return false;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#abort.abort(new Error("This node no longer leads"));
+    await Promise.all([this.#worker?.[Symbol.asyncDispose](), this.#maintaining]);
+  }
+
+  #maintainSoon(delayMs = refreshEveryMs): void {
+    this.#maintainAt = Math.min(this.#maintainAt, performance.now() + delayMs);
+  }
+
+  #usableWorker(): WorkerProcess {
+    this.#abort.signal.throwIfAborted();
+    if (this.#worker?.usable) return this.#worker;
+    void this.#worker?.[Symbol.asyncDispose]();
+    return this.#worker = new WorkerProcess(this.#options.settings);
+  }
+
+  /** Listing and deleting can take minutes, so they run in parallel with the archiver. */
+  #maintainIfDue({ id, history }: Overview): void {
+    if (this.#maintaining !== null || performance.now() < this.#maintainAt) return;
+    const { settings, policy, log } = this.#options;
+    const { signal } = this.#abort;
+    this.#maintainAt = performance.now() + maintainEveryMs;
+    const params = {
+      repository: id,
+      history: history.number,
+      policy: policy(),
+      keepFormat: this.#keepFormat,
+    };
+    this.#maintaining = runInWorker(settings, { task: "maintain", params }, {
+      signal,
+      silenceMs: maintainSilenceMs,
+    })
+      .then(({ damage, expired, behind, ...outcome }) => {
+        this.maintenance = outcome;
+        if (outcome.error !== null) this.#maintainSoon(maintainRetryMs);
+        if (behind) this.#maintainSoon();
+        // The archiver may replace lost binary logs, and the next run then removes the damaged segments.
+        if (damage.names.some((name) => !this.#damage.names.includes(name))) this.#maintainSoon();
+        this.#damage = damage;
+        this.#changes.made++;
+        if (expired.length > 0) {
+          log.write("info", `Deleted expired backups: ${expired.join(", ")}`, {});
+        }
+      }, (error) => {
+        this.#maintainSoon();
+        this.maintenance = { ...this.maintenance, error: messageOf(error) };
+      }).finally(() => this.#maintaining = null);
+  }
+}

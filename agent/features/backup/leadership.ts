@@ -1,0 +1,120 @@
+/** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
+import { formatVersion } from "../../../backup/repository/records.ts";
+import type { RepositorySettings } from "../../../backup/repository/settings.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
+import { Scheduler } from "./scheduler.ts";
+import { callMs, type ServiceOptions } from "./service_options.ts";
+import type { RepositoryStatus } from "../../base/schemas/backup.ts";
+
+interface LeadershipStart {
+  /** From `leadershipKey`. */
+  readonly key: string;
+  readonly settings: RepositorySettings;
+  /** The last status of the previous leader. */
+  readonly inherited: RepositoryStatus;
+  readonly mayCreate: () => Promise<boolean>;
+  readonly onJobEnded: () => void;
+}
+
+const checkMembersEveryMs = 30_000;
+
+/** Changes with the term and the settings. Either starts a new leadership. */
+export function leadershipKey(
+  position: LeaderPosition | null,
+  settings: RepositorySettings | null,
+): string {
+  return position === null ? "" : JSON.stringify([position.cluster, position.term, settings]);
+}
+
+export class Leadership {
+  readonly key: string;
+  readonly archive: LeaderArchive;
+  readonly scheduler: Scheduler;
+  readonly #options: ServiceOptions;
+  #unconfigured = { nextAt: 0, error: null as string | null };
+
+  constructor(
+    options: ServiceOptions,
+    { key, settings, inherited, mayCreate, onJobEnded }: LeadershipStart,
+  ) {
+    const { config, log, localLog, members, peers } = this.#options = options;
+    this.key = key;
+    this.archive = new LeaderArchive({
+      settings,
+      log,
+      localLog,
+      mayCreate,
+      intervalMs: () => config.repository.archiveIntervalMs,
+      policy: () => config.repository,
+      inherited: { overview: inherited.overview, lagSeconds: inherited.lagSeconds ?? 0 },
+    });
+    const schedule = (cron: string) => ({ cron, timeZone: config.repository.timeZone });
+    this.scheduler = new Scheduler({
+      date: Date.now,
+      schedules: () => ({
+        backup: schedule(config.repository.schedule),
+        drill: schedule(config.repository.drillSchedule),
+      }),
+      members,
+      jobsOf: async (node) => {
+        const answer = await callPeer(peers, node, {
+          method: "jobs.list",
+          params: {},
+          deadlineMs: callMs,
+        });
+        return "ok" in answer ? answer.ok.jobs : null;
+      },
+      submit: async (node, kind, wish) => {
+        const answer = await callPeer(peers, node, {
+          method: "jobs.submit",
+          params: { kind, wish },
+          deadlineMs: 2 * callMs,
+        });
+        if ("ok" in answer) return answer.ok.number;
+        throw new Error(answer.failed.because);
+      },
+      ended: () => {
+        this.archive.changed();
+        onJobEnded();
+      },
+    });
+  }
+
+  /** Names the members that could not archive after a failover. */
+  get accessError(): string | null {
+    return this.#unconfigured.error;
+  }
+
+  /** Starts the jobs that are due. */
+  async runDuties(): Promise<void> {
+    if (this.archive.current !== null) await this.scheduler.round(this.archive.current);
+    await this.#checkMembers();
+  }
+
+  /** Finds members without [repository], which cannot report that themselves, and members with an older format. */
+  async #checkMembers(): Promise<void> {
+    const { clock, members, peers } = this.#options;
+    if (clock.now() < this.#unconfigured.nextAt) return;
+    this.#unconfigured.nextAt = clock.now() + checkMembersEveryMs;
+    const servers = (await members()).filter(({ seen }) => seen?.role !== "WITNESS");
+    const states = await Promise.all(servers.map(async ({ id }) => {
+      const answer = await callPeer(peers, id, {
+        method: "backup.status",
+        params: {},
+        deadlineMs: callMs,
+      });
+      return "ok" in answer
+        ? { id, format: answer.ok.format ?? 1, unconfigured: answer.ok.repository === null }
+        : { id, format: 1, unconfigured: answer.failed.name === "methodNotFound" };
+    }));
+    if (states.length > 0 && states.every(({ format }) => format >= formatVersion)) {
+      this.archive.allowUpgrade();
+    }
+    const nodes = states.filter(({ unconfigured }) => unconfigured).map(({ id }) => id).join(", ");
+    this.#unconfigured.error = nodes === ""
+      ? null
+      : `archiving would stop after a failover to ${nodes}: ` +
+        "add the [repository] section there and run xenon config reload";
+  }
+}

@@ -1,0 +1,78 @@
+/** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
+import type { RoundResult } from "../../../backup/archive/archiver.ts";
+import { entriesMax } from "../../../backup/inventory.ts";
+import { isUnreadable, listedRanges } from "../../../backup/recovery/ranges.ts";
+import {
+  type Catalog,
+  type Damage,
+  keysNeeded,
+  lineageOf,
+} from "../../../backup/repository/catalog.ts";
+import { leaseOf, rivalOf } from "../../../backup/repository/ownership.ts";
+import { describeTable } from "../../../mysql/facts/engines.ts";
+import { contains, emptySet, formatLine, isEmpty, subtract } from "../../../mysql/gtid.ts";
+import type { Overview } from "../../base/schemas/backup.ts";
+
+const listedMax = 50;
+
+export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups" | "lastDrill"> {
+  const drill = catalog.drills.toSorted((a, b) => a.endedAt - b.endedAt).at(-1);
+  return {
+    ranges: listedRanges(catalog),
+    backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt).map((backup) => {
+      const { name, history, takenAt, source, bytes, storedBytes, serverVersion } = backup;
+      const damaged = backup.damaged || isUnreadable(catalog, backup);
+      const excluded = (backup.excluded ?? []).map(describeTable);
+      return {
+        name,
+        history,
+        takenAt,
+        source,
+        bytes,
+        storedBytes,
+        damaged,
+        serverVersion,
+        excluded,
+      };
+    }),
+    lastDrill: drill === undefined ? null : {
+      endedAt: drill.endedAt,
+      node: drill.node,
+      ok: drill.ok,
+      seconds: drill.seconds,
+      message: drill.message,
+    },
+  };
+}
+
+export function overviewOf(
+  id: string,
+  { catalog, history, covered, unavailable, purged }: RoundResult,
+  damage: Damage,
+): Overview {
+  const { ranges, backups, lastDrill } = contentsOf(catalog);
+  const lineage = lineageOf(catalog, history);
+  const newest = lineage.backups.at(-1);
+  const replayed = lineage.segments.filter(({ gtids }) => newest && !contains(newest.gtids, gtids));
+  const held = leaseOf(catalog, history.cluster)?.recipients;
+  const rival = rivalOf(catalog, history);
+  const { number, reason, createdAt } = history;
+  return {
+    id,
+    history: { number, reason, createdAt },
+    ranges: ranges.slice(-listedMax),
+    backups: backups.slice(-listedMax).map((one) => ({
+      ...one,
+      excluded: one.excluded?.slice(0, entriesMax),
+    })),
+    lastDrill,
+    gap: formatLine(subtract(unavailable, newest?.gtids ?? emptySet)),
+    missingObjects: [...new Set([...catalog.unreadable, ...damage.objects])].slice(0, listedMax),
+    missingKeys: held && keysNeeded([...lineage.backups, ...lineage.segments], held),
+    keyReplaced: held && newest && keysNeeded([newest, ...replayed], held).length > 0,
+    shared: rival && { own: history.cluster, other: rival.cluster },
+    covered: formatLine(covered),
+    wanted: formatLine(unavailable),
+    purged: isEmpty(unavailable) ? "" : purged,
+  };
+}

@@ -1,0 +1,240 @@
+/** The jobs that the leader starts on a member: a backup into the repository, and a restore drill. */
+import * as v from "valibot";
+import { makeOpenDirectory } from "../../../lib/directories.ts";
+import { realDirectories } from "../../../backup/files/real_directories.ts";
+import { readInventory } from "../../../backup/inventory.ts";
+import { uncopiedTables } from "../../../backup/inventory_checks.ts";
+import { backupsIn } from "../../../backup/local/directory.ts";
+import type { BackupOptions } from "../../../backup/local/request.ts";
+import { decodeManifest, manifestName } from "../../../backup/local/manifest.ts";
+import { watchTables } from "../../../backup/local/idle_tables.ts";
+import { takeBackup } from "../../../backup/local/take_backup.ts";
+import { reservedBytes } from "../../../backup/recovery/replay.ts";
+import { observeSettings } from "../../../backup/server_settings.ts";
+import type { Connection } from "../../../mysql/client/client.ts";
+import { recordChecksums, type ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
+import { type Clock, waitUnless } from "../../../lib/clock.ts";
+import { contains, parse, union } from "../../../mysql/gtid.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import type { JobKind, JobTask } from "../jobs/jobs.ts";
+import {
+  notConfigured,
+  repositorySettings,
+  workDirectoryOf,
+} from "../../base/config/repository_keys.ts";
+import {
+  type BackupStatus,
+  jobNames,
+  type JobParams,
+  jobParamsSchema,
+} from "../../base/schemas/backup.ts";
+import { type CallOptions, runInWorker } from "./worker_process.ts";
+
+export interface RepositoryJobOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly mysqld: string;
+  readonly backupOptions: () => BackupOptions;
+  /** A new connection to the local server. */
+  readonly connect: () => Promise<Connection>;
+  readonly executed: () => Promise<string>;
+  readonly leaderStatus: () => Promise<BackupStatus | null>;
+}
+
+const pollMs = 250;
+const leaderWaitMs = 600_000;
+/** Crash recovery of a large copy reports no progress. */
+const silenceMs = 6 * 3_600_000;
+const probeMs = 300_000;
+
+export function repositoryJobs(options: RepositoryJobOptions): Readonly<Record<string, JobKind>> {
+  const kind = (run: typeof backUp): JobKind => ({
+    accept: (params) => {
+      settingsIn(options.config);
+      return v.parse(jobParamsSchema, params);
+    },
+    run: (task) => run(options, task, v.parse(jobParamsSchema, task.wish)),
+  });
+  return { [jobNames.backup]: kind(backUp), [jobNames.drill]: kind(drill) };
+}
+
+async function backUp(
+  options: RepositoryJobOptions,
+  task: JobTask,
+  params: JobParams,
+): Promise<string> {
+  const settings = settingsIn(options.config);
+  const staging = `${await workDirectory(options.config)}/.xenon-backup`;
+  try {
+    if (task.resumed) {
+      // This only ends what the previous agent left running, and then fails.
+      await copy(options, task, staging).catch(() => {});
+      throw new Error("The agent was restarted during the backup");
+    }
+    const probe = { signal: task.signal, silenceMs: probeMs };
+    const exists = `The repository already has the backup ${params.name}`;
+    if (await runInWorker(settings, { task: "probe", params }, probe)) return exists;
+    const leader = { ...options, task, history: params.history };
+    // A copy that is older than the request might not close a gap in the archive.
+    await catchUp(leader);
+    const { settings: server } = await observeSettings((sql) => query(options, sql));
+    await realDirectories.removeTree(staging);
+    await copy(options, task, staging);
+    const path = `${staging}/${backupsIn(await realDirectories.list(staging) ?? []).at(-1)}`;
+    const { gtids } = decodeManifest(await Deno.readTextFile(`${path}/${manifestName}`));
+    await untilLeader(
+      leader,
+      "The copy has transactions that the primary has not committed",
+      (committed) => contains(parse(committed), parse(gtids)),
+    );
+    await task.remember({ step: "upload", memo: null });
+    task.report("Uploading the verified copy");
+    const bytes = await runInWorker(
+      settings,
+      { task: "upload", params: { ...params, path, server } },
+      following(task),
+    );
+    return bytes === null
+      ? exists
+      : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
+  } finally {
+    if (!task.agentEnds()) await realDirectories.removeTree(staging);
+  }
+}
+
+/** Makes a verified copy below `staging`. With the clone plugin the server copies itself, and needs no other member. */
+async function copy(options: RepositoryJobOptions, task: JobTask, staging: string): Promise<void> {
+  const base = options.backupOptions();
+  const local = has(await versionOf(options.mysqld), "the plugin clone");
+  await takeBackup({
+    ...base,
+    host: local ? { ...base.host, self: "" } : base.host,
+    retention: { keepCount: 0, keepDays: 0 },
+    reserveBytes: reservedBytes,
+    storesKeys: settingsIn(options.config).keyFile !== null,
+    watchTables: async (method) => {
+      const ask = (sql: string) => query(options, sql);
+      const tables = local
+        ? uncopiedTables(await readInventory(ask, { complete: true }), method)
+        : [];
+      return await watchTables(ask, tables);
+    },
+  }, {
+    ...task,
+    wish: { to: staging, from: local ? base.host.self : null, method: "auto" },
+    // A backup state in the status would suspend the purge of binary logs for an hour, as a rebuild does.
+    remember: (step) => task.remember({ ...step, word: "NONE" }),
+  });
+}
+
+/** Uses a new connection, because a copy may take longer than wait_timeout. */
+async function query({ connect }: RepositoryJobOptions, sql: string) {
+  await using connection = await connect();
+  return await connection.query(sql, { deadlineMs: probeMs });
+}
+
+type JobContext = RepositoryJobOptions & { readonly task: JobTask; readonly history: number };
+
+async function catchUp(context: JobContext): Promise<void> {
+  let target: string | undefined;
+  await untilLeader(
+    context,
+    "This server did not catch up with the primary",
+    async (committed) => contains(parse(await context.executed()), parse(target ??= committed)),
+  );
+}
+
+async function untilLeader(
+  context: JobContext,
+  failure: string,
+  isMet: (committed: string, status: BackupStatus) => boolean | Promise<boolean>,
+): Promise<void> {
+  const { clock, task, leaderStatus, history } = context;
+  for (const endsAt = clock.now() + leaderWaitMs; clock.now() < endsAt;) {
+    const status = await leaderStatus();
+    if ((status?.repository?.overview?.history.number ?? history) > history) {
+      throw new Error("The cluster started a new history during the backup");
+    }
+    if (typeof status?.committed === "string" && await isMet(status.committed, status)) return;
+    await waitUnless(task.signal, clock, pollMs);
+  }
+  throw new Error(`${failure} within ${leaderWaitMs / 60_000} minutes`);
+}
+
+async function drill(
+  options: RepositoryJobOptions,
+  task: JobTask,
+  params: JobParams,
+): Promise<string> {
+  const { config, mysqld } = options;
+  const settings = settingsIn(config);
+  const directory = `${await workDirectory(config)}/drill`;
+  try {
+    if (task.resumed) throw new Error("The agent was restarted during the restore drill");
+    await task.remember({ step: "restore", memo: null });
+    const variables = Object.fromEntries(await options.backupOptions().host.variables());
+    const checksums = await archivedChecksums({ ...options, task, history: params.history });
+    const drill = { ...params, node: config.server.id, directory, mysqld, variables, checksums };
+    const { ok, message, seconds } = await runInWorker(
+      settings,
+      { task: "drill", params: drill },
+      following(task),
+    );
+    if (!ok) throw new Error(message);
+    return `The drill ${message} in ${seconds} s`;
+  } catch (error) {
+    // A worker that was killed leaves its server running.
+    const cleanup = { signal: AbortSignal.timeout(probeMs), silenceMs: probeMs };
+    if (!task.agentEnds()) {
+      await runInWorker(settings, { task: "removeDrill", params: { directory } }, cleanup);
+    }
+    throw error;
+  }
+}
+
+/** The checksums of the local server at a position after the newest backup. Waits until that position is archived. */
+async function archivedChecksums(context: JobContext): Promise<ServerChecksums | null> {
+  await catchUp(context);
+  context.task.report("Computing the checksums of this server's tables");
+  await using connection = await context.connect();
+  const checksums = await recordChecksums(connection, context.task.signal);
+  await untilLeader(
+    context,
+    "The archive did not reach this server's position",
+    (_, { repository }) => {
+      // The restore reports a gap.
+      const { covered = "", wanted = "" } = repository?.overview ?? {};
+      return contains(union(parse(covered), parse(wanted)), parse(checksums?.executed ?? ""));
+    },
+  );
+  return checksums;
+}
+
+function following(task: JobTask): CallOptions {
+  return {
+    signal: task.signal,
+    silenceMs,
+    onEvent: (event) => "report" in event ? task.report(event.report) : task.progress(event),
+  };
+}
+
+function settingsIn(config: Config) {
+  const settings = repositorySettings(config);
+  if (settings === null) throw new Error(notConfigured);
+  return settings;
+}
+
+async function workDirectory(config: Config): Promise<string> {
+  const path = workDirectoryOf(config);
+  try {
+    makeOpenDirectory(path);
+    return await Deno.realPath(path);
+  } catch (cause) {
+    throw new Error(
+      `Cannot create ${path}: create it for the agent's account, or set repository.work-dir`,
+      { cause },
+    );
+  }
+}

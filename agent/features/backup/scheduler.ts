@@ -1,0 +1,262 @@
+/**
+ * Runs on the leader and starts backups and restore drills on a replica. A scheduled backup is named after its
+ * scheduled time and the repository accepts each name once, so a failover cannot duplicate it.
+ */
+import { chooseDonor, type DonorCandidate } from "../../../backup/donor.ts";
+import { backupName, timeOfName } from "../../../backup/local/directory.ts";
+import { seriesOf } from "../../../backup/recovery/ranges.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import type { JobSummary } from "../../base/schemas/jobs.ts";
+import { dueRun, nextRun, type Schedule } from "../../base/config/schedule.ts";
+import {
+  jobNames,
+  type JobParams,
+  type Overview,
+  type RepositoryJobKind,
+  type RepositoryStatus,
+  type Started,
+} from "../../base/schemas/backup.ts";
+
+export interface SchedulerOptions {
+  readonly date: () => number;
+  readonly schedules: () => Readonly<Record<RepositoryJobKind, Schedule>>;
+  readonly members: () => Promise<readonly DonorCandidate[]>;
+  /** Null if the node does not answer. */
+  readonly jobsOf: (node: string) => Promise<readonly JobSummary[] | null>;
+  /** Returns the number of the job. */
+  readonly submit: (node: string, kind: string, params: JobParams) => Promise<number>;
+  /** A job has ended, so the repository may have changed. */
+  readonly ended: () => void;
+}
+
+type Running = NonNullable<RepositoryStatus["running"]>;
+
+interface Failure {
+  readonly at: number;
+  readonly node: string;
+  readonly message: string;
+  readonly count: number;
+}
+
+const firstRetryMs = 10_000;
+const retryMsMax = 3_600_000;
+const unreachableMs = 30_000;
+/** Another member may still archive the missing transactions from its own log. */
+const gapGraceMs = 30_000;
+const versionsEveryMs = 30_000;
+const anyDonor = { self: "", from: null };
+const kinds = ["backup", "drill"] as const;
+
+export class Scheduler {
+  readonly #options: SchedulerOptions;
+  #running: (Running & { readonly heardAt: number; readonly name: string | null }) | null = null;
+  readonly #failures = new Map<RepositoryJobKind, Failure>();
+  /** The scheduled times that this leader has completed. */
+  readonly #done = new Map<RepositoryJobKind, number>();
+  readonly #failedNodes = new Set<string>();
+  #gapSince: number | null = null;
+  /** Gaps that keep recurring must not cause one backup after another. */
+  #gapClosedAt = -Infinity;
+  /** Neither must an upgraded member whose backups fail or are canceled. */
+  #seriesTriedAt = -Infinity;
+  #starting = false;
+  /** The members as they were last seen, for their MySQL versions. */
+  #survey = { at: -Infinity, members: [] as readonly DonorCandidate[] };
+
+  constructor(options: SchedulerOptions) {
+    this.#options = options;
+  }
+
+  status(overview: Overview | null) {
+    const { date, schedules } = this.#options;
+    const [backup, drill] = kinds.map((kind) => this.#failures.get(kind));
+    const running = this.#running;
+    // A drill that could not even record its result.
+    const unrecorded =
+      drill !== undefined && drill.at - unreachableMs > (overview?.lastDrill?.endedAt ?? 0)
+        ? { endedAt: drill.at, node: drill.node, ok: false, seconds: 0, message: drill.message }
+        : null;
+    return {
+      overview: overview === null
+        ? null
+        : { ...overview, lastDrill: unrecorded ?? overview.lastDrill },
+      running: running === null
+        ? null
+        : { node: running.node, kind: running.kind, job: running.job },
+      lastBackupError: backup === undefined ? null : `${backup.node}: ${backup.message}`,
+      nextBackupAt: nextRun(schedules().backup, date()),
+      backupDueAt: overview === null ? null : nextDue(schedules().backup, overview, date()),
+    } satisfies Partial<RepositoryStatus>;
+  }
+
+  /** `overview` must be newer than the last call of `ended`. */
+  async round(overview: Overview): Promise<void> {
+    const now = this.#options.date();
+    this.#gapSince = overview.gap === "" ? null : this.#gapSince ?? now;
+    if (this.#running !== null) return await this.#watch();
+    if (now - this.#survey.at >= versionsEveryMs) {
+      this.#survey = { at: now, members: await this.#options.members() };
+    }
+    for (const kind of kinds) {
+      const failure = this.#failures.get(kind);
+      const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
+      const due = this.#due(kind, overview, now);
+      if (due === null || this.#starting || now < (failure?.at ?? -Infinity) + retryMs) continue;
+      return await this.start(kind, overview, due).then(() => {}, () => {});
+    }
+  }
+
+  /** Starts a job now. Throws if one is already running or no member can run it. */
+  async start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
+    if (this.#starting) throw new Error("A backup or restore drill is just starting: try again");
+    this.#starting = true;
+    let node = "the cluster";
+    try {
+      const members = this.#survey.members = await this.#options.members();
+      if (this.#running !== null) await this.#watch();
+      if (this.#running === null) await this.#adopt(members);
+      if (this.#running !== null) {
+        const { kind, node, job } = this.#running;
+        throw new Busy(`A ${kind} is already running on ${node} as job ${job}: wait for it`);
+      }
+      // A backup is for the newest series in use, and a drill needs the series of the backup.
+      const series = kind === "backup"
+        ? newestSeries(members)
+        : seriesOf(ownBackups(overview).at(-1)?.serverVersion ?? "");
+      node = this.#choose(members, series);
+      const name = backupName(new Date(at));
+      const params = { name, repository: overview.id, history: overview.history.number };
+      const job = await this.#options.submit(node, jobNames[kind], params);
+      this.#running = { node, kind, job, name, heardAt: this.#options.date() };
+      return { node, job };
+    } catch (error) {
+      if (!(error instanceof Busy)) this.#fail(kind, node, messageOf(error));
+      throw error;
+    } finally {
+      this.#starting = false;
+    }
+  }
+
+  #due(kind: RepositoryJobKind, overview: Overview, now: number): number | null {
+    const schedule = this.#options.schedules()[kind];
+    const own = ownBackups(overview);
+    const newest = own.at(-1);
+    const done = this.#done.get(kind) ?? 0;
+    if (kind === "drill") {
+      const last = overview.lastDrill?.endedAt ?? overview.backups[0]?.takenAt ?? now;
+      return newest === undefined ? null : dueRun(schedule, Math.max(last, done), now);
+    }
+    const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs &&
+      now - this.#gapClosedAt >= retryMsMax;
+    if (newest === undefined || newest.damaged || overview.keyReplaced || gap) return now;
+    const failedAt = overview.lastDrill?.ok === false ? overview.lastDrill.endedAt : 0;
+    if (Math.max(done, newest.takenAt) < failedAt && failedAt <= now) return now;
+    if (this.#seriesChanged(newest.serverVersion) && now - this.#seriesTriedAt >= retryMsMax) {
+      return now;
+    }
+    return dueRun(schedule, Math.max(done, ...own.map(({ name }) => timeOfName(name))), now);
+  }
+
+  /** True after an upgrade of any member, or a downgrade of all. */
+  #seriesChanged(backupVersion: string | undefined): boolean {
+    const { members } = this.#survey;
+    const series = newestSeries(members);
+    if (backupVersion === undefined || series === "") return false;
+    const order = compareSeries(series, seriesOf(backupVersion));
+    const mayRunIt = ({ seen }: DonorCandidate) =>
+      seen?.role !== "WITNESS" &&
+      (!seen?.alive || seriesOf(seen.version) === seriesOf(backupVersion));
+    return order > 0 || (order < 0 && !members.some(mayRunIt));
+  }
+
+  /** Takes over a job that the previous leader started. */
+  async #adopt(members: readonly DonorCandidate[]): Promise<void> {
+    await Promise.all(members.map(async ({ id: node, seen }) => {
+      const job = seen === null
+        ? undefined
+        : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
+      const kind = kinds.find((one) => jobNames[one] === job?.kind);
+      if (job === undefined || kind === undefined) return;
+      this.#running = { node, kind, job: job.number, name: null, heardAt: this.#options.date() };
+    }));
+  }
+
+  /** Each retry uses the next replica. The primary is used only if no replica is healthy. */
+  #choose(members: readonly DonorCandidate[], series: string): string {
+    const untried = members.filter(({ id, seen }) =>
+      !this.#failedNodes.has(id) && seen?.role !== "LEADER"
+    );
+    let choice = chooseDonor(ofSeries(untried, series), anyDonor);
+    if (choice.kind === "none") choice = chooseDonor(untried, anyDonor);
+    if (choice.kind === "none") {
+      this.#failedNodes.clear();
+      choice = chooseDonor(members, anyDonor);
+    }
+    if (choice.kind === "none") throw new Error(choice.problems.join("; "));
+    return choice.donor.id;
+  }
+
+  async #watch(): Promise<void> {
+    const running = this.#running;
+    if (running === null) return;
+    const jobs = await this.#options.jobsOf(running.node);
+    if (this.#running?.job !== running.job || this.#running.node !== running.node) return;
+    const now = this.#options.date();
+    const job = jobs?.find(({ number }) => number === running.job);
+    if (job?.state === "running") this.#running = { ...running, heardAt: now };
+    if (job?.state === "running" || (jobs === null && now - running.heardAt < unreachableMs)) {
+      return;
+    }
+    this.#running = null;
+    const { kind, node, name } = running;
+    // A job that an operator canceled is not retried until its next scheduled time.
+    if (job?.state === "done" || job?.state === "canceled") {
+      this.#done.set(kind, job.state === "canceled" ? now : name === null ? 0 : timeOfName(name));
+      const { members } = this.#survey;
+      const upgraded = ofSeries(members, newestSeries(members)).some(({ id }) => id === node);
+      if (kind === "backup" && (job.state === "canceled" || !upgraded)) this.#seriesTriedAt = now;
+    }
+    if (job?.state === "done") {
+      this.#failures.delete(kind);
+      if (kind === "backup" && this.#gapSince !== null) this.#gapClosedAt = now;
+    } else this.#fail(kind, node, job?.sentence ?? "its agent stopped answering");
+    this.#options.ended();
+  }
+
+  #fail(kind: RepositoryJobKind, node: string, message: string): void {
+    const count = (this.#failures.get(kind)?.count ?? 0) + 1;
+    this.#failures.set(kind, { at: this.#options.date(), node, message, count });
+    this.#failedNodes.add(node);
+  }
+}
+
+class Busy extends Error {}
+
+function compareSeries(a: string, b: string): number {
+  return a.localeCompare(b, "en", { numeric: true });
+}
+
+function ofSeries(members: readonly DonorCandidate[], series: string): readonly DonorCandidate[] {
+  return members.filter(({ seen }) => seriesOf(seen?.version ?? "") === series);
+}
+
+/** Among the members that would take a backup now; empty if there is none. */
+function newestSeries(members: readonly DonorCandidate[]): string {
+  const usable = members.filter((member) => chooseDonor([member], anyDonor).kind === "donor");
+  const replicas = usable.filter(({ seen }) => seen?.role !== "LEADER");
+  return (replicas.length > 0 ? replicas : usable).map(({ seen }) => seriesOf(seen?.version ?? ""))
+    .sort(compareSeries).at(-1) ?? "";
+}
+
+export function ownBackups({ backups, history }: Pick<Overview, "backups" | "history">) {
+  return backups.filter((backup) => backup.history === history.number);
+}
+
+/** The first scheduled time after the newest backup, if it has passed. */
+function nextDue(schedule: Schedule, overview: Overview, now: number): number | null {
+  const newest = ownBackups(overview).findLast(({ damaged }) => !damaged);
+  const due = newest === undefined
+    ? overview.history.createdAt
+    : nextRun(schedule, timeOfName(newest.name));
+  return due !== null && due <= now ? due : null;
+}

@@ -1,0 +1,193 @@
+import assert from "node:assert/strict";
+import type { DonorCandidate } from "../../../backup/donor.ts";
+import type { JobSummary } from "../../base/schemas/jobs.ts";
+import { timeOfName } from "../../../backup/local/directory.ts";
+import { Scheduler } from "./scheduler.ts";
+import type { Overview } from "../../base/schemas/backup.ts";
+
+/** Three members with their jobs, and a repository with yesterday's backup. "a" is the primary. */
+class Cluster {
+  now = Date.parse("2026-07-02T02:00:05Z");
+  readonly down = new Set<string>();
+  readonly jobs: { node: string; kind: string; name: string; state: JobSummary["state"] }[] = [];
+  names = ["2026-07-01T02-00-00Z"];
+  gap = "";
+  drills = "";
+  lastDrill: Overview["lastDrill"] = null;
+  readonly versions: Record<string, string> = { a: "8.0.40", b: "8.0.40", c: "8.0.40" };
+  backupVersion = "8.0.40";
+  scheduler = this.elect();
+
+  elect(): Scheduler {
+    const timeZone = "UTC";
+    return this.scheduler = new Scheduler({
+      date: () => this.now,
+      schedules: () => ({
+        backup: { cron: "0 2 * * *", timeZone },
+        drill: { cron: this.drills, timeZone },
+      }),
+      members: () => Promise.resolve(["a", "b", "c"].map((id) => this.#member(id))),
+      jobsOf: (node) => {
+        const all = this.jobs.map((job, index) => ({
+          ...job,
+          number: index + 1,
+          sentence: "no space",
+        }));
+        const own = all.filter((job) => job.node === node) as unknown as JobSummary[];
+        return Promise.resolve(this.down.has(node) ? null : own);
+      },
+      submit: (node, kind, { name }) =>
+        Promise.resolve(this.jobs.push({ node, kind, name, state: "running" })),
+      ended: () => {},
+    });
+  }
+
+  get overview(): Overview {
+    const backup = { history: 1, source: "b", bytes: 1, storedBytes: 1, damaged: false };
+    return {
+      id: "id",
+      history: { number: 1, reason: "first", createdAt: 0 },
+      backups: this.names.map((name) => ({
+        ...backup,
+        name,
+        serverVersion: this.backupVersion,
+        takenAt: timeOfName(name),
+      })),
+      gap: this.gap,
+      lastDrill: this.lastDrill,
+      ...{ ranges: [], missingObjects: [], covered: "", wanted: "", purged: "" },
+    };
+  }
+
+  async pass(seconds: number): Promise<readonly string[]> {
+    for (const end = this.now + 1_000 * seconds; this.now < end; this.now += 5_000) {
+      await this.scheduler.round(this.overview);
+    }
+    return this.jobs.map(({ node, name }) => `${node} ${name.slice(8)}`);
+  }
+
+  end(state: JobSummary["state"]): void {
+    const job = this.jobs.at(-1)!;
+    job.state = state;
+    if (state !== "done" || job.kind !== "repository-backup") return;
+    this.names.push(job.name);
+    this.backupVersion = this.versions[job.node]!;
+  }
+
+  #member(id: string): DonorCandidate {
+    const healthy = {
+      alive: true,
+      replicates: true,
+      secondsBehind: 0,
+      backup: "NONE",
+      version: this.versions[id]!,
+      executed: "",
+    };
+    const seen = {
+      ...healthy,
+      role: id === "a" ? "LEADER" : "FOLLOWER",
+      mysql: { host: id, port: 1 },
+    };
+    return { id, seen: this.down.has(id) ? null : seen };
+  }
+}
+
+Deno.test("a scheduled backup runs once, on a replica, even across a failover", async () => {
+  const cluster = new Cluster();
+  await cluster.pass(60);
+  cluster.elect();
+  await cluster.pass(60);
+  cluster.end("done");
+  await cluster.pass(60);
+  cluster.elect();
+  assert.deepEqual(await cluster.pass(600), ["b 02T02-00-00Z"]);
+});
+
+Deno.test("members that are down are skipped, and the primary is the last resort", async () => {
+  for (const [down, expected] of [[["b"], "c"], [["b", "c"], "a"]] as const) {
+    const cluster = new Cluster();
+    for (const id of down) cluster.down.add(id);
+    assert.deepEqual(await cluster.pass(60), [`${expected} 02T02-00-00Z`]);
+  }
+});
+
+Deno.test("a failed or lost backup is reported and retried on another replica", async () => {
+  const cluster = new Cluster();
+  await cluster.pass(5);
+  cluster.end("failed");
+  await cluster.pass(30);
+  assert.equal(cluster.scheduler.status(cluster.overview).lastBackupError, "b: no space");
+  cluster.down.add("c");
+  assert.deepEqual((await cluster.pass(120)).map((job) => job[0]), ["b", "c", "b"]);
+  cluster.end("done");
+  await cluster.pass(5);
+  assert.equal(cluster.scheduler.status(cluster.overview).lastBackupError, null);
+});
+
+Deno.test("a canceled backup waits for its next scheduled time", async () => {
+  const cluster = new Cluster();
+  await cluster.pass(5);
+  cluster.end("canceled");
+  assert.equal((await cluster.pass(3_600)).length, 1);
+  assert.equal((await cluster.pass(86_400)).at(-1)?.slice(2), "03T02-00-00Z");
+});
+
+Deno.test("an empty history and a lasting gap start a backup outside the schedule", async () => {
+  const empty = Object.assign(new Cluster(), { names: [] });
+  assert.deepEqual(await empty.pass(5), ["b 02T02-00-05Z"]);
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"], gap: "some" });
+  assert.deepEqual(await cluster.pass(25), []);
+  assert.equal((await cluster.pass(25)).length, 1);
+  cluster.end("done");
+  assert.equal((await cluster.pass(3_000)).length, 1);
+  assert.equal((await cluster.pass(1_000)).length, 2);
+});
+
+Deno.test("a drill that is due waits for the backup, and runs once", async () => {
+  const cluster = Object.assign(new Cluster(), { drills: "0 2 * * *" });
+  await cluster.pass(60);
+  await assert.rejects(
+    cluster.scheduler.start("drill", cluster.overview, cluster.now),
+    /already running on b/,
+  );
+  for (const _ of [1, 2]) {
+    cluster.end("done");
+    await cluster.pass(60);
+  }
+  assert.deepEqual(cluster.jobs.map(({ kind }) => kind), ["repository-backup", "restore-drill"]);
+});
+
+Deno.test("a rolling upgrade starts one backup, on an upgraded replica, and so does a downgrade", async () => {
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+  const nodesAfter = async (versions: Record<string, string>) => {
+    Object.assign(cluster.versions, versions);
+    return (await cluster.pass(120)).map((job) => job[0]).join("");
+  };
+  assert.equal(await nodesAfter({ b: "8.0.41" }), "");
+  assert.equal(await nodesAfter({ c: "8.4.3" }), "c");
+  cluster.end("done");
+  cluster.down.add("c");
+  assert.equal(await nodesAfter({}), "c");
+  cluster.down.clear();
+  assert.equal(await nodesAfter({ a: "8.4.3", b: "8.4.3" }), "c");
+  assert.equal(await nodesAfter({ a: "8.0.40", b: "8.0.40", c: "8.0.40" }), "cb");
+});
+
+Deno.test("an upgraded replica whose backups fail does not cause one backup after another", async () => {
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+  cluster.versions["c"] = "8.4.3";
+  for (const state of ["failed", "done"] as const) {
+    await cluster.pass(60);
+    cluster.end(state);
+  }
+  assert.deepEqual((await cluster.pass(3_000)).map((job) => job[0]), ["c", "b"]);
+});
+
+Deno.test("a failed drill starts one backup, even across a failover", async () => {
+  const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+  cluster.lastDrill = { endedAt: cluster.now, node: "b", ok: false, seconds: 1, message: "" };
+  assert.equal((await cluster.pass(60)).length, 1);
+  cluster.end("done");
+  cluster.elect();
+  assert.equal((await cluster.pass(7_200)).length, 1);
+});

@@ -1,0 +1,239 @@
+/**
+ * Point-in-time recovery in the agent: runs the leader's or the follower's part, and serves their status.
+ * Without a repository it does nothing.
+ */
+import type { ArchiveHold } from "../../../backup/archive/purge_hold.ts";
+import { formatVersion } from "../../../backup/repository/records.ts";
+import { describeLocation, type RepositorySettings } from "../../../backup/repository/settings.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { Periodic } from "../../../lib/periodic.ts";
+import { read, writeDurably } from "../../base/host/files.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import { Follower } from "./follower.ts";
+import { Leadership, leadershipKey } from "./leadership.ts";
+import { notConfigured, repositorySettings } from "../../base/config/repository_keys.ts";
+import { callMs, type ServiceOptions } from "./service_options.ts";
+import { backupWarnings } from "./warnings.ts";
+import type {
+  BackupStatus,
+  RepositoryJobKind,
+  RepositorySummary,
+  Started,
+} from "../../base/schemas/backup.ts";
+
+const soonMs = 500;
+const startMs = 15_000;
+
+export class BackupService implements AsyncDisposable {
+  readonly #options: ServiceOptions;
+  readonly #abort = new AbortController();
+  readonly #rounds: Periodic;
+  readonly #duties: Periodic;
+  readonly #follower: Follower;
+  #leadership: Leadership | null = null;
+  #summary = { at: -Infinity, value: null as RepositorySummary | null };
+  #seenLocation: string | null = null;
+
+  constructor(options: ServiceOptions) {
+    this.#options = options;
+    const { clock, config, log } = options;
+    const intervalMs = () => config.repository.archiveIntervalMs;
+    const onError = (error: unknown) => {
+      if (!this.#abort.signal.aborted) {
+        log.write("warning", `Backup repository: ${messageOf(error)}`, {});
+      }
+    };
+    this.#rounds = new Periodic({ clock, intervalMs, onError, run: () => this.#round() });
+    this.#duties = new Periodic({ clock, intervalMs, onError, run: () => this.#duty() });
+    const onFilled = () => this.#duties.runNow();
+    this.#follower = new Follower({ ...options, signal: this.#abort.signal, onFilled });
+  }
+
+  start(): void {
+    this.#rounds.start(0);
+    this.#duties.start();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#rounds.stop();
+    this.#duties.stop();
+    this.#abort.abort(new Error("The agent is stopping"));
+    await this.#leadership?.archive[Symbol.asyncDispose]();
+  }
+
+  /** Answers from memory. */
+  status(): BackupStatus {
+    const settings = repositorySettings(this.#options.config);
+    if (settings === null) return { repository: null, committed: null, accessError: null };
+    const location = describeLocation(settings.location);
+    const position = this.#options.position();
+    const leadership = this.#leadership;
+    if (position === null || leadership === null) {
+      return {
+        repository: this.#follower.status(location),
+        committed: null,
+        accessError: this.#follower.accessError,
+      };
+    }
+    const { archive, scheduler } = leadership;
+    const lagSeconds = archive.lagSeconds(position);
+    const repository = {
+      location,
+      lagSeconds,
+      error: archive.error ?? archive.logError,
+      maintenance: archive.maintenance,
+      ...scheduler.status(archive.overview),
+    };
+    return { repository, committed: position.committed, accessError: leadership.accessError };
+  }
+
+  /** For the node's status; null without a repository. It is cached, because every health check asks for it. */
+  summary(): RepositorySummary | null {
+    const now = this.#options.clock.now();
+    if (now - this.#summary.at >= soonMs) this.#summary = { at: now, value: this.#summarize() };
+    return this.#summary.value;
+  }
+
+  #summarize(): RepositorySummary | null {
+    const { repository } = this.status();
+    if (repository === null) return null;
+    const { overview, lagSeconds } = repository;
+    const drill = overview?.lastDrill ?? null;
+    return {
+      at: Date.now(),
+      lagSeconds,
+      lastBackupAt: overview?.backups.findLast(({ damaged }) => !damaged)?.takenAt ?? null,
+      lastDrill: drill === null
+        ? null
+        : { endedAt: drill.endedAt, ok: drill.ok, seconds: drill.seconds },
+    };
+  }
+
+  /** Null without a repository. */
+  purgeHold(): ArchiveHold | null {
+    const { repository } = this.status();
+    const bytesMax = this.#options.config.repository.holdMegabytes * 2 ** 20;
+    return repository === null ? null : { covered: repository.overview?.covered ?? null, bytesMax };
+  }
+
+  /** The leader's status now; null if there is no leader or it does not answer. */
+  async leaderStatus(): Promise<BackupStatus | null> {
+    const { leader, peers, config } = this.#options;
+    if (leader() === config.server.id) return this.status();
+    if (leader() === "") return null;
+    const answer = await callPeer(peers, leader(), {
+      method: "backup.status",
+      params: {},
+      deadlineMs: callMs,
+    });
+    return "ok" in answer ? answer.ok : null;
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "backup.status": () => ({ ...this.status(), format: formatVersion }),
+      "backup.start": ({ kind }) => refusing(() => this.#startJob(kind)),
+    });
+  }
+
+  async #startJob(kind: RepositoryJobKind): Promise<Started> {
+    const { config, leader, peers } = this.#options;
+    if (repositorySettings(config) === null) throw new Error(notConfigured);
+    if (leader() !== "" && leader() !== config.server.id) {
+      const answer = await callPeer(peers, leader(), {
+        method: "backup.start",
+        params: { kind },
+        deadlineMs: startMs,
+      });
+      if ("ok" in answer) return answer.ok;
+      throw new Error(answer.failed.because);
+    }
+    const { archive, scheduler } = this.#leadership ?? {};
+    if (archive?.error) throw new Error(archive.error);
+    if (!archive?.overview || scheduler === undefined) {
+      throw new Error("No primary has opened the repository yet: check xenon cluster status");
+    }
+    return await scheduler.start(kind, archive.overview, Date.now());
+  }
+
+  async #round(): Promise<number | void> {
+    const { config, position, clock } = this.#options;
+    const settings = repositorySettings(config);
+    const own = settings === null ? null : position();
+    const key = leadershipKey(own, settings);
+    if (this.#leadership !== null && this.#leadership.key !== key) this.#resign();
+    if (settings === null) {
+      this.#follower.forget();
+      return this.#report();
+    }
+    const startedAt = clock.now();
+    let soon = false;
+    if (own === null) await this.#copyStatus(settings);
+    else soon = await (this.#leadership ??= this.#lead(key, settings)).archive.round(own);
+    this.#report();
+    const { overview, location } = this.status().repository ?? {};
+    if (overview && location !== undefined) await this.#remember(location);
+    if (soon) return 0;
+    // After a failover, the new leader should not wait for a whole interval.
+    if (own === null) return this.#follower.ageMs < soonMs ? undefined : soonMs;
+    return Math.max(0, config.repository.archiveIntervalMs - (clock.now() - startedAt));
+  }
+
+  /** Runs outside the archiving rounds, because it waits for other members and for long uploads. */
+  async #duty(): Promise<void> {
+    const settings = repositorySettings(this.#options.config);
+    if (settings === null || this.#options.config.raft.witness) return;
+    if (this.#leadership === null) return await this.#follower.runDuties(settings);
+    // The round that is running may be stuck on the repository.
+    if (leadershipKey(this.#options.position(), settings) !== this.#leadership.key) {
+      return this.#resign();
+    }
+    this.#report();
+    await this.#leadership.runDuties();
+  }
+
+  #lead(key: string, settings: RepositorySettings): Leadership {
+    const location = describeLocation(settings.location);
+    return new Leadership(this.#options, {
+      key,
+      settings,
+      inherited: this.#follower.status(location),
+      mayCreate: async () => await this.#seen() !== location,
+      onJobEnded: () => this.#rounds.runNow(),
+    });
+  }
+
+  async #copyStatus({ location }: RepositorySettings): Promise<void> {
+    const status = await this.leaderStatus();
+    if (status !== null) this.#follower.copy(status, describeLocation(location));
+  }
+
+  #resign(): void {
+    void this.#leadership?.archive[Symbol.asyncDispose]();
+    this.#leadership = null;
+    this.#follower.forget();
+  }
+
+  /** A repository that has disappeared, such as an unmounted one, must not be silently created again. */
+  async #seen(): Promise<string> {
+    return this.#seenLocation = (await read("repository", this.#seenPath()) ?? "").trim();
+  }
+
+  async #remember(location: string): Promise<void> {
+    if ((this.#seenLocation ?? await this.#seen()) === location) return;
+    await writeDurably("repository", this.#seenPath(), `${location}\n`);
+    this.#seenLocation = location;
+  }
+
+  #seenPath(): string {
+    return `${this.#options.config.raft.stateDirectory}/repository-location`;
+  }
+
+  #report(): void {
+    const { config: { repository: { archiveIntervalMs } }, report } = this.#options;
+    this.#summary.at = -Infinity;
+    report(backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs }));
+  }
+}

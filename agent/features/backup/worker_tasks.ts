@@ -1,0 +1,149 @@
+/** The tasks of the backup worker, a child process that keeps compression and repository I/O out of the agent. */
+import { Archiver, type ArchiveRound, type LocalLog } from "../../../backup/archive/archiver.ts";
+import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { runDrill } from "../../../backup/recovery/drill.ts";
+import type { RestoreHost } from "../../../backup/recovery/run_restore.ts";
+import { freeBackupName, uploadBackup } from "../../../backup/repository/backups.ts";
+import { maintain, type MaintenanceOptions } from "../../../backup/archive/maintenance.ts";
+import {
+  type Drill,
+  historySchema,
+  keys,
+  leaseSchema,
+} from "../../../backup/repository/records.ts";
+import { Repository } from "../../../backup/repository/repository.ts";
+import type { RepositorySettings } from "../../../backup/repository/settings.ts";
+import type { ServerSettings } from "../../../backup/server_settings.ts";
+import { formatLine } from "../../../mysql/gtid.ts";
+import type { ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
+import { isolateScratch } from "../jobs/scratch_keyring.ts";
+import { overviewOf } from "./overview.ts";
+import type { JobParams } from "../../base/schemas/backup.ts";
+
+export type WorkerEvent =
+  | { readonly report: string }
+  | { readonly step: string; readonly bytesDone: number; readonly bytesTotal: number | null };
+
+interface DrillTask extends JobParams {
+  readonly node: string;
+  readonly directory: string;
+  readonly mysqld: string;
+  readonly variables: Readonly<Record<string, string>>;
+  readonly checksums: ServerChecksums | null;
+}
+
+export const temporaryServerMemoryBytes = 256 * 2 ** 20;
+
+export function restoreHost(mysqld: string, variables: RestoreHost["variables"]): RestoreHost {
+  return { mysqld, variables, isolate: (request) => isolateScratch(variables, request) };
+}
+
+/** Parameters and results travel as JSON. */
+export class WorkerTasks {
+  readonly #settings: RepositorySettings;
+  readonly #signal: AbortSignal;
+  readonly #emit: (event: WorkerEvent) => void;
+  #archiver: { readonly repository: Repository; readonly archiver: Archiver } | null = null;
+
+  constructor(
+    settings: RepositorySettings,
+    signal: AbortSignal,
+    emit: (event: WorkerEvent) => void,
+  ) {
+    this.#settings = settings;
+    this.#signal = signal;
+    this.#emit = emit;
+  }
+
+  /** `create` allows initialising an empty location. */
+  async archive(round: ArchiveRound & { readonly create: boolean }) {
+    if (this.#archiver === null || await this.#archiver.repository.keyFile?.hasChanged()) {
+      const repository = await Repository.open(this.#settings, {
+        create: round.create,
+        signal: this.#signal,
+      });
+      this.#archiver = { repository, archiver: new Archiver(repository) };
+    }
+    const { repository: { id }, archiver } = this.#archiver;
+    const result = await archiver.round(round).catch((error) => {
+      // The repository may have been replaced or unmounted, so the next round opens it again.
+      this.#archiver = null;
+      throw error;
+    });
+    return result === null ? null : {
+      ...overviewOf(id, result, round.damage),
+      behind: result.behind,
+      logError: result.logError,
+    };
+  }
+
+  async fill(
+    task: Omit<JobParams, "name"> & {
+      readonly wanted: string;
+      readonly preceding: string;
+      readonly log: LocalLog;
+    },
+  ): Promise<string> {
+    return formatLine(await new Archiver(await this.#open(task.repository)).fill(task, task.log));
+  }
+
+  async maintain(task: Omit<MaintenanceOptions, "now"> & { readonly repository: string }) {
+    const repository = await this.#open(task.repository);
+    const result = await maintain(repository, { ...task, now: Date.now() });
+    // The archiver reports a repository that refuses writes.
+    return {
+      ...result,
+      conditionalWrites: await repository.hasConditionalWrites().catch(() => undefined),
+    };
+  }
+
+  /** Proves that this host reaches the repository and has the primary's key. True if the named backup exists. */
+  async probe(task: Omit<JobParams, "name"> & { readonly name?: string }): Promise<boolean> {
+    const repository = await this.#open(task.repository);
+    const { cluster } = await repository.require(historySchema, keys.history(task.history));
+    const lease = await repository.read(leaseSchema, keys.lease(cluster));
+    repository.assertKeysFor([{ recipients: lease?.recipients ?? repository.firstRecipients }]);
+    return task.name !== undefined &&
+      await freeBackupName(repository, task.name, task.history) === null;
+  }
+
+  /** Returns the stored bytes, or null if another member has stored this backup. */
+  async upload(
+    task: JobParams & { readonly path: string; readonly server?: ServerSettings },
+  ): Promise<number | null> {
+    let bytesDone = 0;
+    const record = await uploadBackup(await this.#open(task.repository, true), {
+      ...task,
+      onPart: (bytes) =>
+        this.#emit({ step: "upload", bytesDone: bytesDone += bytes, bytesTotal: null }),
+    });
+    return record?.parts.reduce((sum, { bytes }) => sum + bytes, 0) ?? null;
+  }
+
+  async drill(task: DrillTask): Promise<Drill> {
+    return await runDrill({
+      ...task,
+      repository: await this.#open(task.repository, true),
+      host: restoreHost(task.mysqld, new Map(Object.entries(task.variables))),
+      memoryBytes: temporaryServerMemoryBytes,
+      signal: this.#signal,
+      reporter: {
+        report: (report) => this.#emit({ report }),
+        progress: (step, bytesDone, bytesTotal) => this.#emit({ step, bytesDone, bytesTotal }),
+      },
+    });
+  }
+
+  async removeDrill({ directory }: { readonly directory: string }): Promise<boolean> {
+    return await removeRestore(directory);
+  }
+
+  async #open(id: string, patient = false): Promise<Repository> {
+    const repository = await Repository.open(this.#settings, { patient, signal: this.#signal });
+    if (repository.id === id) return repository;
+    throw new Error(
+      `${repository.location} is a different repository here than on the primary: ` +
+        "give all members the same [repository] url, and mount a directory on all of them",
+    );
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * The health warnings of one node: findings that would keep it from acknowledging commits or being
+ * promoted if the primary failed now. Such a node still votes, and is elected if there is no better
+ * one, but does not count for failure tolerance.
+ */
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { isApplierHeld, isReceiverHeld } from "../../../mysql/replication/operator_holds.ts";
+import type { State } from "../../../raft/state.ts";
+import type { Config } from "../../../raft/types.ts";
+import type { Clock, Log, Server } from "../../base/ports.ts";
+import { leaderOf } from "../status/snapshot.ts";
+import { checkData } from "./data.ts";
+import { describe, type Finding, lastChoices } from "../../base/schemas/checks.ts";
+import { diskFull } from "./remedies.ts";
+import { ReplicationChecks } from "./replication.ts";
+import { checkServer } from "./server.ts";
+
+export interface HealthOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly server: Pick<Server, "scarceDataDirectory">;
+  readonly state: () => State;
+}
+
+/** A replica may briefly lack transactions that were just purged, while they are in transit. */
+const inTransitMs = 3_000;
+const diskEveryMs = 10_000;
+/** A warning that returns within this time is not logged again. */
+const relogMs = 600_000;
+const loggedMax = 64;
+
+export class Health {
+  readonly #options: HealthOptions;
+  #replication = new ReplicationChecks();
+  #lackingSince: number | null = null;
+  #diskAt = -Infinity;
+  readonly #bySource = new Map<string, readonly Finding[]>();
+  /** When each message was last true, oldest first. */
+  readonly #logged = new Map<string, number>();
+
+  constructor(options: HealthOptions) {
+    this.#options = options;
+  }
+
+  /** Each message includes its fix. MySQL's own error replaces a comparison with the same result. */
+  get troubles(): readonly Finding[] {
+    const own = new Set(this.#bySource.get("server")?.map(({ name }) => name));
+    return [...this.#bySource].flatMap(([source, findings]) =>
+      source === "members" ? findings.filter(({ name }) => !own.has(name)) : findings
+    );
+  }
+
+  /** The name that heartbeat replies carry: the first that counts, otherwise one of `lastChoices`. */
+  get heartbeatWarning(): string | null {
+    const now = this.#options.clock.now();
+    const { troubles } = this;
+    const first = troubles.find(({ countsAt = 0 }) => now >= countsAt) ??
+      troubles.find(({ name }) => lastChoices.has(name));
+    return first?.name ?? null;
+  }
+
+  /** Why a switchover to this node must wait for other servers to be upgraded, if it must. */
+  get upgradeBlocker(): string | null {
+    return this.troubles.find(({ name }) => name === "newer_than_others")?.sentence ?? null;
+  }
+
+  /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
+  evaluate(facts: ServerFacts | null): void {
+    if (facts === null) {
+      this.#replication = new ReplicationChecks();
+      this.found("data", []);
+      return this.found("server", []);
+    }
+    const { config, clock } = this.#options;
+    const [state, now] = [this.#options.state(), clock.now()];
+    const replicates = state.role === "follower" && state.leader !== null &&
+      state.following !== null && !isHeld(facts);
+    this.found("server", [
+      ...this.#replication.threads(facts, now, replicates ? leaderOf(config, state) : null),
+      ...checkServer(facts, state.following?.acknowledge ?? false),
+      ...this.#replication.history(facts, now),
+    ]);
+    const data = [...checkData(config, state, facts.purged)];
+    this.#lackingSince = data.length === 0 ? null : this.#lackingSince ?? now;
+    const recent = state.role === "leader" && now - (this.#lackingSince ?? now) < inTransitMs;
+    this.found("data", recent ? [] : data);
+    if (now - this.#diskAt >= diskEveryMs) void this.#checkDisk(now);
+  }
+
+  async #checkDisk(now: number): Promise<void> {
+    this.#diskAt = now;
+    // A disk that fails shows in MySQL's own responses.
+    const full = await this.#options.server.scarceDataDirectory().catch(() => null);
+    this.found("disk", full === null ? [] : [{ name: "disk_nearly_full", ...diskFull(full) }]);
+  }
+
+  /** Replaces the earlier findings of this source, and logs the new ones. */
+  found(source: string, findings: readonly Finding[]): void {
+    const warnings = findings.map((one) => ({ ...one, sentence: describe(one), fix: null }));
+    this.#bySource.set(source, warnings);
+    const { clock, log } = this.#options;
+    for (const { name, sentence, countsAt } of warnings) {
+      const last = this.#logged.get(sentence) ?? -Infinity;
+      this.#logged.delete(sentence);
+      this.#logged.set(sentence, clock.now());
+      if (clock.now() - last < relogMs) continue;
+      const prefix = countsAt === Infinity ? "Health warning" : "The next failover is at risk";
+      log.write("warning", `${prefix}: ${sentence}`, { trouble: name });
+      const [oldest = ""] = this.#logged.keys();
+      if (this.#logged.size > loggedMax) this.#logged.delete(oldest);
+    }
+  }
+}
+
+/** A receiver that is stopped because of an operator's hold is not a fault; status shows the hold. */
+function isHeld(facts: ServerFacts): boolean {
+  const { receiver = "stopped", receiverErrorNumber = 0 } = facts.replication ?? {};
+  return isReceiverHeld(facts) ||
+    isApplierHeld(facts) && receiver === "stopped" && receiverErrorNumber === 0;
+}

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import type { State } from "../../../raft/state.ts";
+import type { Config } from "../../../raft/types.ts";
+import { FakeClock } from "../../../tests/fakes/clock.ts";
+import type { Log } from "../../base/ports.ts";
+import { Health } from "./health.ts";
+
+function healthOf(clock: FakeClock, log: Log = { write: () => {} }): Health {
+  const server = { scarceDataDirectory: () => Promise.resolve(null) };
+  return new Health({ config: {} as Config, server, clock, log, state: () => ({}) as State });
+}
+
+Deno.test("a warning is logged once, and again when it comes back much later", async () => {
+  const clock = new FakeClock();
+  const lines: string[] = [];
+  const log = {
+    write: (level: string, sentence: string) => void lines.push(`${level} ${sentence}`),
+  };
+  const health = healthOf(clock, log);
+  const trouble = { name: "receiver_stopped", sentence: "stopped", fix: "start it" } as const;
+  for (const present of [true, true, false, true]) {
+    health.found("server", present ? [trouble] : []);
+    assert.equal(health.heartbeatWarning, present ? "receiver_stopped" : null);
+  }
+  assert.deepEqual(lines, ["warning The next failover is at risk: stopped: start it"]);
+  health.found("server", []);
+  await clock.advance(700_000);
+  health.found("server", [trouble]);
+  assert.equal(lines.length, 2);
+});
+
+Deno.test("a rolling change is reported at once, and counts only later", async () => {
+  const clock = new FakeClock();
+  const health = healthOf(clock);
+  const countsAt = clock.now() + 1_000;
+  health.found("members", [{ name: "settings_differ", sentence: "[vip] differs", countsAt }]);
+  assert.equal(health.troubles.length, 1);
+  assert.equal(health.heartbeatWarning, null);
+  await clock.advance(1_000);
+  assert.equal(health.heartbeatWarning, "settings_differ");
+});
+
+Deno.test("MySQL's own error replaces the same finding from a comparison", () => {
+  const health = healthOf(new FakeClock());
+  const own = { name: "server_id_twice", sentence: "13117" } as const;
+  health.found("members", [{ name: "server_id_twice", sentence: "a and b" }]);
+  assert.deepEqual(health.troubles.map(({ sentence }) => sentence), ["a and b"]);
+  health.found("server", [own]);
+  assert.deepEqual(health.troubles.map(({ sentence }) => sentence), [own.sentence]);
+});

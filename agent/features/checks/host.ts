@@ -1,0 +1,257 @@
+/** The checks of one host and its MySQL, which `xenon doctor` runs. Pure. */
+import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
+import { describeTable, toInnodb } from "../../../mysql/facts/engines.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import { settingMismatches } from "../../../mysql/eligibility.ts";
+import { workDirectoryOf } from "../../base/config/repository_keys.ts";
+import { formatEndpoint, isIpv6 } from "../../base/config/endpoint.ts";
+import { isOn, networkOf, sameAddress } from "../vip/vip_commands.ts";
+import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
+import { type CheckName, type Finding, passed, type Result } from "../../base/schemas/checks.ts";
+import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
+import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
+import { checkStopHook } from "./stop_hook.ts";
+import { checkTiming } from "./timing.ts";
+import { checkVariables } from "./variables.ts";
+import { nearestName } from "../../base/config/config_names.ts";
+
+/** A check returns null if it does not apply. */
+type Checks<Facts> = Partial<
+  Record<CheckName, (facts: Facts) => Result | readonly Result[] | null>
+>;
+type LoggedIn = HostFacts & Extract<HostFacts["login"], { kind: "in" }>;
+
+/** Returns passed checks too. */
+export function checkHost(host: HostFacts): readonly Finding[] {
+  const { login } = host;
+  const ofServer = login?.kind === "in" ? run(serverChecks, { ...host, ...login }) : [];
+  return [...ofServer, ...run(hostChecks, host)];
+}
+
+function run<Facts>(table: Checks<Facts>, facts: Facts): readonly Finding[] {
+  return Object.entries(table).flatMap(([name, check]) =>
+    [check(facts) ?? []].flat().map((result) => ({ ...result, name: name as CheckName }))
+  );
+}
+
+/** These need a login. */
+const serverChecks: Checks<LoggedIn> = {
+  setting: ({ server, options }) => checkVariables(server, options),
+  option_invalid: ({ server, options: { file, errors = [] } }) =>
+    errors.map(({ kind, option }) => {
+      const about = option.replaceAll("-", "_");
+      const nearest = kind === "unknown" && nearestName(about, [...server.variables.keys()]);
+      const problem = kind === "unknown" ? "is unknown" : "has an invalid value";
+      return {
+        sentence: `the option ${about} ${problem}, so MySQL would not start again`,
+        fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${file} or an included file`,
+        about,
+      };
+    }),
+  // A failover has about one second.
+  login_slow: ({ greetingMs }) =>
+    greetingMs > 500 ? slowLogin(greetingMs) : passed("new logins are fast"),
+  server_unfit: ({ server }) =>
+    settingMismatches(server.facts).flatMap(({ line, ...result }) => line === null ? [result] : []),
+  replica_skips_changes: ({ server }) => checkSkipSettings(server.facts),
+  privilege_missing: ({ server }) =>
+    checkFencePrivilege(server.facts) ?? passed("the agent's account has all privileges"),
+  server_unreachable({ config, reachable, server: { door } }) {
+    const port = wrongPort(door, config.mysql.port);
+    if (port !== null || reachable === null) return port;
+    const address = formatEndpoint(config.mysql.advertised);
+    if (reachable) return passed(`MySQL accepts connections at ${address}`);
+    const sentence = `MySQL accepts no connections at ${address}, which other nodes use`;
+    if (config.mysql.advertise !== null) {
+      // Some NAT devices do not forward connections from the inside.
+      const fix = "check mysql.advertise and the port forward from another host";
+      return { sentence, fix, severity: "warning" };
+    }
+    return { sentence, fix: `${remedies.network()} (now ${door.bindAddress})` };
+  },
+  semi_sync_missing: ({ semiSync }) =>
+    semiSync ? passed("the semi-sync plugins are available") : {
+      sentence: "the semi-sync plugins are not in plugin_dir, so commits cannot wait for a replica",
+      fix: "install the complete MySQL package",
+    },
+  copy_tool: checkCopyTool,
+  rewind({ rewind }) {
+    if (rewind === null) return null;
+    if (rewind.kind === "ready") return passed(`a rewind could run on ${rewind.binaryLog}`);
+    const impact = "after a crash as the primary this server may need a rebuild, because a " +
+      "rewind could not run";
+    if (rewind.kind === "elsewhere") {
+      const { used, configured } = rewind;
+      return {
+        sentence: `${impact}: MySQL writes ${used}, but its option files give ${configured}`,
+        fix: `set log_bin = ${used} in the option file, or correct [mysql] defaults-file`,
+      };
+    }
+    const sentence = `${impact}: ${rewind.because}`;
+    if (rewind.kind === "unsupported") return { sentence, severity: "note" };
+    const fix = "run xenon as root or as the owner of MySQL's files";
+    return rewind.kind === "inaccessible" ? { sentence, fix } : { sentence };
+  },
+  keyless_tables({ server }) {
+    const about = server.keylessTables.join(", ");
+    if (about === "") return passed("all tables have a key");
+    const sentence = "tables without a key cause replication lag, because replicas scan them " +
+      `for each changed row: ${about}`;
+    return { sentence, fix: "add a primary key to each", about };
+  },
+  unsafe_engines({ server: { otherEngines: tables } }) {
+    const about = tables.map(describeTable).join(", ");
+    if (about === "") return null;
+    const sentence = "tables outside InnoDB can differ between servers after a crash or a " +
+      `failover, and rebuilds and backups by clone refuse or may omit them: ${about}`;
+    return { sentence, fix: `on the primary: ${tables.map(toInnodb).join("; ")}`, about };
+  },
+};
+
+const hostChecks: Checks<HostFacts> = {
+  // This comes first, because a full disk may be why MySQL is down.
+  disk_nearly_full({ login, fullDirectory: scarceDirectory }) {
+    if (login === null) return null;
+    return scarceDirectory === null
+      ? passed("MySQL's disks have free space")
+      : diskFull(scarceDirectory);
+  },
+  agent_login_failed: ({ login }) =>
+    login?.kind === "refused"
+      ? { sentence: `the agent cannot log in to MySQL: ${login.because}`, fix: login.remedy }
+      : null,
+  server_silent({ login, service }) {
+    if (login?.kind !== "silent") return null;
+    const start = service === null ? "start it" : `systemctl start ${service}`;
+    const fix = `${start}, or correct [mysql] socket and port`;
+    return { sentence: `MySQL does not respond: ${login.because}`, fix };
+  },
+  agent_port({ port, config: { rpc: { bindHost, bindPort }, server } }) {
+    const endpoint = { host: bindHost, port: bindPort ?? server.endpoint.port };
+    const about = formatEndpoint(endpoint);
+    if (port === null) return passed(`the agent can listen at ${about}`);
+    if (port === "foreign") {
+      const fix = 'set server.endpoint to an address of this host: "ip address" lists them; ' +
+        "behind NAT, set rpc.bind instead";
+      return { sentence: `${bindHost} is not an address of this host`, fix, about };
+    }
+    const fix = `find it with "ss -ltnp sport = :${endpoint.port}" and stop it, or choose ` +
+      `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
+    return { sentence: `another program listens at ${about}`, fix, about };
+  },
+  folder_closed({ unwritableDirectories: closedDirectories, blockingProfile, config }) {
+    if (closedDirectories.length === 0 && blockingProfile !== null) {
+      return blockedByAppArmor(workDirectoryOf(config), blockingProfile);
+    }
+    if (closedDirectories.length === 0) return passed("the agent can write its state and its log");
+    return closedDirectories.map(({ key, path }) => ({
+      sentence: `the directory ${path} (${key}) is not writable`,
+      fix: `make it writable for the agent, or change ${key}`,
+      about: key,
+    }));
+  },
+  clock_free({ clockSynchronized: clockKept }) {
+    if (clockKept === null) return null;
+    const sentence = "the clock is not synchronized, so logs of different nodes are hard to " +
+      "compare; elections do not depend on it";
+    return clockKept ? passed("the clock is synchronized") : { sentence, fix: remedies.timeSync };
+  },
+  timing: ({ config }) => checkTiming(config),
+  virtual_address(host) {
+    const { vip, raft } = host.config;
+    if (vip === null || raft.witness) return null;
+    const problems = [...virtualIpProblems(host, vip)];
+    if (problems.length > 0) return problems.map((one) => ({ ...one, about: vip.address }));
+    if (host.refusesClients) return passed(`${vip.address} fits ${vip.interface}`, vip.address);
+    const sentence = `clients that connect while ${vip.address} moves wait for a second or longer`;
+    const fix = "install the package nftables";
+    return { severity: "warning", sentence, fix, about: vip.address };
+  },
+  unit_order({ unit, service }) {
+    if (unit === null || service === null) return null;
+    const about = `${service.replace(/\.service$/, "")}.service`;
+    if (unit.after.includes(about)) return passed(`the agent stops before ${about}`, about);
+    const sentence = `at shutdown, ${about} may stop before the agent has switched over`;
+    return { sentence, fix: `add After=${about} to [Unit] (systemctl edit xenon)`, about };
+  },
+  unit_starts({ ownStart, service }) {
+    if (ownStart === null) return service ? passed("only the agent starts MySQL", service) : null;
+    return { sentence: ownStart.because, fix: ownStart.remedy, about: service ?? "" };
+  },
+  unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
+};
+
+function blockedByAppArmor(path: string, profile: string): Result {
+  return {
+    severity: "warning",
+    about: "repository.work-dir",
+    sentence:
+      `AppArmor does not let mysqld use ${path} (repository.work-dir), so backups and restores fail`,
+    fix: `add "${path}/ r," and "${path}/** rwk," to /etc/apparmor.d/local/${profile}, ` +
+      `and run: apparmor_parser -r /etc/apparmor.d/${profile}`,
+  };
+}
+
+/** Whether rebuilds and backups of this server use XtraBackup. */
+export function needsXtrabackup(host: HostFacts): boolean {
+  if (host.rebuildTools === null || host.login?.kind !== "in") return false;
+  // An operator who sets an ssh key wants XtraBackup.
+  return !canClone(host, host.login.server) || host.config.backup.sshKey !== null;
+}
+
+function canClone({ rebuildTools: copies }: HostFacts, { facts }: ServerSettingFacts): boolean {
+  return has(facts.version, "the plugin clone") && copies?.clone === true;
+}
+
+function checkCopyTool(host: LoggedIn): Result | null {
+  const { rebuildTools: copies, server, config: { backup: { xtrabackupDirectory } } } = host;
+  if (copies === null) return null;
+  if (!needsXtrabackup(host)) return passed("rebuilds and backups use the clone plugin");
+  const { xtrabackup, ssh, xbstream } = copies;
+  const incompatible = xtrabackup === null
+    ? null
+    : toolVersionProblem(xtrabackup, server.facts.version);
+  if (incompatible !== null) return { sentence: incompatible, about: "xtrabackup" };
+  const about = [
+    ...xtrabackup === null ? [`${xtrabackupDirectory}/xtrabackup`] : [],
+    ...xbstream ? [] : [`${xtrabackupDirectory}/xbstream`],
+    ...ssh ? [] : ["ssh"],
+  ].join(", ");
+  if (about === "") return passed(`rebuilds and backups can use xtrabackup ${xtrabackup}`);
+  const need = canClone(host, server) ? "[backup] ssh-key is set" : "MySQL has no clone plugin";
+  const fix = "install Percona XtraBackup for this MySQL series and openssh-client, or correct " +
+    "[backup] xtrabackup-bindir";
+  return { sentence: `XtraBackup is needed because ${need}; missing: ${about}`, fix, about };
+}
+
+function* virtualIpProblems(
+  { addresses, addressPrograms, unit }: HostFacts,
+  vip: NonNullable<HostFacts["config"]["vip"]>,
+): Iterable<Result> {
+  const own = addresses.filter((one) =>
+    isOn(one, vip.interface) && !sameAddress(one.address, vip.address)
+  );
+  const inSubnet = own.some(({ address, prefix }) =>
+    networkOf(vip.address, prefix) === networkOf(address, prefix)
+  );
+  if (own.length === 0) {
+    const names = [...new Set(addresses.map((one) => one.interface))].join(", ");
+    const sentence = `the interface ${vip.interface} has no address, or does not exist`;
+    yield { sentence, fix: `set vip.interface to one of: ${names}` };
+  } else if (!inSubnet && !isIpv6(vip.address)) {
+    const subnets = own.map(({ address, prefix }) => `${address}/${prefix}`).join(", ");
+    const sentence = `${vip.address} is outside the subnets of ${vip.interface} (${subnets}), ` +
+      "so clients may not reach it";
+    const fix = "choose an address in one of those subnets, or add a route for this one";
+    yield { severity: "warning", sentence, fix };
+  }
+  for (const fix of addressPrograms) {
+    yield { sentence: "a program for the virtual IP is missing", fix };
+  }
+  if (unit === null || ["", "root"].includes(unit.user)) return;
+  if (["cap_net_admin", "cap_net_raw"].every((name) => unit.capabilities.includes(name))) return;
+  yield {
+    sentence: `the unit runs the agent as ${unit.user}, who may not change addresses`,
+    fix: "add AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW to [Service] (systemctl edit xenon)",
+  };
+}

@@ -1,0 +1,171 @@
+import assert from "node:assert/strict";
+import {
+  configOf,
+  hostWith,
+  loginWith,
+  placeWith,
+  serverWith,
+} from "../../../tests/fakes/host_facts.ts";
+import { checkHost } from "./host.ts";
+import type { HostFacts } from "./host_facts.ts";
+import { toJson } from "../../base/schemas/checks.ts";
+
+/** The failed checks, as "severity name". */
+function failures(changes: Partial<HostFacts>): readonly string[] {
+  return checkHost(hostWith(changes)).map(toJson).filter(({ severity }) => severity !== "good")
+    .map(({ severity, name }) => `${severity} ${name}`);
+}
+
+/** The fix of the only failed check. */
+function fixOf(changes: Partial<HostFacts>): string {
+  const [first, ...more] = checkHost(hostWith(changes)).map(toJson).filter(({ severity }) =>
+    severity !== "good"
+  );
+  assert.equal(more.length, 0);
+  return first?.fix ?? "";
+}
+
+const vip = '[vip]\nlease = 2000\naddress = "10.0.0.100"\ninterface = "eth0"';
+
+Deno.test("checkHost() passes a healthy host, and lists the passed checks", () => {
+  assert.deepEqual(failures({}), []);
+  assert.deepEqual(failures({ config: configOf(vip) }), []);
+  assert.ok(checkHost(hostWith()).length > 20);
+});
+
+const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegExp]>> = {
+  "no server": [
+    { login: { kind: "silent", because: "connect ENOENT" } },
+    "error server_silent",
+    /^systemctl start mysql, or correct \[mysql\]/,
+  ],
+  "a refused login": [
+    { login: { kind: "refused", because: "Access denied", remedy: "check mysql.passwd" } },
+    "error agent_login_failed",
+    /^check mysql\.passwd$/,
+  ],
+  "slow DNS": [
+    { login: { ...loginWith(), greetingMs: 10_012 } as HostFacts["login"] },
+    "warning login_slow",
+    /skip_name_resolve/,
+  ],
+  "filters": [
+    { login: loginWith(serverWith({ filters: ["Replicate_Do_DB"] })) },
+    "error server_unfit",
+    /^remove them from my\.cnf$/,
+  ],
+  "an account that may not kill root's sessions": [
+    {
+      login: loginWith(
+        serverWith({ privileges: { account: "`x`@`%`", missing: [], sparesSystemUsers: true } }),
+      ),
+    },
+    "warning privilege_missing",
+    /^GRANT SYSTEM_USER/,
+  ],
+  "a setting": [
+    { login: loginWith(serverWith({ gtidMode: "OFF" })) },
+    "error setting",
+    /^add "gtid_mode = ON" to \[mysqld\] in /,
+  ],
+  "a port that differs from the configuration": [
+    { config: configOf("[mysql]\nport = 3307") },
+    "error server_unreachable",
+    /^set port = 3306 in \[mysql\]/,
+  ],
+  "an address where the server does not listen": [
+    { reachable: false },
+    "error server_unreachable",
+    /firewall and bind_address \(now \*\)/,
+  ],
+  "a table without a key": [
+    { login: loginWith(serverWith({}, { keylessTables: ["shop.log"] })) },
+    "warning keyless_tables",
+    /^add a primary key to each$/,
+  ],
+  "no semi-sync": [{ semiSync: false }, "error semi_sync_missing", /install/],
+  "a full disk": [{ fullDirectory: "/var/lib/mysql" }, "error disk_nearly_full", /free some space/],
+  "neither clone nor xtrabackup": [
+    { rebuildTools: { clone: false, xtrabackup: null, ssh: true, xbstream: false } },
+    "warning copy_tool",
+    /install Percona XtraBackup/,
+  ],
+  "another program at the agent's port": [{ port: "taken" }, "error agent_port", /^find it with/],
+  "an address of another host": [{ port: "foreign" }, "error agent_port", /ip address/],
+  "an unsynchronized clock": [{ clockSynchronized: false }, "note clock_free", /set-ntp/],
+  "an AppArmor profile without the work directory": [
+    { blockingProfile: "usr.sbin.mysqld" },
+    "warning folder_closed",
+    /-work\/\*\* rwk,/,
+  ],
+  "a directory that cannot be written": [
+    { unwritableDirectories: [{ key: "log.file", path: "/var/log/xenon" }] },
+    "error folder_closed",
+    /log\.file/,
+  ],
+  "a MySQL unit that is not ordered before the agent": [
+    { service: "mysql@1" },
+    "warning unit_order",
+    /^add After=mysql@1\.service/,
+  ],
+  "a unit that starts MySQL without the agent": [
+    { ownStart: { because: "systemd starts mysql", remedy: 'run "systemctl disable mysql"' } },
+    "warning unit_starts",
+    /systemctl disable mysql/,
+  ],
+  "an interface that is not there": [
+    { config: configOf(vip.replace("eth0", "eth7")) },
+    "error virtual_address",
+    /: eth0$/,
+  ],
+  "a virtual IP in another subnet": [
+    { config: configOf(vip.replace("10.0.0.100", "10.9.0.100")) },
+    "warning virtual_address",
+    /choose an address in one of those subnets/,
+  ],
+  "a missing program for the virtual IP": [
+    { config: configOf(vip), addressPrograms: ["install the package iputils-arping"] },
+    "error virtual_address",
+    /^install the package iputils-arping$/,
+  ],
+  "that clients would wait for a moved virtual IP": [
+    { config: configOf(vip), refusesClients: false },
+    "warning virtual_address",
+    /^install the package nftables$/,
+  ],
+  "a user who may not change addresses": [
+    { config: configOf(vip), unit: { after: ["mysql.service"], user: "mysql", capabilities: [] } },
+    "error virtual_address",
+    /AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW/,
+  ],
+};
+
+for (const [name, [changes, failure, fix]] of Object.entries(cases)) {
+  Deno.test(`checkHost() finds ${name}, with its fix`, () => {
+    assert.deepEqual(failures(changes), [failure]);
+    assert.match(fixOf(changes), fix);
+  });
+}
+
+Deno.test("checkHost() asks for xtrabackup only if rebuilds need it", () => {
+  const absent = { clone: true, xtrabackup: null, ssh: true, xbstream: false };
+  assert.deepEqual(failures({ rebuildTools: absent }), []);
+  const config = configOf('[backup]\nssh-key = "/root/key"');
+  assert.deepEqual(failures({ rebuildTools: absent, config }), ["warning copy_tool"]);
+  const older = { clone: true, xtrabackup: "8.0.35-30", ssh: true, xbstream: true };
+  assert.deepEqual(failures({ rebuildTools: older, config }), ["warning copy_tool"]);
+  const fitting = { ...older, xtrabackup: "9.7.0-1" };
+  assert.deepEqual(failures({ rebuildTools: fitting, config }), []);
+});
+
+Deno.test("a witness has no server to be checked", () => {
+  const config = configOf("witness = true");
+  const facts = { config, login: null, reachable: null, copies: null, service: null };
+  assert.deepEqual(failures(facts), []);
+});
+
+Deno.test("a finding carries the change for --fix", () => {
+  const login = loginWith(serverWith({ gtidMode: "OFF" }), placeWith());
+  const fixes = checkHost(hostWith({ login })).flatMap(({ autoFix }) => autoFix ?? []);
+  assert.deepEqual(fixes, [{ kind: "line", name: "gtid_mode", value: "ON" }]);
+});

@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import type { State } from "../../../raft/state.ts";
+import type { Config, NodeId } from "../../../raft/types.ts";
+import { FakeClock } from "../../../tests/fakes/clock.ts";
+import type { NodeInfo } from "../members/node_info.ts";
+import type { Store } from "../../base/state/store.ts";
+import { MemberProbes } from "./member_probes.ts";
+import type { Peers } from "../../base/ports.ts";
+import { gtidPositions } from "../../base/schemas/positions.ts";
+
+const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
+
+function introduction(id: string, held: string, purged: string): NodeInfo {
+  const rest = {
+    members: [],
+    idle: [],
+    superIdle: false,
+    takesNoWrites: false,
+    founding: false,
+    problems: [],
+  };
+  return { id, member: id, cluster: "c", witness: false, starting: false, held, purged, ...rest };
+}
+
+const readers = () => Promise.resolve([]);
+const store = { current: { memory: {} } } as Store;
+
+Deno.test("a replica reports transactions that the primary purged, until it has them", async () => {
+  const clock = new FakeClock();
+  let held = "";
+  let reported: readonly string[] = [];
+  const members = ["a:1", "b:1"].map((id) => ({ id, member: id, kind: "voter" }));
+  const state = {
+    role: "follower",
+    leader: { id: "a:1" },
+    server: { errant: false },
+    durable: { membership: { cluster: "c", epoch: 1, members } },
+  } as unknown as State;
+  const probes = new MemberProbes({
+    config: { id: "b:1" as NodeId, positions: gtidPositions } as Config,
+    clock,
+    peers: {
+      call: (id: string) => Promise.resolve({ ok: introduction(id, dump, dump) }),
+    } as Peers,
+    state: () => state,
+    introduce: () => introduction("b:1", held, ""),
+    administration: {
+      acknowledgers: () => Promise.reject(new Error("only a leader is asked")),
+      readers,
+    },
+    store,
+  });
+  await clock.advance(5_000);
+  await probes.run((findings) => reported = findings.map(({ name }) => name));
+  assert.deepEqual(reported, [], "it may still be on its way");
+  await clock.advance(5_000);
+  await probes.run((findings) => reported = findings.map(({ name }) => name));
+  assert.deepEqual(reported, ["transactions_out_of_reach"]);
+  held = dump;
+  await clock.advance(5_000);
+  await probes.run((findings) => reported = findings.map(({ name }) => name));
+  assert.deepEqual(reported, []);
+});
+
+Deno.test("the leader reports an unmanaged semi-sync replica while it is connected", async () => {
+  const clock = new FakeClock();
+  let reported: readonly string[] = [];
+  const members = ["a:1", "b:1", "c:1"].map((id) => ({ id, member: id, kind: "voter" }));
+  const state = {
+    role: "leader",
+    server: { errant: false },
+    durable: { membership: { cluster: "c", epoch: 1, members } },
+  } as unknown as State;
+  const traits = { serverId: 1, version: "9.7.4", dataFolder: "/d", lowerCaseTableNames: 0 };
+  const of = (id: string) => ({
+    ...introduction(id, "", ""),
+    server: { ...traits, uuid: `uuid of ${id}`, serverId: id.charCodeAt(0) },
+  });
+  const session = (id: number, serverUuid: string) => {
+    return { id, user: "report", host: "10.0.0.9", serverUuid, ofCluster: false };
+  };
+  let sessions = [session(1, "uuid of b:1"), session(2, "uuid of nobody")];
+  const probes = new MemberProbes({
+    config: { id: "a:1" as NodeId, positions: gtidPositions } as Config,
+    clock,
+    peers: { call: (id: string) => Promise.resolve({ ok: of(id) }) } as Peers,
+    state: () => state,
+    introduce: () => of("a:1"),
+    administration: { acknowledgers: () => Promise.resolve(sessions), readers },
+    store,
+  });
+  const round = async () => {
+    await clock.advance(5_000);
+    await probes.run((findings) => reported = findings.map(({ name }) => name));
+    return reported;
+  };
+  assert.deepEqual(await round(), []);
+  assert.deepEqual(await round(), ["outsider_acknowledges"]);
+  sessions = [session(1, "uuid of b:1")];
+  assert.deepEqual(await round(), []);
+});

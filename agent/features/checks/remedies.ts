@@ -1,0 +1,82 @@
+/**
+ * Conditions and fixes that several checks report. `node` names the member that needs the fix;
+ * without it, the fix is for the local host.
+ */
+import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
+import { isLoopback } from "../../base/config/endpoint.ts";
+import type { Result } from "../../base/schemas/checks.ts";
+
+const on = (node?: string) => node === undefined ? "" : ` on ${node}`;
+
+export const remedies = {
+  network: (node?: string) => `check the network, the firewall and bind_address${on(node)}`,
+  nameLookups: (node?: string) =>
+    `set skip_name_resolve = ON in my.cnf${on(node)} and restart MySQL, or fix DNS`,
+  replicationPassword: "set the same replication.passwd on every node and restart those agents",
+  initConnect: (node: string) =>
+    `on ${node}, run SET GLOBAL init_connect = '' and remove it from my.cnf, or exempt the ` +
+    "replication accounts with GRANT CONNECTION_ADMIN (in 5.7: SUPER)",
+  serverId: (node?: string) => `set a unique server_id in my.cnf${on(node)} and restart MySQL`,
+  serverUuid: (node?: string, file = "auto.cnf in the data directory") =>
+    `stop MySQL${on(node)}, delete ${file} and start MySQL again`,
+  rebuild: (donor?: string) =>
+    `rebuild the replica: run "xenon mysql rebuildme${donor ? ` --from=${donor}` : ""}" on it`,
+  timeSync: "enable NTP with timedatectl set-ntp true, or install chrony",
+} as const;
+
+export function diskFull(directory: string): Result {
+  return {
+    sentence: `the disk of ${
+      JSON.stringify(directory)
+    } is nearly full, and commits stop when it is`,
+    fix: "free some space there",
+  };
+}
+
+export function slowLogin(greetingMs: number, node?: string): Result {
+  const seconds = (greetingMs / 1_000).toFixed(1);
+  return {
+    sentence: `a new login waits ${seconds} s for MySQL${on(node)}, probably for a DNS lookup`,
+    fix: remedies.nameLookups(node),
+  };
+}
+
+export function listensLocally({ bindAddress }: Pick<ListenAddress, "bindAddress">): boolean {
+  return bindAddress.split(",").every((one) => isLoopback(one.trim()));
+}
+
+export function loopbackOnly(door: ListenAddress, node?: string): Result | null {
+  if (!listensLocally(door)) return null;
+  const { bindAddress, files } = door;
+  return {
+    sentence: `bind_address is ${bindAddress}, so no other host can connect`,
+    fix: `change "bind-address = ${bindAddress}" to "bind-address = *" in ` +
+      `${files["bind_address"] ?? "my.cnf"}${on(node)} and restart MySQL`,
+  };
+}
+
+export function networkingOff(
+  { skipNetworking, files }: ListenAddress,
+  node?: string,
+): Result | null {
+  if (!skipNetworking) return null;
+  return {
+    sentence: "skip_networking is ON, so no other host can connect",
+    fix: `remove skip-networking from ${files["skip_networking"] ?? "my.cnf"}${on(node)} and ` +
+      "restart MySQL",
+  };
+}
+
+export function wrongPort(
+  { port }: ListenAddress,
+  configured: number,
+  node?: string,
+): Result | null {
+  if (port === configured) return null;
+  return {
+    sentence: `MySQL listens on port ${port}, but other nodes connect to port ${configured}`,
+    fix: `set port = ${port} in [mysql] of the agent's configuration${on(node)} and restart it` +
+      (node === undefined ? "" : "; if it sets mysql.advertise, check the port forward instead"),
+    about: "mysql.port",
+  };
+}

@@ -1,0 +1,152 @@
+/** Checks the receiver and applier threads of a replica, from one poll of MySQL to the next. Pure. */
+import {
+  applierHasFailed,
+  applierMayResume,
+  dialectOfFacts,
+  type ReplicationFacts,
+  type ServerFacts,
+} from "../../../mysql/facts/facts.ts";
+import { EMPTY_POSITION } from "../../../raft/types.ts";
+import { formatEndpoint } from "../../base/config/endpoint.ts";
+import { gtidPositions, position } from "../../base/schemas/positions.ts";
+import { Durations } from "./durations.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
+import { remedies } from "./remedies.ts";
+import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
+
+/** A receiver may be down this long for an ordinary reconnect. */
+const reconnectMs = 3_000;
+/** Two replicas with one server_id disconnect each other in turn, and each runs in between. */
+const flappingMs = 15_000;
+/** An applier reports no lag shortly before it commits its last transaction. */
+const forgottenMs = 10_000;
+
+export class ReplicationChecks {
+  /** Since when the receiver has been unhealthy; null while it is healthy. */
+  #since: number | null = null;
+  /** Its last error, which MySQL clears at each restart of the thread. */
+  #error: Finding | null = null;
+  #stoppedAt = -Infinity;
+  readonly #forgotten = new Durations<string>();
+
+  /** `primary` is the node that this server should replicate from, if any. */
+  *threads(facts: ServerFacts, at: number, primary: string | null): Iterable<Finding> {
+    const { replication } = facts;
+    if (replication !== null && primary !== null) {
+      this.#error = receiverError(replication, primary) ?? this.#error;
+    }
+    const duplicate = ["server_id_twice", "server_uuid_twice"].includes(this.#error?.name ?? "");
+    const running = replication?.receiver === "running";
+    if (primary === null || running && !(duplicate && at - this.#stoppedAt < flappingMs)) {
+      [this.#since, this.#error, this.#stoppedAt] = [null, null, -Infinity];
+    } else if (!running) {
+      this.#since ??= at;
+      if (duplicate && replication !== null) this.#stoppedAt = at;
+    }
+    if (at - (this.#since ?? at) >= reconnectMs) {
+      const sentence = "the receiver thread is not running, so this replica acknowledges nothing";
+      const fix = `the agent restarts it; if not, check "${
+        dialectOfFacts(facts).showReplicaStatus
+      }"`;
+      yield this.#error ?? { name: "receiver_stopped", sentence, fix };
+    }
+    if (primary === null || replication === null || !applierHasFailed(replication)) return;
+    const { applierErrorNumber, applierError, workerError } = replication;
+    const sentence = `the applier stopped (${
+      shown(applierErrorNumber, workerError || applierError)
+    })`;
+    const start = dialectOfFacts(facts).startReplica.replace(/ FOR .*/, "");
+    yield { name: "applier_stopped", sentence, fix: applierFix(replication, start) };
+  }
+
+  /**
+   * After RESET BINARY LOGS AND GTIDS (on some versions also "mysqladmin refresh"), a replica has
+   * the rows but not their GTIDs, and can never be promoted.
+   */
+  history(
+    facts: Pick<ServerFacts, "executed" | "received" | "owned" | "replication">,
+    at: number,
+  ): Finding[] {
+    const { replication } = facts;
+    // A delayed replica can report no lag while it waits, and so can a blocked applier on 5.7.
+    const idle = replication?.applier === "running" && replication.secondsBehind === 0 &&
+      replication.delaySeconds === 0 && facts.owned === "";
+    const missing = idle
+      ? gtidPositions.subtract(position(facts.received), position(facts.executed))
+      : EMPTY_POSITION;
+    const since = this.#forgotten.update([missing], at);
+    if (missing === EMPTY_POSITION || at - since(missing) < forgottenMs) return [];
+    const sentence = `this server applied ${missing}, but a reset removed those GTIDs from ` +
+      "gtid_executed, so it cannot be promoted";
+    return [{ name: "history_forgotten", sentence, fix: remedies.rebuild() }];
+  }
+}
+
+/** Server errors, and client library errors from 2000 on, that mean a rejected login. */
+const rejected = new Set([1045, 1129, 1130, 1251, 1698, 1820, 1862, 2059, 2061, 3118, 3159, 3955]);
+/** The source cannot send the binary log, for example because it was purged. */
+const sendingFailed = new Set([1236, 13114]);
+
+function receiverError(replication: ReplicationFacts, primary: string): Finding | null {
+  const { receiverErrorNumber: number, sourceHost, sourcePort, sourceUser } = replication;
+  if (number === 0) return null;
+  const error = shown(number, replication.receiverError);
+  const source = formatEndpoint({ host: sourceHost, port: sourcePort });
+  const found = (name: Finding["name"], what: string, fix: string) => {
+    return { name, sentence: `${what} (${error})`, fix };
+  };
+  if (/equal MySQL server UUID/i.test(error)) {
+    const what = "another member has the server_uuid of this server";
+    return found("server_uuid_twice", what, remedies.serverUuid());
+  }
+  if (/equal MySQL server id|same server_uuid\/server_id/i.test(error)) {
+    const what = "another member has the server_id of this server";
+    return found("server_id_twice", what, remedies.serverId());
+  }
+  if (number === tooManyConnections) {
+    return found(
+      "receiver_locked_out",
+      `all connections of ${source} are in use`,
+      `raise max_connections on ${primary}`,
+    );
+  }
+  if (rejected.has(number)) {
+    const what = `${source} refuses the replica's login as ${sourceUser}`;
+    return found("receiver_refused", what, `${remedies.replicationPassword}, or fix the account`);
+  }
+  if (sendingFailed.has(number) && /purged/i.test(error)) {
+    const what = "the primary has purged binary logs that this server needs";
+    return found("transactions_out_of_reach", what, remedies.rebuild(primary));
+  }
+  if (/certificate verify failed|certificate validation/i.test(error)) {
+    const fix = "check its expiry and host name, and replication.ssl-ca here";
+    return found("receiver_refused", `the receiver rejects the TLS certificate of ${source}`, fix);
+  }
+  if (number >= 2000 && number < 3000) {
+    const noHandshake = /initial communication packet/.test(error);
+    const fix = noHandshake ? remedies.nameLookups(primary) : remedies.network(primary);
+    return found("receiver_unconnected", `the receiver cannot reach ${source}`, fix);
+  }
+  const fix = `fix that error, or ${remedies.rebuild()}`;
+  return found("receiver_failed", "the receiver stopped with an error", fix);
+}
+
+/** Errors for a row, table, schema, routine or account that does not exist. */
+const missingHere = new Set([1008, 1032, 1049, 1051, 1146, 1305, 1396]);
+
+function applierFix(replication: ReplicationFacts, start: string): string {
+  if (applierMayResume(replication)) {
+    return "free disk space or end the session that holds the lock; the agent then retries";
+  }
+  return missingHere.has(replication.applierErrorNumber)
+    ? `the object was created on the primary with sql_log_bin=0, or deleted here; ${remedies.rebuild()}`
+    : `fix that error and run ${start}, or ${remedies.rebuild()}`;
+}
+
+/** MySQL's error on one line, without the statement, which may contain secrets. */
+function shown(number: number, text: string): string {
+  const line = text.replace(/\s+/g, " ").trim().replace(/\.? (?:Default database|Query): '.*$/, "");
+  // The cause follows the log position or the attempt count.
+  const cause = /\b(?:Message: |end_log_pos \d+; )(.+)$/.exec(line)?.[1] ?? line;
+  return `${number}: ${cause.length > 200 ? `${cause.slice(0, 200)}...` : cause}`;
+}

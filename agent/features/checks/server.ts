@@ -1,0 +1,86 @@
+/**
+ * Checks whether a MySQL server meets the requirements for membership. The requirements themselves
+ * are in mysql/eligibility.ts, because promotion enforces them too. Pure.
+ */
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { fenceCosts } from "../../../mysql/accounts/privileges.ts";
+import { filtered, oversizedHistory, settingMismatches } from "../../../mysql/eligibility.ts";
+import type { Finding, Result } from "../../base/schemas/checks.ts";
+
+/** `acknowledges`: the server is a semi-sync replica now. */
+export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterable<Finding> {
+  for (const { sentence, fix } of filtered(facts)) {
+    yield { name: "replica_filtered", sentence, fix };
+  }
+  for (const result of checkSkipSettings(facts)) {
+    yield { name: "replica_skips_changes", ...result, countsAt: Infinity };
+  }
+  const plugins = { source: facts.semiSyncSource, replica: facts.semiSyncReplica };
+  const missing = Object.entries(plugins).flatMap(([name, one]) => one.installed ? [] : [name]);
+  if (acknowledges && missing.length > 0) {
+    const sentence = `semi-sync is not installed (${missing.join(" and ")} plugin)`;
+    yield { name: "semi_sync_missing", sentence, fix: "check plugin_dir and MySQL's error log" };
+  }
+  for (const { sentence, fix } of oversizedHistory(facts)) {
+    yield { name: "gtid_set_large", sentence, fix, countsAt: Infinity };
+  }
+  const privilege = checkFencePrivilege(facts);
+  if (privilege !== null) yield { name: "privilege_missing", ...privilege, countsAt: Infinity };
+  for (const { sentence, fix } of settingMismatches({ ...facts, filters: [] })) {
+    yield { name: "server_unfit", sentence, fix };
+  }
+}
+
+export function checkSkipSettings({ skipSettings }: ServerFacts): readonly Result[] {
+  return skipSettings.map(({ name, value, fix }) => {
+    const sentence = `${name} is ${value}, so as a replica this server can lose changes silently`;
+    return { about: name, sentence, fix };
+  });
+}
+
+export function checkFencePrivilege({ privileges }: ServerFacts): Result | null {
+  const costs = fenceCosts(privileges);
+  return costs && { sentence: costs.because, fix: costs.remedy };
+}
+
+export interface Certificate {
+  /** "server" for MySQL's own, or the configuration key of a file. */
+  readonly name: string;
+  /** Milliseconds since 1970. */
+  readonly expiresAt: number;
+  /** The agent or replication verifies it. Otherwise its expiry breaks neither. */
+  readonly verified: boolean;
+}
+
+export interface Certificates {
+  /** The result of the last `read`. */
+  readonly known: readonly Certificate[];
+  read(): Promise<void>;
+}
+
+const hostCertificates: Readonly<Record<string, readonly [what: string, fix: string]>> = {
+  "server": [
+    "the TLS certificate of MySQL",
+    "renew it, then run ALTER INSTANCE RELOAD TLS (before 8.0.16, restart MySQL)",
+  ],
+  "tls.cert-file": [
+    "the TLS certificate of the agent",
+    'replace the files, for example with "xenon tls issue --force"',
+  ],
+};
+
+export function* checkCertificates(known: readonly Certificate[], date: number): Iterable<Finding> {
+  for (const { name, expiresAt, verified } of known) {
+    if (!verified || expiresAt - date >= 30 * 86_400_000) continue;
+    const expired = expiresAt <= date;
+    const [what, fix] = hostCertificates[name] ??
+      [`the CA certificate in ${name}`, "add the new one to that file"];
+    const when = `${expired ? "expired" : "expires"} at ${new Date(expiresAt).toISOString()}`;
+    yield {
+      name: "certificate_expiry",
+      sentence: `${what} ${when}, and new connections that verify it fail from then on`,
+      fix,
+      ...expired ? {} : { countsAt: Infinity },
+    };
+  }
+}

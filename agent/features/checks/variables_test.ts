@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { followerWith } from "../../../tests/fakes/mysql_server.ts";
+import { serverWith } from "../../../tests/fakes/host_facts.ts";
+import type { ServerSettingFacts } from "./host_facts.ts";
+import { isSame } from "./setting_fixes.ts";
+import { recommendations } from "./variables.ts";
+
+const { durability } = followerWith({});
+const old = { major: 5, minor: 7, patch: 44, text: "5.7.44" };
+const local = { port: 3306, bindAddress: "127.0.0.1,::1", skipNetworking: false, files: {} };
+
+/** The variables to change, as "severity name = value". */
+function unfulfilled(server: ServerSettingFacts): readonly string[] {
+  return recommendations(server).filter(({ problem }) => problem !== null)
+    .map(({ severity = "warning", name, value }) => `${severity} ${name} = ${value}`);
+}
+
+const cases: readonly (readonly [string, ServerSettingFacts, readonly string[]])[] = [
+  ["a server with the documented settings", serverWith(), []],
+  ["no GTIDs", serverWith({ gtidMode: "OFF", enforceGtidConsistency: "OFF" }), [
+    "error gtid_mode = ON",
+    "error enforce_gtid_consistency = ON",
+  ]],
+  ["no binary log", serverWith({ logBin: false }), ["error log_bin = binlog"]],
+  ["the default server_id", serverWith({}, { untouched: new Set(["server_id"]) }), [
+    "warning server_id = 167772161",
+  ]],
+  ["the package's bind-address", serverWith({}, { door: local }), ["error bind_address = *"]],
+  [
+    "the same on a loopback node",
+    serverWith({}, { door: local, address: null }),
+    [],
+  ],
+  ["no network", serverWith({}, { door: { ...local, bindAddress: "*", skipNetworking: true } }), [
+    "error skip_networking = OFF",
+  ]],
+  [
+    "settings that are not crash-safe",
+    serverWith({
+      durability: {
+        ...durability,
+        syncBinlog: 0,
+        flushLogAtTrxCommit: 2,
+        relayLogRecovery: true,
+      },
+    }),
+    [
+      "warning sync_binlog = 1",
+      "warning innodb_flush_log_at_trx_commit = 1",
+      "warning relay_log_recovery = OFF",
+    ],
+  ],
+  ["an error log without warnings", serverWith({ logErrorVerbosity: 1 }), [
+    "warning log_error_verbosity = 2",
+  ]],
+  [
+    "a sync_binlog that the operator relaxed for replicas",
+    serverWith({ durability: { ...durability, syncBinlog: 1000 } }, {
+      followerSets: new Set(["sync_binlog"]),
+    }),
+    [],
+  ],
+  [
+    "settings that make replicas lag or diverge",
+    serverWith({}, {
+      variables: new Map([
+        ["binlog_format", "STATEMENT"],
+        ["replica_parallel_workers", "4"],
+        ["skip_name_resolve", "OFF"],
+      ]),
+    }),
+    [
+      "warning skip_name_resolve = ON",
+      "note replica_parallel_workers = 16",
+      "warning binlog_format = ROW",
+    ],
+  ],
+  [
+    "MySQL 5.7, which has older names and no SET PERSIST",
+    serverWith({ version: old }, {
+      startsReadOnly: false,
+      variables: new Map([
+        ["skip_name_resolve", "ON"],
+        ["slave_parallel_workers", "0"],
+        ["slave_parallel_type", "DATABASE"],
+        ["slave_preserve_commit_order", "OFF"],
+      ]),
+    }),
+    [
+      "note slave_parallel_workers = 16",
+      "warning slave_parallel_type = LOGICAL_CLOCK",
+      "warning slave_preserve_commit_order = ON",
+      "warning super_read_only = ON",
+    ],
+  ],
+];
+
+for (const [name, server, wanted] of cases) {
+  Deno.test(`wishes() for ${name}`, () => assert.deepEqual(unfulfilled(server), wanted));
+}
+
+Deno.test("skip_name_resolve is not set while accounts use host names", () => {
+  const variables = new Map([["skip_name_resolve", "OFF"]]);
+  const firstOf = (changes: Partial<ServerSettingFacts>) =>
+    recommendations(serverWith({}, { variables, ...changes })).find(({ name }) =>
+      name === "skip_name_resolve"
+    )?.first ?? "";
+  assert.equal(firstOf({}), "");
+  assert.match(
+    firstOf({ namedAccounts: ["'app'@'web1'"] }),
+    /^change the host names of 'app'@'web1' to IP/,
+  );
+  assert.match(firstOf({ knownByName: true }), /^set \[mysql\] socket/);
+});
+
+Deno.test("isSame() accepts all spellings of a boolean", () => {
+  for (const on of ["ON", "on", "1", "true", null]) assert.ok(isSame(on, "ON"));
+  for (const off of ["OFF", "0", "FALSE"]) assert.ok(!isSame(off, "ON"));
+  assert.ok(isSame("logical_clock", "LOGICAL_CLOCK"));
+});
+
+Deno.test("sync_relay_log = 1 gets a note, and only the operator may relax it", () => {
+  const server = serverWith({ durability: { ...durability, syncRelayLog: 1 } });
+  assert.deepEqual(unfulfilled(server), ["note sync_relay_log = 10000"]);
+  const note = recommendations(server).find(({ problem }) => problem !== null);
+  assert.match(note?.first ?? "", /power supply/);
+});

@@ -1,0 +1,143 @@
+/**
+ * The health checks `/primary?drain&wait=`, `/replica?max-lag=`, `/reader` and `/drained`. Like the
+ * plain ones in `status/endpoints.ts`, they never wait for MySQL or for another node.
+ */
+import type { Clock } from "../../../lib/clock.ts";
+import {
+  HttpError,
+  type HttpReply,
+  type HttpRequest,
+  jsonReply,
+} from "../../transport/http/route.ts";
+import type { Peers } from "../../base/ports.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { type ShownNode, whyNoPrimary, whyNoReplica } from "../status/endpoints.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import type { Traffic } from "./traffic.ts";
+
+export interface HealthCheckOptions {
+  readonly node: ShownNode;
+  readonly traffic: Traffic;
+  readonly peers: Peers;
+  readonly clock: Clock;
+}
+
+type CheckRequest = Pick<HttpRequest, "url" | "headers" | "remote">;
+
+const waitSecondsMax = 10;
+/** Further checks are answered at once. */
+const waitingMax = 64;
+/** The status is built at most this often, however many checks arrive. */
+const statusMs = 50;
+/** While `/reader` is in use, the primary asks the other members for their status this often. */
+const replicasMs = 1_000;
+const replicasAgeMsMax = 15_000;
+
+export class HealthChecks {
+  readonly #options: HealthCheckOptions;
+  #waiting = 0;
+  #status: { readonly at: number; readonly value: NodeStatus } | null = null;
+  #replicas = { at: -Infinity, statuses: [] as readonly NodeStatus[] };
+  #askedAt = -Infinity;
+
+  constructor(options: HealthCheckOptions) {
+    this.#options = options;
+  }
+
+  serves({ pathname, search }: URL): boolean {
+    return ["/reader", "/drained"].includes(pathname) ||
+      (search !== "" && ["/primary", "/replica"].includes(pathname));
+  }
+
+  async serve(request: CheckRequest): Promise<HttpReply> {
+    const because = await this.#whyNot(request);
+    return because === null ? jsonReply(200, { ok: true }) : jsonReply(503, { ok: false, because });
+  }
+
+  #whyNot(request: CheckRequest): Promise<string | null> | string | null {
+    const { url } = request;
+    if (url.pathname === "/primary") return this.#primary(request);
+    if (url.pathname === "/drained") {
+      return this.#options.traffic.phase === "readOnly"
+        ? null
+        : "no switchover has drained this node";
+    }
+    const lagMax = secondsOf(url, "max-lag") ?? Infinity;
+    if (url.pathname === "/replica" || !this.#options.node.open()) {
+      return whyNoReplica(this.#ownStatus(), lagMax);
+    }
+    const replica = this.#replicaStatuses().find((one) => whyNoReplica(one, lagMax) === null);
+    return replica === undefined ? null : `this node is the primary, and ${replica.id} takes reads`;
+  }
+
+  /**
+   * With `http-check send-state`, HAProxy reports the state that it assumes. While that is right, the
+   * reply is held back, so that HAProxy learns of a change at once rather than at its next check.
+   */
+  async #primary({ url, headers, remote }: CheckRequest): Promise<string | null> {
+    const { node, traffic } = this.#options;
+    const drains = url.searchParams.has("drain");
+    const whyNot = () =>
+      whyNoPrimary(node) ??
+        (drains && traffic.phase === "draining" ? "a switchover is draining this primary" : null);
+    const waitMs = 1_000 * Math.min(secondsOf(url, "wait") ?? 0, waitSecondsMax);
+    // "UP 1/2" and "DOWN 1/2" are transitions, which the next reply must complete.
+    const [, assumed] = /^(UP|DOWN);/.exec(headers.get("x-haproxy-server-state") ?? "") ?? [];
+    if (drains && whyNot() === null) traffic.told(remote, true);
+    if (assumed !== undefined && waitMs > 0) {
+      await this.#until(() => (whyNot() === null) !== (assumed === "UP"), waitMs);
+    }
+    const because = whyNot();
+    if (drains) traffic.told(remote, because === null);
+    return because;
+  }
+
+  async #until(changed: () => boolean, limitMs: number): Promise<void> {
+    if (changed() || this.#waiting >= waitingMax) return;
+    const { traffic, clock } = this.#options;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const unlisten = traffic.listen(() => changed() && resolve());
+    const cancel = clock.after(limitMs, resolve);
+    this.#waiting++;
+    await promise;
+    this.#waiting--;
+    unlisten();
+    cancel();
+  }
+
+  #ownStatus(): NodeStatus {
+    const { node, clock } = this.#options;
+    if (this.#status === null || clock.now() - this.#status.at >= statusMs) {
+      this.#status = { at: clock.now(), value: node.status() };
+    }
+    return this.#status.value;
+  }
+
+  /** Empty until the first replies arrive: the primary then takes reads, which is always correct. */
+  #replicaStatuses(): readonly NodeStatus[] {
+    const now = this.#options.clock.now();
+    if (now - this.#askedAt >= replicasMs) {
+      this.#askedAt = now;
+      void this.#askReplicas();
+    }
+    return now - this.#replicas.at < replicasAgeMsMax ? this.#replicas.statuses : [];
+  }
+
+  async #askReplicas(): Promise<void> {
+    const { peers, clock } = this.#options;
+    const { id, members } = this.#ownStatus();
+    const call = { method: "node.status", params: {}, deadlineMs: replicasMs } as const;
+    const answers = await Promise.all(
+      members.filter((member) => member !== id).map((member) => callPeer(peers, member, call)),
+    );
+    const statuses = answers.flatMap((answer) => "ok" in answer ? [answer.ok] : []);
+    this.#replicas = { at: clock.now(), statuses };
+  }
+}
+
+function secondsOf({ searchParams }: URL, name: string): number | null {
+  const value = searchParams.get(name);
+  if (value === null) return null;
+  if (/^\d{1,9}s?$/.test(value)) return parseInt(value, 10);
+  throw new HttpError(400, `${name} must be a whole number of seconds, such as ${name}=5`);
+}

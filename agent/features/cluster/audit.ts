@@ -1,0 +1,32 @@
+/** The audit logs of all reachable members, merged by time. */
+import { newest } from "../auth/audit_log.ts";
+import type { AuditEntry, AuditQuery } from "../../base/schemas/auth.ts";
+import { callAgent, type Cluster } from "./agents.ts";
+import type { ClusterView } from "./gather.ts";
+
+export interface ClusterAudit {
+  /** Oldest first. */
+  readonly entries: readonly AuditEntry[];
+  readonly failures: readonly { readonly id: string; readonly because: string }[];
+}
+
+export async function askAudit(
+  cluster: Cluster,
+  { nodes }: ClusterView,
+  { deadlineMs, ...params }: AuditQuery & { readonly deadlineMs: number },
+): Promise<ClusterAudit> {
+  const replies = await Promise.all(nodes.map(async (node) => {
+    if (node.kind === "missing") return node;
+    const answer = await callAgent(cluster, node.id, { method: "audit.read", params, deadlineMs });
+    return answer.kind === "answered" ? answer.result : { id: node.id, because: answer.because };
+  }));
+  return {
+    entries: newest(
+      replies.flatMap((reply) => "entries" in reply ? reply.entries : []),
+      params.limit,
+    ),
+    failures: replies.flatMap((reply) =>
+      "because" in reply ? [{ id: reply.id, because: reply.because }] : []
+    ),
+  };
+}

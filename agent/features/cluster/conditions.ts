@@ -1,0 +1,155 @@
+/** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
+import { oneLine } from "./text.ts";
+import { contains, parse } from "../../../mysql/gtid.ts";
+
+export type Condition = (gathered: Gathered) => string | null;
+
+const noPrimary = "there is no primary";
+/** A busy replica is often a few seconds behind. */
+const lagSecondsMax = 5;
+
+function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
+  // A partitioned former leader may still report itself as the leader.
+  return statusesOf(nodes).filter(({ role }) => role === "LEADER").sort((a, b) =>
+    b.term - a.term
+  )[0];
+}
+
+export function primaryIsWritable(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered);
+  if (leader === undefined) return noPrimary;
+  if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
+  const { mysql, promotion } = leader;
+  if (mysql.state === "ALIVE" && mysql.option === "READWRITE" && promotion === "") return null;
+  if (leader.reasons.some(({ name }) => name === "diverged")) {
+    return `${leader.id} has diverged, and stays read-only until another node can take over`;
+  }
+  return leader.reasons[0]?.name === "successor_awaited"
+    ? `${leader.id} is configured never to be writable, and keeps the data until another node takes over`
+    : `${leader.id} was elected, but its server is not writable yet`;
+}
+
+/** Such a leader keeps its role for a grace period, although another may have been elected. */
+export function hasLostQuorum({ reasons }: NodeStatus): boolean {
+  return reasons[0]?.name === "quorum_silent";
+}
+
+/** Whether the reachable voters have too few servers for a primary and its acknowledgements. */
+export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathered): boolean {
+  return statusesOf(nodes).filter(({ id }) => voters.includes(id) && id !== witness).length <=
+    quorum.k;
+}
+
+/** The primary is writable, every member replicates from it, and every voter could help in a failover. */
+export function clusterIsHealthy(gathered: Gathered): string | null {
+  const ids = gathered.nodes.map(({ id }) => id);
+  return primaryIsWritable(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
+    lagging(gathered) ?? readLockOf(gathered.view);
+}
+
+/** The warning about a global read lock on the primary, or null. */
+export function readLockOf({ troubles }: NodeStatus): string | null {
+  const lock = troubles.find(({ name }) => name === "global_read_lock");
+  return lock === undefined ? null : oneLine(lock.sentence);
+}
+
+/**
+ * Like `clusterIsHealthy`, and every voter has applied what the primary had at the first check.
+ * MySQL reports no lag while a receiver is still fetching a backlog.
+ */
+export function healthyAndCaughtUp(): Condition {
+  let first: NodeStatus | undefined;
+  return (gathered) => {
+    const problem = clusterIsHealthy(gathered);
+    if (problem !== null) return problem;
+    const leader = leaderOf(gathered);
+    if (first?.term !== leader?.term) first = leader;
+    const target = parse(first?.mysql.executed ?? "");
+    const behind = votingReplicas(gathered).find(({ mysql }) =>
+      !contains(parse(mysql.executed), target)
+    );
+    return behind === undefined ? null : `${behind.id} has not caught up with the primary yet`;
+  };
+}
+
+function lagging(gathered: Gathered): string | null {
+  const behind = votingReplicas(gathered).find(({ mysql }) =>
+    Number(mysql.secondsBehind) > lagSecondsMax
+  );
+  return behind === undefined ? null : `${behind.id} is ${behind.mysql.secondsBehind} s behind`;
+}
+
+/** Without those that are delayed on purpose. */
+function votingReplicas({ nodes }: Gathered): readonly NodeStatus[] {
+  return statusesOf(nodes).filter(({ role, unfit }) =>
+    role === "FOLLOWER" && !unfit?.reasons.some(({ name }) => name === "replica_delayed")
+  );
+}
+
+/** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */
+function fullTolerance(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered);
+  if (leader === undefined) return noPrimary;
+  const { margin, quorum } = leader;
+  // Waiting clears no suspicion, and removing its cause can take a rolling restart.
+  const causes = new Set(margin.reasons.map(({ name }) => name));
+  if (causes.size === 1 && causes.has("data_suspect")) return null;
+  return margin.losses >= quorum.n - quorum.q ? null : margin.sentence;
+}
+
+/** These nodes are voters, and replicate. */
+export function nodesVote(ids: readonly string[]): Condition {
+  return (gathered) => {
+    const { voters, witness } = gathered.view;
+    const without = ids.find((id) => !voters.includes(id) && id !== witness);
+    return without === undefined ? replicate(ids, gathered) : `${without} is not a voter yet`;
+  };
+}
+
+/** These nodes are idle members, and replicate. */
+export function nodesAreIdle(ids: readonly string[]): Condition {
+  return (gathered) => {
+    const without = ids.find((id) => !gathered.view.idle.includes(id));
+    return without === undefined ? replicate(ids, gathered) : `${without} is not idle yet`;
+  };
+}
+
+export function nodesAreGone(ids: readonly string[]): Condition {
+  return ({ view }) => {
+    const left = ids.find((id) => view.members.includes(id));
+    return left === undefined ? null : `${left} is still a member`;
+  };
+}
+
+function replicate(ids: readonly string[], { nodes, view }: Gathered): string | null {
+  for (const node of nodes.filter(({ id }) => ids.includes(id))) {
+    const missing = unhealthy(node, view);
+    if (missing !== null) return missing;
+  }
+  return null;
+}
+
+/** Why a member is not healthy under the leader that `view` names; null if it is. */
+export function unhealthy(node: NodeAnswer, view: NodeStatus): string | null {
+  if (node.kind === "missing") return `${node.id} is unreachable (${oneLine(node.because)})`;
+  const { id, status } = node;
+  const healthy: readonly NodeStatus["role"][] = ["LEADER", "FOLLOWER", "WITNESS"];
+  const idle = status.role === "IDLE" && view.idle.includes(id);
+  if (!healthy.includes(status.role) && !idle) return `${id} is ${status.role}: ${status.sentence}`;
+  if (status.leader !== view.leader) return `${id} does not follow ${view.leader} yet`;
+  if (status.role === "WITNESS") return null;
+  if (status.mysql.state !== "ALIVE") return `MySQL on ${id} is ${status.mysql.state}`;
+  return receiverRuns(status) && applierRuns(status) ? null : `${id} does not replicate yet`;
+}
+
+/** A running primary has no replication threads, but radondb/xenon reports them as running, and scripts rely on it. */
+export function receiverRuns({ role, mysql }: NodeStatus): boolean {
+  return mysql.state === "ALIVE" && (role === "LEADER" || mysql.receiverRunning);
+}
+
+/** See `receiverRuns`. */
+export function applierRuns({ role, mysql }: NodeStatus): boolean {
+  return mysql.state === "ALIVE" && (role === "LEADER" || mysql.applierRunning);
+}

@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import {
+  clusterIsHealthy,
+  healthyAndCaughtUp,
+  nodesAreGone,
+  nodesAreIdle,
+  nodesVote,
+  primaryIsWritable,
+} from "./conditions.ts";
+import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
+import type { Gathered, NodeAnswer } from "./gather.ts";
+
+const [first = "", second = "", leader = ""] = guideNodes;
+
+/** Three healthy nodes with these changes; null for an unreachable node. */
+function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> = {}): Gathered {
+  const nodes = guideNodes.map((id): NodeAnswer => {
+    const change = id in changes ? changes[id] : {};
+    if (change === null) return { kind: "missing", id, because: "no answer within 1.5 s" };
+    return { kind: "answered", id, status: statusOf(id, change) };
+  });
+  const lead = nodes.find((node) => node.kind === "answered" && node.status.role === "LEADER");
+  const view = lead?.kind === "answered" ? lead.status : statusOf(first);
+  return { nodes, view };
+}
+
+Deno.test("primaryIsWritable() needs only a writable primary, even if other members are down", () => {
+  assert.equal(primaryIsWritable(gathered({ [first]: null, [second]: null })), null);
+  assert.equal(primaryIsWritable(gathered({ [leader]: null })), "there is no primary");
+  const { mysql } = statusOf(leader);
+  const closed = `${leader} was elected, but its server is not writable yet`;
+  const shut = gathered({ [leader]: { mysql: { ...mysql, option: "READONLY" } } });
+  assert.equal(primaryIsWritable(shut), closed);
+  const promoting = gathered({ [leader]: { promotion: "WaitUntilAfterGTID" } });
+  assert.equal(primaryIsWritable(promoting), closed);
+});
+
+Deno.test("clusterIsHealthy() names the first problem", () => {
+  assert.equal(clusterIsHealthy(gathered()), null);
+  const { mysql } = statusOf(second);
+  const cases: readonly (readonly [Partial<NodeStatus> | null, RegExp])[] = [
+    [null, /154:8801 is unreachable \(no answer within 1\.5 s\)/],
+    [{ role: "LEARNER", sentence: "catching up" }, /154:8801 is LEARNER: catching up/],
+    [{ role: "IDLE" }, /154:8801 is IDLE/],
+    [{ leader: "" }, /154:8801 does not follow 192\.168\.0\.155:8801 yet/],
+    [{ mysql: { ...mysql, state: "DEAD" } }, /MySQL on 192\.168\.0\.154:8801 is DEAD/],
+    [{ mysql: { ...mysql, applierRunning: false } }, /154:8801 does not replicate yet/],
+  ];
+  for (const [change, pattern] of cases) {
+    assert.match(clusterIsHealthy(gathered({ [second]: change })) ?? "well", pattern);
+  }
+  const idle = gathered({ [second]: { role: "IDLE" }, [leader]: { idle: [second] } });
+  assert.equal(clusterIsHealthy(idle), null, "an idle member is meant to be idle");
+  assert.equal(clusterIsHealthy(gathered({ [second]: { role: "WITNESS" } })), null);
+});
+
+Deno.test("a membership change is complete once the leader's status shows it", () => {
+  assert.equal(nodesVote([second])(gathered()), null);
+  const joining = gathered({ [leader]: { voters: [first, leader], idle: [second] } });
+  assert.equal(nodesVote([second])(joining), `${second} is not a voter yet`);
+  assert.match(nodesVote([second])(gathered({ [second]: null })) ?? "", /is unreachable/);
+  assert.equal(nodesAreIdle([second])(gathered()), `${second} is not idle yet`);
+  const idle = gathered({ [leader]: { idle: [second] }, [second]: { role: "IDLE" } });
+  assert.equal(nodesAreIdle([second])(idle), null);
+  assert.equal(nodesAreGone([second])(gathered()), `${second} is still a member`);
+  assert.equal(nodesAreGone(["10.0.0.9:8801"])(gathered()), null);
+});
+
+Deno.test("healthyAndCaughtUp() waits for lag, also for lag that MySQL does not report", () => {
+  const condition = healthyAndCaughtUp();
+  const check = (primary: number, replicas: number, secondsBehind = "0") =>
+    condition(gathered(Object.fromEntries(guideNodes.map((id) => {
+      const executed = `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-${
+        id === leader ? primary : replicas
+      }`;
+      return [id, { mysql: { ...statusOf(id).mysql, executed, secondsBehind } }];
+    }))));
+  assert.equal(check(100, 10, "108"), `${first} is 108 s behind`);
+  assert.equal(check(200, 20), `${first} has not caught up with the primary yet`);
+  assert.equal(check(210, 200, "1"), null);
+});

@@ -1,0 +1,178 @@
+/** `xenon why` for the whole cluster: the verdict, its causes, the next failover, and what to do. */
+import { plural } from "../../../lib/plural.ts";
+import type { Change } from "../history/changes.ts";
+import { type Advice, adviceFor, remedy } from "./advice.ts";
+import { lacksServers } from "./conditions.ts";
+import type { ClusterView, NodeAnswer } from "./gather.ts";
+import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
+import { type Loss, nextLosses, unavailableVoters } from "./next_loss.ts";
+import { describeChange, type Line, oneLine, type Section, sentenceOf, timeOf } from "./text.ts";
+import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
+import { zoneAdvice, zoneLines, zoneLosses } from "./zones.ts";
+
+/** With fewer voters, the loss of a host stops writes or replication is asynchronous. */
+const recommendedVoters = 3;
+
+export interface Explained<V = Verdict> {
+  readonly verdict: V;
+  readonly sections: readonly Section[];
+  /** The output of `-o json`. */
+  readonly value: Readonly<Record<string, unknown>>;
+}
+
+/** Everything that needs an operator's attention. */
+export function clusterAdvice(seen: ClusterView, verdict: Verdict): readonly Advice[] {
+  return [
+    ...seen.nodes.flatMap(adviceFor),
+    ...lostQuorum(seen, verdict),
+    ...tooFewVoters(seen),
+    ...zoneAdvice(seen),
+    ...failedSwitchover(seen),
+  ];
+}
+
+/** `last` is the most recent failover or switchover. */
+export function explainCluster(seen: ClusterView, last: Change | null): Explained {
+  const verdict = assessCluster(seen);
+  const { nodes, view } = seen;
+  const advice = clusterAdvice(seen, verdict);
+  // While the primary is writable, only the nodes that need attention are listed.
+  const shown = verdict.name === "writes_open"
+    ? nodes.filter(({ id }) => advice.some(({ node }) => node === id))
+    : nodes;
+  const statuses = {
+    title: "Node status",
+    lines: shown.map((node) => ({ node: node.id, sentence: sentenceOf(node) })),
+  };
+  const remedies = { title: "What to do", lines: remedyLines(advice, verdict) };
+  const changed = { title: "Last change of primary", lines: lastChangeLines(last) };
+  const zones = zoneLosses(seen);
+  const common = {
+    verdict,
+    pause: pauseOf(nodes),
+    cooldown: view?.cooldown ?? null,
+    switchover: view?.switchover ?? null,
+    advice,
+    ...zones.length > 0 && { zones },
+    nodes: nodes.map(nodeJson),
+    lastChange: last,
+  };
+  if (view === null || view.cluster === null) {
+    const value = { ...common, next: null, losses: [] };
+    return { verdict, sections: [statuses, changed, remedies], value };
+  }
+  const leads = view.role === "LEADER";
+  const next = nextLeader(seen, leads ? [view.id] : []);
+  const losses = nextLosses(seen);
+  const unavailable = unavailableVoters(seen);
+  const title = leads ? `Candidates to replace ${view.id}` : "Candidates in an election now";
+  return {
+    verdict,
+    sections: [
+      statuses,
+      changed,
+      { title, lines: outlookLines(next) },
+      { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, unavailable)) },
+      { title: "Zones", lines: zoneLines(seen).map((sentence) => ({ node: "", sentence })) },
+      remedies,
+    ],
+    value: { ...common, leader: leads ? view.id : null, term: view.term, next, losses },
+  };
+}
+
+/** Only an operator can know that the other hosts will not return. */
+function lostQuorum(seen: ClusterView, { name }: Verdict): readonly Advice[] {
+  if (seen.view === null || seen.view.cluster === null) return [];
+  if (seen.view.role === "LEADER" && lacksServers(seen)) {
+    const what =
+      "if the unreachable servers are permanently lost, continue without their acknowledgements";
+    const fix = `xenon cluster failover --to ${seen.view.id} --allow-data-loss`;
+    return [{ node: seen.view.id, name: "servers_gone", ...remedy(what, fix) }];
+  }
+  if (name !== "majority_silent") return [];
+  const reachable = (id: string) =>
+    seen.nodes.some((node) => node.id === id && node.kind === "answered");
+  const best = nextLeader(seen).chances.find(({ id }) => reachable(id));
+  if (best === undefined) return [];
+  const what = "if the other members are permanently lost, see what a forced failover would cost";
+  const fix = `xenon cluster failover --to ${best.id}`;
+  return [{ node: best.id, name: "majority_gone", ...remedy(what, fix) }];
+}
+
+function tooFewVoters({ view }: ClusterView): readonly Advice[] {
+  if (view?.role !== "LEADER" || view.voters.length >= recommendedVoters) return [];
+  const what = `add hosts until there are ${recommendedVoters} voters, to tolerate a failure`;
+  return [{ node: view.id, name: "voters_few", ...remedy(what, "xenon cluster add HOST") }];
+}
+
+function failedSwitchover({ view }: ClusterView): readonly Advice[] {
+  if (!view?.switchover?.refused) return [];
+  const what =
+    "discard the failed switchover with xenon cluster switchover --cancel, or fix its cause and repeat it";
+  return [{
+    node: view.id,
+    name: "switchover_refused",
+    ...remedy(what, "xenon cluster switchover"),
+  }];
+}
+
+function remedyLines(advice: readonly Advice[], { name }: Verdict): readonly Line[] {
+  if (advice.length > 0) return advice.map(({ node, sentence }) => ({ node, sentence }));
+  const electing = name === "leader_missing" || name === "leader_opening";
+  return [{
+    node: "",
+    sentence: `${electing ? "Wait a few seconds" : "Nothing"}: all nodes are healthy`,
+  }];
+}
+
+function lastChangeLines(last: Change | null): readonly Line[] {
+  if (last === null) return [];
+  const { ended, leader } = last;
+  const began = { node: "", sentence: describeChange(last) };
+  if (ended === null) return [began];
+  const sentence = `${leader} stepped down at ${timeOf(ended.at)}: ${oneLine(ended.sentence)}`;
+  return [{ node: "", sentence }, began];
+}
+
+function outlookLines({ winner, chances, votes, needed }: Outlook): readonly Line[] {
+  const lines = chances.map((candidate) => candidateLine(candidate, winner));
+  if (votes >= needed) return lines;
+  const sentence = `None: an election needs ${
+    plural(needed, "vote")
+  }, with only ${votes} available`;
+  return [{ node: "", sentence }, ...lines];
+}
+
+function candidateLine(
+  { id, hindrance, ...policy }: CandidateOutlook,
+  winner: string | null,
+): Line {
+  if (hindrance !== null) return { node: id, sentence: `not eligible: ${hindrance.sentence}` };
+  if (winner === null) return { node: id, sentence: "eligible, given enough votes" };
+  const rank = id === winner ? "would be promoted" : "also eligible";
+  return { node: id, sentence: `${rank}${describePolicy(policy)}` };
+}
+
+/** `unavailable` is the number of voters that are down already. */
+export function lossLine({ node, then, successor, doubt }: Loss, unavailable: number): Line {
+  const until = unavailable === 0 ? "until it is back" : "until it or another voter is back";
+  const impact = {
+    writes_go_on: "writes continue",
+    another_leads: doubt === undefined
+      ? `${successor} takes over within seconds`
+      : `${successor} may take over, but has a health warning: ${doubt}`,
+    writes_wait: `writes are blocked ${until}`,
+    writes_down: `writes are down ${until}`,
+  };
+  return { node, sentence: impact[then] };
+}
+
+/** One element of `nodes` in the JSON output. */
+export function nodeJson(node: NodeAnswer): Readonly<Record<string, unknown>> {
+  const { id } = node;
+  if (node.kind === "missing") {
+    return { id, answered: false, how: node.how ?? "unreachable", sentence: sentenceOf(node) };
+  }
+  const { role, reasons, unfit, troubles } = node.status;
+  return { id, answered: true, role, sentence: sentenceOf(node), reasons, unfit, troubles };
+}

@@ -1,0 +1,82 @@
+/**
+ * Collects the status of all members. They are called in parallel with one deadline, so an unreachable host
+ * delays the result by that deadline at most.
+ */
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { callAgent, type Cluster, type KnownMembers } from "./agents.ts";
+
+export type NodeAnswer =
+  | { readonly kind: "answered"; readonly id: string; readonly status: NodeStatus }
+  | MissingNode;
+
+export interface MissingNode {
+  readonly kind: "missing";
+  readonly id: string;
+  readonly because: string;
+  /** refused: the agent responded with an error. late: it timed out. gone: no agent runs there. */
+  readonly how?: "refused" | "late" | "gone";
+}
+
+export interface Gathered {
+  /** Every member, in the order of the member list. */
+  readonly nodes: readonly NodeAnswer[];
+  /** The leader's status if it responded, otherwise the status that supplied the member list. */
+  readonly view: NodeStatus;
+}
+
+/** No member responded; the member list comes from this host's files. */
+export interface Unanswered extends KnownMembers {
+  readonly nodes: readonly MissingNode[];
+  readonly view: null;
+}
+
+export type ClusterView = Gathered | Unanswered;
+
+/** The deadline of one round of status calls, unless the operator sets another. */
+export const roundDeadlineMs = 1_500;
+
+/** Also works while the local agent is down, if this host's files name the other members. Never rejects. */
+export async function gatherCluster(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
+  const known = await cluster.members?.() ?? { members: [], voters: [] };
+  const ids = new Set([cluster.local, ...known.members]);
+  const nodes = await Promise.all([...ids].map((id) => askStatus(cluster, id, deadlineMs)));
+  if (statusesOf(nodes).some(({ cluster }) => cluster !== null)) {
+    const { id, members } = newestOf(nodes);
+    const all = await Promise.all(
+      (members.length === 0 ? [id] : members).map((member) =>
+        nodes.find((node) => node.id === member) ?? askStatus(cluster, member, deadlineMs)
+      ),
+    );
+    return { nodes: all, view: newestOf([...nodes, ...all]) };
+  }
+  const [local] = nodes;
+  if (local?.kind === "answered") return { nodes: [local], view: local.status };
+  return { ...known, nodes: nodes.filter((node) => node.kind === "missing"), view: null };
+}
+
+export function statusesOf(nodes: readonly NodeAnswer[]): readonly NodeStatus[] {
+  return nodes.flatMap((node) => node.kind === "answered" ? [node.status] : []);
+}
+
+/** A partitioned former leader may still report itself as the leader; the later term counts. */
+export function newestOf(nodes: readonly NodeAnswer[]): NodeStatus {
+  const statuses = statusesOf(nodes);
+  const leaders = statuses.filter(({ role }) => role === "LEADER")
+    .sort((left, right) => right.term - left.term);
+  const newest = leaders[0] ?? statuses.find(({ cluster }) => cluster !== null) ?? statuses[0];
+  if (newest === undefined) throw new Error("No agent responded");
+  return newest;
+}
+
+export async function askStatus(
+  cluster: Cluster,
+  id: string,
+  deadlineMs: number,
+): Promise<NodeAnswer> {
+  const answer = await callAgent(cluster, id, { method: "node.status", params: {}, deadlineMs });
+  if (answer.kind === "answered") return { kind: "answered", id, status: answer.result };
+  const missing = { kind: "missing", id, because: answer.because } as const;
+  if (answer.kind === "refused") return { ...missing, how: "refused" };
+  if (answer.late) return { ...missing, how: "late" };
+  return answer.gone ? { ...missing, how: "gone" } : missing;
+}

@@ -1,0 +1,39 @@
+/** The failover history, merged from all reachable members. */
+import { type Change, changesOf } from "../history/changes.ts";
+import type { Disturbance } from "../history/disturbances.ts";
+import { joinParts, type Part } from "../../base/schemas/history.ts";
+import { callAgent, type Cluster } from "./agents.ts";
+import type { ClusterView } from "./gather.ts";
+
+export interface ClusterHistory {
+  readonly changes: readonly Change[];
+  /** Newest first. */
+  readonly disturbances: readonly Disturbance[];
+  /** Members that reported their status but no history. */
+  readonly silent: readonly string[];
+}
+
+/** Includes this host's history file, because its agent may be down. */
+export async function askHistory(
+  cluster: Cluster,
+  { nodes, view }: ClusterView,
+  deadlineMs: number,
+): Promise<ClusterHistory> {
+  const answered = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
+
+  const replies = await Promise.all(answered.map(async (id) => {
+    const answer = await callAgent(cluster, id, { method: "node.history", params: {}, deadlineMs });
+    return { id, history: answer.kind === "answered" ? answer.result : null };
+  }));
+  const stored = await cluster.history?.() ?? [];
+  const parts = [stored, ...replies.map((one) => one.history?.parts ?? [])].reduce<readonly Part[]>(
+    joinParts,
+    [],
+  );
+  return {
+    changes: changesOf(parts, view?.cluster ?? parts[0]?.cluster ?? ""),
+    disturbances: replies.flatMap((one) => one.history?.disturbances ?? [])
+      .sort((left, right) => right.at.localeCompare(left.at)),
+    silent: replies.filter((one) => one.history === null).map(({ id }) => id),
+  };
+}

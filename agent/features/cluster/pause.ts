@@ -1,0 +1,144 @@
+/**
+ * Pauses and resumes automatic failovers. Every reachable member stores the pause, and the others learn of it
+ * from the leader.
+ */
+import { formatDuration } from "../../../raft/reason_messages.ts";
+import { callAgent, type Cluster } from "./agents.ts";
+import { primaryIsWritable } from "./conditions.ts";
+import { type ClusterView, roundDeadlineMs, statusesOf } from "./gather.ts";
+import { Refusal } from "./refusal.ts";
+import { listed, timeOf } from "./text.ts";
+import { assessCluster, pauseOf } from "./verdict.ts";
+
+/** A pause always ends, in case the operator forgets it. */
+export const pauseMsMax = 7 * 86_400_000;
+
+export interface PauseOptions {
+  /** Milliseconds since 1970. */
+  readonly date: number;
+  readonly deadlineMs: number;
+  /** Runs the checks and changes nothing. */
+  readonly dryRun?: boolean;
+}
+
+export interface Pause extends PauseOptions {
+  readonly forMs: number;
+  readonly reason: string;
+}
+
+/** The keys appear in JSON output and must not change. */
+export interface PauseResult {
+  readonly paused: boolean;
+  readonly until: string | null;
+  readonly reason: string;
+  readonly sentence: string;
+  /** The members that stored it. */
+  readonly told: readonly string[];
+  /** The members that did not. */
+  readonly silent: readonly string[];
+}
+
+const repeat = "check xenon cluster status, then repeat the command";
+
+/** Starts a pause, or replaces the current one. */
+export async function startPause(
+  cluster: Cluster,
+  seen: ClusterView,
+  pause: Pause,
+): Promise<PauseResult> {
+  if (seen.view === null || seen.view.role !== "LEADER" || primaryIsWritable(seen) !== null) {
+    throw new Refusal(
+      `Cannot pause failovers without a writable primary. ${assessCluster(seen).sentence}`,
+      {
+        next: "run xenon why, and pause them once there is a primary",
+      },
+    );
+  }
+  const { forMs, reason, date, dryRun } = pause;
+  const stored = await store(cluster, seen, pause);
+  const until = new Date(date + forMs).toISOString();
+  const sentence =
+    `Failovers ${dryRun ? "would be" : "are"} paused for ${formatDuration(forMs)}, until ${
+      timeOf(until)
+    }: ` +
+    `${seen.view.id} remains the primary, and no replica is promoted automatically`;
+  return { paused: true, until, reason, sentence, ...stored };
+}
+
+/** Ends a pause or a cooldown. If there is no primary, an election follows. */
+export async function endPause(
+  cluster: Cluster,
+  seen: ClusterView,
+  options: PauseOptions,
+): Promise<PauseResult> {
+  await refuseDuringRelease(cluster, seen);
+  const stored = await store(cluster, seen, { ...options, forMs: 0, reason: "" });
+  const ends = options.dryRun ? "would end" : "has ended";
+  const sentence = pauseOf(seen.nodes) !== null
+    ? `The pause ${ends}: automatic failover is on`
+    : seen.view?.cooldown
+    ? `The cooldown ${ends}: a slow primary is replaced as usual`
+    : "Failovers were not paused";
+  return { paused: false, until: null, reason: "", sentence, ...stored };
+}
+
+export function pauseLines({ sentence, silent }: PauseResult): readonly string[] {
+  if (silent.length === 0) return [sentence];
+  return [
+    sentence,
+    `${listed(silent, "and")} did not respond, and will learn of it from the leader`,
+  ];
+}
+
+/** The primary of an unfinished release is writable without a leader, and an election would block its commits. */
+async function refuseDuringRelease(cluster: Cluster, { nodes }: ClusterView): Promise<void> {
+  const call = { method: "release.inspect", params: {}, deadlineMs: roundDeadlineMs } as const;
+  const outside = statusesOf(nodes).filter((status) => status.cluster === null);
+  await Promise.all(outside.map(async ({ id }) => {
+    const answer = await callAgent(cluster, id, call);
+    const released = answer.kind === "answered" ? answer.result.released : null;
+    if (released?.finished !== false || released.plan.primary !== id) return;
+    throw new Refusal(`Cannot resume failovers: the primary ${id} has left the cluster`, {
+      next: "finish that with xenon cluster release; xenon cluster add adopts the servers again",
+    });
+  }));
+}
+
+/** A quorum must store it, so that every election includes a voter that knows of it. */
+async function store(
+  cluster: Cluster,
+  seen: ClusterView,
+  { forMs, reason, date, deadlineMs, dryRun }: Pause,
+): Promise<Pick<PauseResult, "told" | "silent">> {
+  const { nodes, view } = seen;
+  const cannot = `Cannot ${forMs === 0 ? "resume" : "pause"} failovers`;
+  if (view === null) {
+    throw new Refusal(`${cannot}: ${assessCluster(seen).sentence}`, { next: repeat });
+  }
+  const reachable = statusesOf(nodes);
+  const old = reachable.filter(({ pause }) => pause === undefined).map(({ id }) => id);
+  if (old.length > 0) {
+    throw new Refusal(`${cannot}: the xenon version on ${listed(old, "and")} does not support it`, {
+      next: "upgrade the agents one at a time, the leader last",
+    });
+  }
+  const last = Math.max(...reachable.map(({ pause }) => pause?.number ?? 0));
+  // The time makes it unlikely that two operators choose the same number.
+  const params = { number: Math.max(last + 1, Math.floor(date)), forMs, reason };
+  const answers = await Promise.all(reachable.map(async ({ id }) => {
+    if (dryRun) return { id, because: null };
+    const answer = await callAgent(cluster, id, { method: "raft.pause", params, deadlineMs });
+    return { id, because: answer.kind === "answered" ? null : answer.because };
+  }));
+  const told = answers.filter(({ because }) => because === null).map(({ id }) => id);
+  const silent = nodes.map(({ id }) => id).filter((id) => !told.includes(id));
+  const voters = told.filter((id) => view.voters.includes(id)).length;
+  if (voters >= view.quorum.q) return { told, silent };
+  const details = answers.flatMap(({ id, because }) => because === null ? [] : `${id}: ${because}`);
+  throw new Refusal(
+    `${cannot} on the whole cluster: ${voters} of ${view.voters.length} voters ${
+      dryRun ? "could store" : "stored"
+    } it, and the quorum is ${view.quorum.q}`,
+    { details, next: repeat },
+  );
+}

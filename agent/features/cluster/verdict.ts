@@ -1,0 +1,169 @@
+/** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
+import { isNeverWritable } from "../../../raft/priority.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { hasLostQuorum, lacksServers, primaryIsWritable, readLockOf } from "./conditions.ts";
+import { type ClusterView, type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
+import { nextLeader } from "./next_leader.ts";
+import { listed, oneLine, timeOf } from "./text.ts";
+
+/** These names appear in JSON output and must not change. */
+export const verdictNames = [
+  "no_cluster",
+  "writes_open",
+  "writes_wait",
+  // Elected, but its server is not writable yet.
+  "leader_opening",
+  // Other members reach the leader, but this host does not.
+  "leader_silent",
+  "majority_silent",
+  // Enough voters are reachable, but none is elected.
+  "leader_missing",
+  "nobody_answers",
+] as const;
+
+export interface Verdict {
+  readonly name: typeof verdictNames[number];
+  /** One or more full sentences. */
+  readonly sentence: string;
+}
+
+export function verdictOf(gathered: Gathered): string {
+  return assessCluster(gathered).sentence;
+}
+
+export function assessCluster(seen: ClusterView): Verdict {
+  const { name, sentence } = assessWrites(seen);
+  const cooldown = oneLine(seen.view?.cooldown?.sentence ?? "");
+  const parts = [
+    describePause(seen.nodes),
+    sentence,
+    describeSchedule(seen.view),
+    cooldown.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
+  ];
+  return { name, sentence: `${parts.filter((part) => part !== "").join(". ")}.` };
+}
+
+function describePause(nodes: readonly NodeAnswer[]): string {
+  const pause = pauseOf(nodes);
+  if (pause === null) return "";
+  const reason = pause.reason === "" ? "" : ` (${oneLine(pause.reason)})`;
+  return `FAILOVERS ARE PAUSED until ${timeOf(pause.until)}${reason}`;
+}
+
+function describeSchedule(view: NodeStatus | null): string {
+  if (!view?.switchover) return "";
+  const { to, at, refused } = view.switchover;
+  const target = to === null ? "" : ` to ${to}`;
+  return refused === null
+    ? `A switchover${target} is scheduled for ${timeOf(at)}`
+    : `The switchover${target} scheduled for ${timeOf(at)} failed: ${oneLine(refused)}`;
+}
+
+/** The pause according to the newest record among the members; null if there is none. */
+export function pauseOf(nodes: readonly NodeAnswer[]): NonNullable<NodeStatus["pause"]> | null {
+  const known = statusesOf(nodes).flatMap(({ pause }) => pause ?? []);
+  const [last] = known.toSorted((one, other) => other.number - one.number);
+  return last !== undefined && last.leftMs > 0 ? last : null;
+}
+
+function assessWrites(seen: ClusterView): Verdict {
+  const { view } = seen;
+  if (view === null) {
+    const sentence = "No agent is reachable, so the state of the primary is unknown. " +
+      `Check ${listed(seen.voters, "and")}`;
+    return { name: "nobody_answers", sentence };
+  }
+  if (view.cluster === null) {
+    const sentence =
+      `${view.id} is in no cluster: its agent only observes, and there is no failover`;
+    return { name: "no_cluster", sentence };
+  }
+  if (view.role !== "LEADER") return withoutLeader(seen);
+  if (hasLostQuorum(view)) {
+    const sentence = `No quorum: the primary ${view.id} cannot reach enough voters, ` +
+      "and is fenced within seconds unless they return";
+    return { name: "majority_silent", sentence };
+  }
+  const waiting = primaryIsWritable(seen);
+  if (waiting !== null) {
+    const cause = lacksServers(seen) ? "; too few servers are reachable to acknowledge writes" : "";
+    return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}${cause}` };
+  }
+  const lock = readLockOf(view);
+  if (lock !== null) {
+    return {
+      name: "writes_wait",
+      sentence: `${view.id} is the primary, but WRITES ARE BLOCKED. ${lock}`,
+    };
+  }
+  const { semiSync } = view.mysql;
+  const blocked = semiSync.source && semiSync.clients < semiSync.k;
+  // A server with a full disk fails writes and otherwise looks healthy.
+  const full = view.troubles.some(({ name }) => name === "disk_nearly_full");
+  const state = blocked
+    ? ", but WRITES ARE BLOCKED until more replicas acknowledge them"
+    : ` and writable${full ? ", but WRITES MAY FAIL because its disk is nearly full" : ""}`;
+  const sentence = `${view.id} is the primary${state}. ${oneLine(view.margin.sentence)}`;
+  return { name: blocked ? "writes_wait" : "writes_open", sentence };
+}
+
+/** Distinguishes a lost quorum from an election in progress, which no single node can do. */
+function withoutLeader(gathered: Gathered): Verdict {
+  const { nodes, view: { voters, quorum } } = gathered;
+  // Followers forget a leader whose heartbeats stop, so this one may be unreachable only from here.
+  const followed = nodes.find(({ kind, id }) =>
+    kind === "missing" && statusesOf(nodes).some(({ leader }) => leader === id)
+  );
+  if (followed !== undefined) {
+    const sentence =
+      `Other members report ${followed.id} as the primary, but it is unreachable from here, ` +
+      "so it may or may not be writable. Check its agent and the network";
+    return { name: "leader_silent", sentence };
+  }
+  const missing = nodes.filter(({ kind, id }) => kind === "missing" && voters.includes(id))
+    .map(({ id }) => id);
+  const reachable = voters.length - missing.length;
+  const count = `${reachable}/${voters.length} voters reachable`;
+  if (reachable >= quorum.q) {
+    const sentence = `No primary: writes are down. ${count}; ${expectedElection(gathered)}`;
+    return { name: "leader_missing", sentence };
+  }
+  const needed = quorum.q - reachable;
+  const which = needed === missing.length
+    ? listed(missing, "and")
+    : needed === 1
+    ? listed(missing, "or")
+    : `${needed} of ${listed(missing, "and")}`;
+  const sentence = `No quorum: ${writesWithoutQuorum(gathered)}. ${count}; bring back ${which}`;
+  return { name: "majority_silent", sentence };
+}
+
+/** The unreachable voters may be running, and have a quorum on the other side of a partition. */
+function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): string {
+  if (statusesOf(nodes).some(({ mysql }) => mysql.receiverRunning)) {
+    return "the last primary may still accept writes";
+  }
+  const hidden = nodes.filter((node) =>
+    node.kind === "missing" && node.how !== "gone" && voters.includes(node.id)
+  );
+  return hidden.length >= quorum.q ? "writes are down as seen from here" : "writes are down";
+}
+
+function expectedElection(gathered: Gathered): string {
+  const { winner, chances, votes, needed } = nextLeader(gathered);
+  if (winner !== null) return `${winner} should be promoted within seconds`;
+  const readOnly = chances.find(({ hindrance }) =>
+    hindrance !== null && isNeverWritable({ unfitName: hindrance.name })
+  );
+  const behind = chances.find(({ hindrance }) => hindrance?.name.startsWith("candidate_"));
+  if (votes >= needed && readOnly !== undefined && behind !== undefined) {
+    return `${behind.id} should be promoted within seconds, once it has received the transactions that only ${readOnly.id} has`;
+  }
+  if (votes < needed) {
+    return `${
+      votes === 0 ? "none" : `only ${votes}`
+    } of them can vote, because voting needs a running MySQL`;
+  }
+  const blocked = chances.find(({ hindrance }) => hindrance !== null);
+  return `none of them can be promoted: ${blocked?.id}: ${blocked?.hindrance?.sentence}`;
+}

@@ -1,0 +1,136 @@
+import assert from "node:assert/strict";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
+import type { Gathered } from "./gather.ts";
+import { verdictOf } from "./verdict.ts";
+
+const [first = "", second = "", leader = ""] = guideNodes;
+
+/** The cluster as the leader reports it or, if that is unreachable, the first node. */
+function seen(
+  silent: readonly string[],
+  changes: Partial<NodeStatus> = {},
+  voters: readonly string[] = guideNodes,
+): Gathered {
+  const led = silent.includes(leader) ? "" : leader;
+  const teller = silent.includes(leader) ? first : leader;
+  const q = Math.floor(voters.length / 2) + 1;
+  const quorum = { n: voters.length, q, k: voters.length - q };
+  return {
+    nodes: voters.map((id) =>
+      silent.includes(id) ? { kind: "missing", id, because: "no answer" } : {
+        kind: "answered",
+        id,
+        status: statusOf(id, { leader: led, ...id === teller ? changes : {} }),
+      }
+    ),
+    view: statusOf(teller, { voters, quorum, ...changes }),
+  };
+}
+
+Deno.test("verdictOf() names the primary, and whether it accepts writes", () => {
+  assert.match(
+    verdictOf(seen([])),
+    new RegExp(`^${leader} is the primary and writable. 3/3 voters healthy`),
+  );
+  const { mysql } = statusOf(leader);
+  const alone = { ...mysql, semiSync: { ...mysql.semiSync, clients: 0 } };
+  assert.match(
+    verdictOf(seen([], { mysql: alone })),
+    /primary, but WRITES ARE BLOCKED until more replicas/,
+  );
+  const troubles = [{ name: "disk_nearly_full", sentence: "free some space" }];
+  assert.match(verdictOf(seen([], { troubles })), /writable, but WRITES MAY FAIL because its disk/);
+  const closed = { ...mysql, option: "READONLY" } as const;
+  assert.match(
+    verdictOf(seen([], { mysql: closed })),
+    /^Writes are not possible yet: .* not writable/,
+  );
+  const reasons = [{ name: "successor_awaited" }];
+  const interim = verdictOf(seen([], { mysql: closed, reasons }));
+  assert.match(interim, /never to be writable, and keeps the data until another node/);
+  assert.match(
+    verdictOf(seen([], { cluster: null })),
+    /is in no cluster: its agent only observes/,
+  );
+});
+
+Deno.test("verdictOf() reports a scheduled switchover, and why it failed", () => {
+  const order = { at: "2026-07-31T02:00:00.000Z", to: first, refused: null };
+  const hands = new RegExp(
+    `. A switchover to ${first} is scheduled for 2026-07-31 02:00:00Z.$`,
+  );
+  assert.match(verdictOf(seen([], { switchover: order })), hands);
+  const refused = { ...order, to: null, refused: "month end runs" };
+  assert.match(
+    verdictOf(seen([], { switchover: refused })),
+    /\. The switchover scheduled for 2026-07-31 02:00:00Z failed: month end runs\.$/,
+  );
+});
+
+Deno.test("verdictOf() does not report an outage while other members reach the leader", () => {
+  const followed = seen([leader], { leader });
+  assert.match(
+    verdictOf(followed),
+    new RegExp(`^Other members report ${leader} as the primary, but it is unreachable`),
+  );
+});
+
+Deno.test("verdictOf() names only as many nodes to bring back as the quorum needs", () => {
+  assert.match(
+    verdictOf(seen([leader, second])),
+    new RegExp(`1/3 voters reachable; bring back ${second} or ${leader}.$`),
+  );
+  const five = [...guideNodes, "d:1", "e:1"];
+  const four = seen([second, leader, "d:1", "e:1"], {}, five);
+  assert.match(verdictOf(four), new RegExp(`bring back 2 of ${second}, ${leader}, d:1 and e:1.$`));
+  const two = seen([leader], {}, [first, leader]);
+  assert.match(verdictOf(two), new RegExp(`1/2 voters reachable; bring back ${leader}.$`));
+});
+
+Deno.test("verdictOf() reports that writes are down only if that is certain", () => {
+  const closed = { ...statusOf(first).mysql, receiverRunning: false };
+  const lost = (how: "gone" | "late", mysql = closed): Gathered => {
+    const { view } = seen([leader, second]);
+    const nodes = guideNodes.map((id) =>
+      id === first
+        ? { kind: "answered", id, status: statusOf(id, { leader: "", mysql }) } as const
+        : { kind: "missing", id, because: "no answer", how } as const
+    );
+    return { nodes, view };
+  };
+  assert.match(verdictOf(lost("gone")), /^No quorum: writes are down\. 1\/3/);
+  // They may have a quorum and a primary on the other side of a partition.
+  assert.match(verdictOf(lost("late")), /^No quorum: writes are down as seen from here\. 1\/3/);
+  const receiving = { ...closed, receiverRunning: true };
+  assert.match(
+    verdictOf(lost("gone", receiving)),
+    /^No quorum: the last primary may still accept writes/,
+  );
+});
+
+Deno.test("verdictOf() predicts the next primary if there is a quorum, or names what blocks it", () => {
+  const stopped = (id: string, changes: Partial<NodeStatus> = {}): NodeStatus => {
+    const { mysql } = statusOf(id);
+    return statusOf(id, { leader: "", mysql: { ...mysql, receiverRunning: false }, ...changes });
+  };
+  const asked = (changes: Partial<NodeStatus>): Gathered => ({
+    nodes: guideNodes.map((id) =>
+      id === leader
+        ? { kind: "missing", id, because: "no answer", how: "gone" }
+        : { kind: "answered", id, status: stopped(id, changes) }
+    ),
+    view: stopped(first),
+  });
+  assert.equal(
+    verdictOf(asked({})),
+    `No primary: writes are down. 2/3 voters reachable; ${first} should be promoted within seconds.`,
+  );
+  const unfit = { sentence: "it is uncertain", reasons: [{ name: "transactions_uncertain" }] };
+  assert.equal(
+    verdictOf(asked({ unfit })),
+    `No primary: writes are down. 2/3 voters reachable; none of them can be promoted: ${first}: it is uncertain.`,
+  );
+  const mysql = { ...stopped(first).mysql, state: "DEAD" } as const;
+  assert.match(verdictOf(asked({ mysql })), /none of them can vote, because voting needs/);
+});

@@ -1,0 +1,209 @@
+/** Collects the facts about this host for the checks in `agent/features/checks/`. Changes nothing. */
+import { toolVersionIn } from "../../../backup/xtrabackup/sending.ts";
+import { run, succeeded } from "../../../lib/process.ts";
+import { firstNearlyFull } from "../../../mysql/server/data_directory.ts";
+import { takesConnections } from "../../../mysql/server/reach.ts";
+import { writtenDirectories } from "../../../mysql/server/server_variables.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import { type Endpoint, formatEndpoint, isLoopback } from "../../base/config/endpoint.ts";
+import type { HostFacts, LoginFacts, RebuildToolFacts, UnitFacts } from "../checks/host_facts.ts";
+import { listensLocally } from "../checks/remedies.ts";
+import { hostAddresses } from "../vip/addresses.ts";
+import { blockingProfile } from "../../base/host/apparmor.ts";
+import { workDirectoryOf } from "../../base/config/repository_keys.ts";
+import { missingHelpers, whyFailed } from "../vip/announcer.ts";
+import { createHttpTransport } from "../../transport/http/transport.ts";
+import { isWritable } from "../../base/host/writable.ts";
+import { readBody } from "../../transport/http/body.ts";
+import { RPC_ANSWER_BYTES_MAX } from "../../base/schemas/rpc.ts";
+import { decodeNodeStatus } from "../../base/schemas/status.ts";
+import { checkRewind } from "./rewind_check.ts";
+import { ownStart, readServerLocation } from "../server/server.ts";
+import { readServerSettings } from "./server_facts.ts";
+
+const programMs = 5_000;
+const reachMs = 2_000;
+
+/** Reads the facts in parallel, because some reads are slow. */
+export async function readHostFacts(config: Config): Promise<HostFacts> {
+  const { witness } = config.raft;
+  const place = await readServerLocation(config);
+  const login = witness ? null : await readServerSettings(config, place);
+  const session = login?.kind === "in" ? login : null;
+  const [reachable, semiSync, copies, scarceDirectory, addresses, helpers, clockKept, port, unit] =
+    await Promise.all([
+      session === null ? null : reaches(config, session),
+      session === null || hasSemiSync(session),
+      session === null ? null : readRebuildTools(config, session),
+      witness ? null : firstNearlyFull(
+        session === null ? [place.dataDirectory] : writtenDirectories(session.server.variables),
+      ),
+      hostAddresses().catch(() => []),
+      config.vip === null ? [] : missingHelpers(config.vip, run),
+      isClockSynchronized(),
+      checkPort(config),
+      readAgentUnit(),
+    ]);
+  return {
+    config,
+    login,
+    reachable,
+    semiSync,
+    rebuildTools: copies,
+    fullDirectory: scarceDirectory,
+    addresses,
+    addressPrograms: helpers.map(whyFailed),
+    refusesClients: config.vip === null || await hasNft(),
+    clockSynchronized: clockKept,
+    port,
+    unit,
+    service: witness ? null : place.service,
+    ownStart: await ownStart(config),
+    stopHook: witness || place.service === null ? null : await readStopHook(place.service),
+    rewind: session === null ? null : await checkRewind(config, place, session.server),
+    blockingProfile: witness || config.repository.url === ""
+      ? null
+      : await blockingProfile(place.mysqld, workDirectoryOf(config)),
+    unwritableDirectories: await closedDirectories(config),
+  };
+}
+
+type LoggedIn = LoginFacts & { readonly kind: "in" };
+
+/**
+ * Whether MySQL accepts connections at the node's address. Null if it listens only locally, or the
+ * cluster is local.
+ */
+async function reaches({ mysql: { advertised } }: Config, { server }: LoggedIn) {
+  const { skipNetworking } = server.door;
+  if (isLoopback(advertised.host) || skipNetworking || listensLocally(server.door)) return null;
+  return await takesConnections(advertised, reachMs);
+}
+
+async function hasNft(): Promise<boolean> {
+  return succeeded(await run(["nft", "--version"], { deadlineMs: programMs }));
+}
+
+async function hasSemiSync({ server: { facts, variables } }: LoggedIn): Promise<boolean> {
+  if (facts.semiSyncSource.installed && facts.semiSyncReplica.installed) return true;
+  const directory = variables.get("plugin_dir") ?? "";
+  const names = ["semisync_source.so", "semisync_master.so"];
+  const found = await Promise.all(names.map((name) => exists(`${directory}/${name}`)));
+  return found.includes(true);
+}
+
+async function readRebuildTools(
+  { backup }: Config,
+  { server }: LoggedIn,
+): Promise<RebuildToolFacts> {
+  const directory = backup.xtrabackupDirectory;
+  const [clone, xtrabackup, xbstream, ssh] = await Promise.all([
+    exists(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
+    toolVersionIn(directory),
+    exists(`${directory}/xbstream`),
+    run(["ssh", "-V"], { deadlineMs: programMs }),
+  ]);
+  return { clone, xtrabackup, xbstream, ssh: succeeded(ssh) };
+}
+
+/** A path that cannot be inspected counts as existing. */
+async function exists(path: string): Promise<boolean> {
+  return await Deno.stat(path).then(
+    () => true,
+    (error) => !(error instanceof Deno.errors.NotFound),
+  );
+}
+
+async function isClockSynchronized(): Promise<boolean | null> {
+  const command = ["timedatectl", "show", "--property=NTPSynchronized", "--value"];
+  const result = await run(command, { deadlineMs: programMs });
+  const output = result.stdoutTail.trim();
+  return succeeded(result) && output !== "" ? output === "yes" : null;
+}
+
+async function checkPort({ rpc, server }: Config): Promise<HostFacts["port"]> {
+  const port = rpc.bindPort ?? server.endpoint.port;
+  try {
+    using listener = Deno.listen({ hostname: rpc.bindHost, port });
+    void listener;
+    return null;
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AddrInUse)) {
+      return error instanceof Deno.errors.PermissionDenied ? null : "foreign";
+    }
+  }
+  return await agentAt({ host: rpc.bindHost, port }) === server.id ? null : "taken";
+}
+
+/** The id of the agent that listens at the endpoint; null for any other program. */
+async function agentAt(endpoint: Endpoint): Promise<string | null> {
+  // fetch would use a proxy from the operator's environment.
+  const transport = createHttpTransport();
+  const url = new URL(`http://${formatEndpoint(endpoint)}/status`);
+  const signal = AbortSignal.timeout(reachMs);
+  try {
+    const init = { method: "GET", headers: {}, body: new Uint8Array(), signal };
+    const answer = await transport.send(url, init);
+    const body = await readBody(answer, { bytesMax: RPC_ANSWER_BYTES_MAX, signal });
+    if (body.kind !== "read") return null;
+    const decoded = decodeNodeStatus(JSON.parse(new TextDecoder().decode(body.bytes)));
+    return decoded.kind === "decoded" ? decoded.status.id : null;
+  } catch {
+    // The response is not that of an agent.
+    return null;
+  } finally {
+    transport.close();
+  }
+}
+
+/** Null if there is no systemd unit for the agent. */
+async function readAgentUnit(): Promise<UnitFacts | null> {
+  const properties = "--property=LoadState,After,User,AmbientCapabilities";
+  const command = ["systemctl", "--no-ask-password", "show", properties, "--", "xenon"];
+  const result = await run(command, { deadlineMs: programMs });
+  const value = (name: string) =>
+    new RegExp(`^${name}=(.*)$`, "m").exec(result.stdoutTail)?.[1]?.trim() ?? "";
+  if (!succeeded(result) || value("LoadState") !== "loaded") return null;
+  return {
+    after: value("After").split(/\s+/),
+    user: value("User"),
+    capabilities: value("AmbientCapabilities").split(/\s+/),
+  };
+}
+
+async function readStopHook(service: string): Promise<HostFacts["stopHook"]> {
+  const command = [
+    "systemctl",
+    "--no-ask-password",
+    "show",
+    "--property=Id,LoadState,ExecStop",
+    "--",
+    service,
+  ];
+  const { stdoutTail: text } = await run(command, { deadlineMs: programMs });
+  const unit = /^Id=(.+)$/m.exec(text)?.[1];
+  if (unit === undefined || !/^LoadState=loaded$/m.test(text)) return null;
+  return { unit, commands: text.match(/(?<=^ExecStop=).+/gm) ?? [] };
+}
+
+async function closedDirectories(
+  { raft, log }: Config,
+): Promise<HostFacts["unwritableDirectories"]> {
+  const directories = [
+    { key: "raft.meta-datadir", path: raft.stateDirectory },
+    ...log.file === null ? [] : [{ key: "log.file", path: parentOf(log.file) }],
+  ];
+  const closed = await Promise.all(directories.map(({ path }) => isUnwritable(path)));
+  return directories.filter((_, index) => closed[index]);
+}
+
+/** The agent creates missing directories, so the nearest existing parent must be writable. */
+async function isUnwritable(path: string): Promise<boolean> {
+  return path === "/" || await exists(path)
+    ? !await isWritable(path)
+    : await isUnwritable(parentOf(path));
+}
+
+function parentOf(path: string): string {
+  return path.replace(/\/[^/]*\/?$/, "") || "/";
+}

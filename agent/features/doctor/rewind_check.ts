@@ -1,0 +1,45 @@
+/** Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing. */
+import { messageOf } from "../../../lib/message_of.ts";
+import { directoriesOf, type ServerDirectories } from "../../../mysql/server/server_variables.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import type { RewindCheck, ServerSettingFacts } from "../checks/host_facts.ts";
+import { checkLogAccess } from "../rewind/offline_binlog.ts";
+import { openServer, rewindFiles, type ServerLocation, whyNoRewind } from "../server/server.ts";
+
+/** Null if rewinds are switched off. */
+export async function checkRewind(
+  config: Config,
+  place: ServerLocation,
+  { facts, variables }: ServerSettingFacts,
+): Promise<RewindCheck | null> {
+  const running = directoriesOf(variables);
+  // A missing binary log has a finding of its own.
+  if (config.raft.rejoin === "manual" || running === null || running.binaryLog === null) {
+    return null;
+  }
+  if (!has(facts.version, "GTIDs in the undo log")) {
+    return { kind: "unsupported", because: "it needs MySQL 8.0.17 or later" };
+  }
+  if (variables.get("binlog_encryption") === "ON") {
+    return { kind: "unsupported", because: "the binary log is encrypted" };
+  }
+  const server = openServer(config, place, null);
+  try {
+    const files = await rewindFiles(server, place);
+    const [configured, used] = await Promise.all([logPath(files.directories), logPath(running)]);
+    if (configured !== used) return { kind: "elsewhere", configured, used };
+    const binaryLog = await checkLogAccess(files.directories);
+    const because = await whyNoRewind(server, { ...files, ...place, binaryLog, killed: false });
+    return because === null ? { kind: "ready", binaryLog } : { kind: "refused", because };
+  } catch (error) {
+    return { kind: "inaccessible", because: messageOf(error) };
+  }
+}
+
+/** The base name of the binary log, with symbolic links resolved. */
+async function logPath({ binaryLog }: ServerDirectories): Promise<string> {
+  if (binaryLog === null) return "no binary log";
+  const { folder, base } = binaryLog;
+  return `${await Deno.realPath(folder).catch(() => folder)}/${base}`;
+}

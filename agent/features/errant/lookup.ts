@@ -1,0 +1,49 @@
+/** Classifies a set of GTIDs from the server's binary log. */
+import { type Scope, wider } from "../../../mysql/errant/classify.ts";
+import type { ErrantServer } from "../../../mysql/errant/errant_server.ts";
+import type { FoundTransaction, LogPosition } from "../../../mysql/errant/log_search.ts";
+import { emptySet, formatLine, parse, union } from "../../../mysql/gtid.ts";
+import { detailsMax, type Findings, minus } from "../../base/schemas/errant_record.ts";
+
+export interface Lookup {
+  readonly gtids: string;
+  readonly purged: string;
+  readonly hint: LogPosition | null;
+}
+
+/** GTIDs that are not found count as unreadable. Rejects if the server does not respond. */
+export async function lookUp(
+  server: Pick<ErrantServer, "search" | "times">,
+  { gtids, purged, hint }: Lookup,
+): Promise<Findings> {
+  const sets = { harmless: emptySet, memory: emptySet, data: emptySet, unreadable: emptySet };
+  const tables = new Set<string>();
+  const first: FoundTransaction[] = [];
+  let scope: Scope = "tables";
+  const refusal = await server.search({
+    wanted: parse(minus(gtids, purged)),
+    hint,
+    found: (one) => {
+      sets[one.kind] = union(sets[one.kind], parse(one.gtid));
+      for (const table of one.tables) tables.add(table);
+      scope = wider(scope, one.scope);
+      if (first.length < detailsMax) first.push(one);
+    },
+  });
+  const times = await server.times(first);
+  const details = first.map(({ gtid, kind, tables, statement }, index) => {
+    return { gtid, kind, at: times[index] ?? null, tables: [...tables], statement };
+  });
+  const [harmless, memory, data] = [sets.harmless, sets.memory, sets.data].map(formatLine) as [
+    string,
+    string,
+    string,
+  ];
+  const unreadable = minus(gtids, harmless, memory, data);
+  if (unreadable !== "") {
+    const statement = `(${refusal ?? "not in the binary log any more"})`;
+    details.unshift({ gtid: unreadable, kind: "unreadable", at: null, tables: [], statement });
+    scope = wider(scope, "all");
+  }
+  return { harmless, memory, data, unreadable, tables: [...tables], scope, details };
+}

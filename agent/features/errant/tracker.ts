@@ -1,0 +1,131 @@
+/**
+ * Keeps the persistent record of errant transactions up to date, and reports it to the Raft core
+ * and the status.
+ */
+import type { LogPosition } from "../../../mysql/errant/log_search.ts";
+import { applierHasFailed, type ServerFacts } from "../../../mysql/facts/facts.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { memberOf } from "../../../raft/quorum.ts";
+import type { State } from "../../../raft/state.ts";
+import type { Config, ServerView } from "../../../raft/types.ts";
+import type { Log } from "../../base/ports.ts";
+import type { Store } from "../../base/state/store.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
+import * as record from "../../base/schemas/errant_record.ts";
+import { errantWarnings } from "./warnings.ts";
+
+export interface TrackerOptions {
+  readonly config: Config;
+  readonly store: Store;
+  readonly log: Log;
+  readonly state: () => State;
+  readonly found: (finder: string, troubles: readonly Finding[]) => void;
+  /** Requests a poll, so that the Raft core learns of a changed record. */
+  readonly hurry: () => void;
+}
+
+/** The errant transactions of one node. */
+export class ErrantTracker {
+  /** The last successful poll. */
+  facts: ServerFacts | null = null;
+  /** Where the binary log ended shortly before the first unclassified transaction; null if that is not known. */
+  hint: LogPosition | null = null;
+  readonly #options: TrackerOptions;
+  #earlierEnd: LogPosition | null = null;
+  /** What was tracked at the previous poll. GTIDs added since may be newer than the facts of this one. */
+  #tracked: string | null = null;
+
+  constructor(options: TrackerOptions) {
+    this.#options = options;
+  }
+
+  get known(): record.Known {
+    const { errant, errantRecord } = this.#options.store.current.memory;
+    return { errant, errantRecord };
+  }
+
+  /**
+   * Processes a poll and returns the errant set. `following`: a follower with no operation in
+   * progress.
+   */
+  seen(facts: ServerFacts, following: boolean): string {
+    const { config, state, log } = this.#options;
+    const before = this.known;
+    const { role, durable } = state();
+    const leads = role === "leader" || memberOf(durable.membership, config.id) === undefined;
+    const duty = leads ? "primary" : following && facts.superReadOnly ? "replica" : "between";
+    const known = this.#withoutVanished(record.polled(before, facts, duty), facts);
+    const found = known.errant === before.errant ? "" : record.minus(known.errant, before.errant);
+    if (found !== "") this.hint ??= this.#earlierEnd;
+    this.#earlierEnd = this.facts?.serverUuid === facts.serverUuid ? this.facts.binlogEnd : null;
+    this.facts = facts;
+    if (known !== before) {
+      this.#options.store.remember(known).catch((error) => {
+        log.write("error", `Cannot store the errant transactions: ${messageOf(error)}`, {});
+      });
+    }
+    const conflict = facts.replication !== null && applierHasFailed(facts.replication);
+    this.#options.found("errant", errantWarnings({ id: config.id, conflict }, known));
+    if (found !== "") {
+      log.write("warning", `Found errant transactions on this replica: ${found}`, {});
+    }
+    return known.errant;
+  }
+
+  /** The fields added to each view for the Raft core. */
+  view(): Pick<ServerView, "errant" | "errants"> {
+    const errants = record.errantsOf(this.known, this.facts?.executed ?? "");
+    return errants === undefined ? { errant: false } : { errant: true, errants };
+  }
+
+  /** Resolves when the record is on disk. */
+  async change(how: (known: record.Known) => record.Known): Promise<void> {
+    const before = this.known;
+    const known = how(before);
+    if (known === before) return;
+    await this.#options.store.remember(known);
+    this.#options.hurry();
+  }
+
+  /** A vote must not count an errant transaction that no poll has seen yet. */
+  demandSeen(held: string): void {
+    const found = record.newlyErrant(this.known, {
+      executed: held,
+      received: this.facts?.received ?? "",
+    });
+    if (found === "") return;
+    this.#options.hurry();
+    throw new Error(`the errant transactions ${found} have only just appeared`);
+  }
+
+  /** Must be on disk before the first commit as primary, or client writes would be errant after a restart. */
+  promoting(): Promise<void> {
+    return this.change((known) =>
+      known.errantRecord.baseline === null
+        ? known
+        : { ...known, errantRecord: { ...known.errantRecord, baseline: null } }
+    );
+  }
+
+  /** Every replica that acknowledged the term marker already has the errant GTIDs as empty transactions. */
+  async promoted(staysReadOnly: boolean): Promise<void> {
+    const { executed = "", purged = "" } = this.facts ?? {};
+    await this.change((known) => record.settled(known, executed, purged));
+    const emptied = record.emptied(this.known);
+    if (staysReadOnly || emptied === "") return;
+    const tables = this.known.errantRecord.tables.join(", ");
+    const sentence = `A restart emptied the MEMORY tables ${tables} on this new primary, and the ` +
+      "replicas still have the old rows: run TRUNCATE TABLE on the primary to make them equal";
+    this.#options.log.write("warning", sentence, {});
+    await this.change((known) => record.cleared(known, emptied));
+  }
+
+  #withoutVanished(known: record.Known, { executed }: ServerFacts): record.Known {
+    const { accepted, skipped } = known.errantRecord;
+    const tracked = record.minus(record.plus(known.errant, accepted), skipped);
+    const expected = record.both(tracked, this.#tracked ?? tracked);
+    this.#tracked = tracked;
+    const gone = expected === "" ? "" : record.minus(expected, executed);
+    return gone === "" ? known : record.vanished(known, gone);
+  }
+}

@@ -1,0 +1,185 @@
+/** Turns Raft messages and operator commands into events, and waits for Raft's answer to each. */
+import { verdict } from "../../../raft/common.ts";
+import type { Event } from "../../../raft/event.ts";
+import type { Envelope, Message } from "../../../raft/message.ts";
+import type { State } from "../../../raft/state.ts";
+import { transferCandidate } from "../../../raft/transfer.ts";
+import type { Reason } from "../../../raft/reason.ts";
+import { reasonMessage } from "../../../raft/reason_messages.ts";
+import type { Config, NodeId } from "../../../raft/types.ts";
+import { LeaderChecks, type LeaderChecksOptions } from "./leader_checks.ts";
+import type { Health } from "../checks/health.ts";
+import type { Counters } from "../status/counters.ts";
+import type { Clock, Log, Peers } from "../../base/ports.ts";
+import { AutoEnable } from "../operations/auto_enable.ts";
+import { type OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
+import type { Store } from "../../base/state/store.ts";
+import { disabledMessages } from "../status/disabled.ts";
+import { abbreviate, BaselineCache, restore } from "../../transport/rpc/heartbeat_delta.ts";
+import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Params, Report } from "../../base/schemas/methods.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+
+export interface ExchangesOptions extends LeaderChecksOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly date: () => number;
+  readonly log: Log;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly counters: Counters;
+  readonly state: () => State;
+  readonly post: (event: Event) => void;
+  readonly health: Pick<Health, "upgradeBlocker">;
+}
+
+/** Added to the switchover timeout for an operator's command. */
+const operatorExtraMs = 5_000;
+
+/** Longer than the operator's check command may take. */
+const mayLeadMs = 6_000;
+
+const enabled = "Enabled: if this node is a voter, it votes and acknowledges commits again";
+
+export class Exchanges {
+  /** Messages and commands that are waiting for an answer. */
+  readonly replies: Requests<Message>;
+  readonly answers: Requests<OperatorAnswer>;
+  readonly checks: LeaderChecks;
+  readonly #options: ExchangesOptions;
+  readonly #autoEnable: AutoEnable;
+  readonly #baselines = new BaselineCache();
+
+  constructor(options: ExchangesOptions) {
+    this.#options = options;
+    this.replies = new Requests(options.clock);
+    this.answers = new Requests(options.clock);
+    this.checks = new LeaderChecks(options);
+    const enable = () => this.operator((request, at) => ({ kind: "enable", at, request }));
+    this.#autoEnable = new AutoEnable({ ...options, enable });
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "raft.message": (params) => this.#message(params),
+      "raft.tryToLeader": () => this.#campaign(),
+      "raft.mayLead": async () => {
+        refuseFor(await this.checks.beforeAsked());
+        return {};
+      },
+      "raft.enable": () => this.#enable(),
+      "raft.disable": (params) => this.#disable(params),
+      "raft.pause": (params) => this.#pause(params),
+    });
+  }
+
+  /** Delivers a message from a peer or from this node, and returns Raft's reply. */
+  async ask(envelope: Envelope): Promise<Message> {
+    const { clock, config, post } = this.#options;
+    const limitMs = envelope.message.kind === "takeover"
+      ? config.transferMs + operatorExtraMs
+      : config.electionMs;
+    try {
+      return await this.replies.wait(limitMs, (request) => {
+        post({ kind: "received", at: clock.now(), envelope, request });
+      });
+    } catch (error) {
+      throw new RpcError("refused", (error as Error).message, { cause: error });
+    }
+  }
+
+  /** Posts an operator's command and waits for the result. */
+  operator(event: (request: number, at: number) => Event): Promise<OperatorAnswer> {
+    const { clock, config, post } = this.#options;
+    const limitMs = 2 * config.transferMs + operatorExtraMs;
+    return this.answers.wait(limitMs, (request) => post(event(request, clock.now())));
+  }
+
+  async #message(params: unknown): Promise<unknown> {
+    const baseline = this.#baselines.of(params);
+    const decoded = decodeEnvelope(restore(params, baseline));
+    if (decoded.kind === "refused") throw new RpcError("invalidParams", decoded.because);
+    const { envelope } = decoded;
+    const { counters, state } = this.#options;
+    counters.heard(envelope.message.kind, state().role);
+    if (envelope.message.kind === "takeover") {
+      const refused = await this.checks.beforeSwitchover(envelope.from);
+      if (refused !== null) {
+        return encodeEnvelope(this.#envelope(envelope.from, verdict(state(), refused)));
+      }
+    }
+    const reply = encodeEnvelope(this.#envelope(envelope.from, await this.ask(envelope)));
+    return baseline === null ? reply : abbreviate(reply, baseline);
+  }
+
+  #envelope(to: NodeId, message: Message): Envelope {
+    const { config, store } = this.#options;
+    const { membership, member } = store.current.durable;
+    return { cluster: membership?.cluster ?? null, from: config.id, member, to, message };
+  }
+
+  async #command(event: (request: number, at: number) => Event, done: string): Promise<Report> {
+    const { refused } = await this.operator(event);
+    if (refused !== null) throw new RpcError("refused", refused);
+    return { sentences: [done] };
+  }
+
+  #pause({ forMs: leftMs, ...rest }: Params<"raft.pause">): Promise<Report> {
+    const word = { ...rest, leftMs };
+    const sentence = leftMs === 0 ? "The pause is over" : "Failovers are paused";
+    return this.#command((request, at) => ({ kind: "pause", at, request, word }), sentence);
+  }
+
+  async #campaign(): Promise<Report> {
+    const now = this.#options.state();
+    const because = now.role === "follower" && now.leader !== null
+      ? this.#options.health.upgradeBlocker
+      : null;
+    if (because !== null) throw new RpcError("refused", because);
+    const campaign = () =>
+      this.#command((request, at) => ({ kind: "stand", at, request }), "This node leads now");
+    if (now.role !== "follower" || now.leader === null) return await campaign();
+    // Checked first, while writes and replication still run.
+    refuseFor(await this.checks.beforeStanding());
+    return await campaign().finally(() => this.checks.stood());
+  }
+
+  async #enable(): Promise<Report> {
+    const done = await this.#command((request, at) => ({ kind: "enable", at, request }), enabled);
+    await this.#autoEnable.plan(null);
+    return done;
+  }
+
+  async #disable({ forMs }: Params<"raft.disable">): Promise<Report> {
+    await this.#checkSwitchover();
+    // Scheduled first, so that a crash cannot leave the node disabled permanently. Enabling twice is harmless.
+    await this.#autoEnable.plan(forMs);
+    await this.#command((request, at) => ({ kind: "disable", at, request }), "");
+    const state = this.#options.state();
+    return { sentences: await disabledMessages({ ...this.#options, state, forMs }) };
+  }
+
+  /** Disabling the leader starts a switchover, so the check commands of both nodes must allow it. */
+  async #checkSwitchover(): Promise<void> {
+    const { clock, config, state, peers } = this.#options;
+    const now = state();
+    if (now.role !== "leader") return;
+    const found = transferCandidate(config, now, clock.now());
+    if (!("id" in found)) return;
+    refuseFor(await this.checks.beforeSwitchover(found.id));
+    const answer = await callPeer(peers, found.id, {
+      method: "raft.mayLead",
+      params: {},
+      deadlineMs: mayLeadMs,
+    });
+    // An older agent lacks this method, and Raft itself handles an unreachable candidate.
+    if ("ok" in answer || answer.failed.name !== "refused") return;
+    throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.because}`);
+  }
+}
+
+function refuseFor(because: Reason | null): void {
+  if (because !== null) throw new RpcError("refused", reasonMessage(because));
+}

@@ -1,0 +1,369 @@
+/**
+ * Executes the effects of the Raft core. State writes are awaited before the next effect. Server
+ * operations are only started, and report their result as an event.
+ */
+import type { Effect, Following, Promotion } from "../../../raft/effect.ts";
+import type { Event, OperationDone } from "../../../raft/event.ts";
+import type { Message } from "../../../raft/message.ts";
+import { ackers, replicaOf, replicas } from "../../../raft/quorum.ts";
+import type { Reason } from "../../../raft/reason.ts";
+import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { sameRun } from "../../../raft/restart.ts";
+import { type Config, type Millis, type Position, type Replica } from "../../../raft/types.ts";
+import { drainAndDemote } from "../clients/demotion.ts";
+import type { Traffic } from "../clients/traffic.ts";
+import { type LeaderChecks, Vetoed } from "./leader_checks.ts";
+import { hookFacts, LeaderHooks } from "./leader_hooks.ts";
+import type {
+  Clock,
+  Database,
+  HistoryRecorder,
+  Hooks,
+  Log,
+  Peers,
+  Scope,
+  Server,
+  ServerIdentity,
+} from "../../base/ports.ts";
+import { position } from "../../base/schemas/positions.ts";
+import type { OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
+import { RaftSender } from "../../transport/rpc/raft_sender.ts";
+import { Fencer } from "./fencer.ts";
+import type { Store } from "../../base/state/store.ts";
+import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip/vip.ts";
+import { incarnationOf } from "../watch/view.ts";
+import type { Watch } from "../watch/watch.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { atMost, wait } from "../../../lib/clock.ts";
+import type { ErrantTracker } from "../errant/tracker.ts";
+
+export interface InterpreterOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly database: Database;
+  readonly server: Server;
+  readonly watch: Watch;
+  readonly errants: Pick<ErrantTracker, "demandSeen" | "promoting" | "promoted">;
+  readonly hooks: Hooks;
+  readonly checks: Pick<LeaderChecks, "beforeOpening">;
+  readonly vip: VirtualIp;
+  readonly traffic: Traffic;
+  readonly drainMs: () => Millis;
+  readonly log: Log;
+  readonly replies: Requests<Message>;
+  readonly answers: Requests<OperatorAnswer>;
+  readonly fenceMs: Millis;
+  /** The timeout for a heartbeat reply. */
+  readonly requestMs: () => Millis;
+  /** Why a job controls the server, or null. */
+  readonly apart: () => string | null;
+  readonly historyRecorder?: Pick<HistoryRecorder, "promotes">;
+  readonly post: (event: Event) => void;
+}
+
+/** After a failed promotion, the node is ineligible for this many election timeouts. */
+const unfitElections = 5;
+/** How long a killed server gets to exit before the virtual IP is removed. */
+const killedMs = 100;
+const addressRetryMs = 1_000;
+
+export class Interpreter {
+  readonly #options: InterpreterOptions;
+  readonly #hooks: LeaderHooks;
+  readonly #sender: RaftSender;
+  readonly #fencer: Fencer;
+  #leadership = new AbortController();
+  /** The mysqld process that was elected. */
+  #elected: ServerIdentity | null = null;
+  /** The requested replication source; undefined until the Raft core has chosen one. */
+  #following: Following | null | undefined = undefined;
+  #operations = 0;
+  /** The term of the last promotion. */
+  #term = 0;
+  /** A failed background write. The next effect throws it, which stops the agent. */
+  #writeError: Error | null = null;
+
+  constructor(options: InterpreterOptions) {
+    this.#options = options;
+    this.#sender = new RaftSender(options);
+    this.#fencer = new Fencer(options);
+    this.#hooks = new LeaderHooks({
+      ...options,
+      environment: (role) => hookFacts(options, { role, term: this.#term }),
+    });
+  }
+
+  get following(): Following | null | undefined {
+    return this.#following;
+  }
+
+  /** Whether an operation is running. The reconciler waits meanwhile. */
+  get busy(): boolean {
+    return this.#operations > 0;
+  }
+
+  interpret(effect: Effect): Promise<void> | void {
+    if (this.#writeError !== null) throw this.#writeError;
+    switch (effect.kind) {
+      case "persist":
+        return this.#persist(effect);
+      case "send":
+        return void this.#sender.send(effect.to, effect.message);
+      case "reply":
+        return this.#options.replies.answer(effect.request, effect.message);
+      case "answer":
+        return this.#options.answers.answer(effect.request, {
+          ...(effect.refused === null
+            ? { refused: null }
+            : { refused: reasonMessage(effect.refused), name: effect.refused.name }),
+          passing: effect.passing ?? false,
+        });
+      case "follow":
+        this.#following = effect.following;
+        return this.#options.watch.hurry();
+      case "log":
+        return this.#options.log.write("info", effect.sentence, {});
+      case "freeze":
+        this.#following = undefined;
+        return this.#operate(effect.op, () => this.#freeze(effect.op, effect.until));
+      case "promote":
+        return this.#operate(effect.op, () => this.#promote(effect.op, effect.promotion));
+      case "leadOn":
+        return void this.#leadOn(effect.term);
+      case "fence":
+        this.#following = undefined;
+        return this.#operate(effect.op, () => this.#fence(effect.op, effect.why));
+      case "close":
+        return this.#operate(effect.op, () => this.#close(effect.op));
+      case "arrange":
+        return this.#operate(effect.op, () => this.#arrange(effect));
+    }
+  }
+
+  /** The cluster was released: nothing is fenced or followed, and no leader-stop-command runs. */
+  detach(): void {
+    this.#leadership.abort(new Error("the cluster was released"));
+    this.#fencer.hasLed = false;
+    this.#following = undefined;
+  }
+
+  #persist({ durable, background }: Effect & { kind: "persist" }): Promise<void> | void {
+    const { store } = this.#options;
+    if (!background) return store.saveDurable(durable);
+    store.saveMerged(durable).catch((error: Error) => this.#writeError = error);
+  }
+
+  /** Starts an operation and posts its result or failure as an event. */
+  #operate(op: number, work: () => Promise<OperationDone>): void {
+    const { watch, post, clock } = this.#options;
+    this.#operations++;
+    watch.changed();
+    work().catch((error): OperationDone => {
+      return { kind: "opFailed", at: clock.now(), op, because: messageOf(error) };
+    }).then((event) => {
+      this.#operations--;
+      // Discard polls that began before the operation ended.
+      watch.changed();
+      post(event);
+      // Otherwise the status would show a writable primary as read-only.
+      if (event.kind === "promoted") watch.hurry();
+    });
+  }
+
+  async #freeze(op: number, until: Position): Promise<OperationDone> {
+    const { database, clock, config, watch, store } = this.#options;
+    const apart = this.#options.apart();
+    if (apart !== null) throw new Error(`Cannot stop the receiver: ${apart}`);
+    const incarnation = incarnationOf(watch.identity);
+    const all = await database.freeze({ until, untilMs: config.electionMs });
+    this.#options.errants.demandSeen(all);
+    const { errant } = store.current.memory;
+    const held = config.positions.subtract(position(all), position(errant));
+    return { kind: "frozen", at: clock.now(), op, held, incarnation };
+  }
+
+  async #promote(op: number, promotion: Promotion): Promise<OperationDone> {
+    const { database, clock, log, watch, config, vip, errants } = this.#options;
+    const staysClosed = promotion.staysClosed === true;
+    this.#beginLeadership(promotion.term, staysClosed);
+    const scope = this.#scope();
+    if (!sameRun(promotion.incarnation, incarnationOf(this.#elected))) {
+      throw new Error("Cannot promote: the server was restarted after the vote");
+    }
+    const progress = (message: string) => {
+      log.write("info", message, { term: promotion.term });
+      this.#options.historyRecorder?.promotes(message, clock.now());
+    };
+    const checked = staysClosed
+      ? Promise.resolve()
+      : this.#options.checks.beforeOpening(promotion.term, scope.signal);
+    const allowed = Promise.all([checked, errants.promoting()]).then(() => {});
+    // The promotion awaits this later, unless it fails first.
+    allowed.catch(() => {});
+    const admitted = Promise.withResolvers<void>();
+    const request = {
+      allowed,
+      admitted: admitted.resolve,
+      clusterUuid: promotion.cluster,
+      term: promotion.term,
+      k: promotion.k,
+      held: promotion.held,
+      replicas: this.#replicas(),
+      staysClosed,
+      progress,
+    };
+    const claim = { ...promotion, signal: scope.signal };
+    try {
+      const opened = database.promote(request, scope);
+      // The wait for the old virtual IP lease and the conflict probe run in parallel with the SQL.
+      if (staysClosed) await Promise.all([opened, untilFree(vip, claim, clock)]);
+      else {
+        const admission = { admitted: admitted.promise, opened: Promise.all([opened, allowed]) };
+        await vip.take({ ...claim, ...admission });
+        await this.#hooks.start(scope.signal);
+      }
+    } catch (error) {
+      // An interrupted promotion does not make the server ineligible.
+      if (!scope.signal.aborted) {
+        const failed = { name: "last_promotion_failed", because: messageOf(error) } as const;
+        const unfit = error instanceof Vetoed ? error.reason : failed;
+        watch.unfitFor(unfitElections * config.electionMs, unfit);
+      }
+      throw error;
+    }
+    await errants.promoted(staysClosed);
+    return { kind: "promoted", at: clock.now(), op };
+  }
+
+  #beginLeadership(term: number, staysClosed = false): void {
+    this.#leadership = new AbortController();
+    this.#options.traffic.enter("serving");
+    if (!staysClosed) this.#hooks.begin();
+    this.#elected = this.#options.watch.identity;
+    this.#fencer.hasLed = true;
+    this.#term = term;
+  }
+
+  /**
+   * The previous agent process left the virtual IP in place, and leader-start-command has already
+   * run. A failure is retried, because another primary would probably meet the same conflict.
+   */
+  async #leadOn(term: number): Promise<void> {
+    const { vip, log, clock } = this.#options;
+    this.#beginLeadership(term);
+    const { signal } = this.#leadership;
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      try {
+        return await vip.leadOn(signal);
+      } catch (error) {
+        if (attempt === 1 && !signal.aborted) {
+          log.write("error", `${messageOf(error)}; retrying`, {});
+        }
+        await wait(clock, addressRetryMs);
+      }
+    }
+  }
+
+  /**
+   * Resolves when no commit is possible. The virtual IP is removed after the sessions are closed;
+   * otherwise clients would never receive the disconnect. That wait is bounded, because the server
+   * may hang, and the lease is no longer renewed in any case. A dead server is not waited for: its
+   * sockets stay open until the kernel has freed its memory, which can take seconds.
+   */
+  async #fence(op: number, why: Reason): Promise<OperationDone> {
+    const { clock, fenceMs, server, vip, watch, config } = this.#options;
+    this.#leadership.abort(new Error(reasonMessage(why)));
+    // Its unacknowledged transactions make it look like the best candidate, but it would block
+    // again.
+    if (why.name === "replicas_unconnected") {
+      watch.unfitFor(unfitElections * config.electionMs, why);
+    }
+    this.#hooks.stop();
+    vip.part();
+    const fence = this.#fencer.fence();
+    const serverDied = this.#elected !== null && server.checkProcess(this.#elected) === "dead";
+    if (vip.holds() && !serverDied) await atMost(fenceMs + killedMs, clock, fence);
+    await Promise.all([this.#dropAddress(op, { serverDied }), fence]);
+    return { kind: "fenced", at: clock.now(), op };
+  }
+
+  /**
+   * The Raft core has failed, for example because the state file cannot be written, and cannot
+   * resign. Fences the server and removes the virtual IP at once. The others elect a leader when
+   * heartbeats stop.
+   */
+  async abandon(why: string): Promise<void> {
+    if (!this.#fencer.hasLed) return;
+    const { vip, log, fenceMs, clock } = this.#options;
+    log.write("error", `Fencing MySQL because the agent cannot continue: ${why}`, {});
+    this.#leadership.abort(new Error(why));
+    this.#hooks.stop();
+    const closed = Promise.allSettled([vip.drop(), this.#fencer.fence()]);
+    await atMost(2 * fenceMs + killedMs, clock, closed);
+  }
+
+  /** Reports the release immediately, so that a successor need not wait for the lease to expire. */
+  async #dropAddress(op: number, release: VipRelease): Promise<void> {
+    const { vip, post, clock, log } = this.#options;
+    try {
+      await vip.drop(release);
+    } catch (error) {
+      log.write("error", `Cannot remove the virtual IP: ${messageOf(error)}`, {});
+      // The kernel removes the address when its lease expires; it is not free before then.
+      await wait(clock, vip.leaseMs + kernelLateMs);
+    }
+    post({ kind: "released", at: clock.now(), op });
+  }
+
+  async #close(op: number): Promise<OperationDone> {
+    const { database, clock, config, watch, store, vip } = this.#options;
+    const closed = await drainAndDemote(this.#options, config.electionMs, this.#scope());
+    // Not earlier: leader-stop-command may remove an address that the last replies still need.
+    this.#hooks.stop();
+    // Remove the virtual IP last, so that clients receive the disconnect. The "closed" event
+    // promises that the address is free, so a failure here must lead to a fence.
+    await vip.drop();
+    const { errant } = store.current.memory;
+    const held = config.positions.subtract(position(closed), position(errant));
+    const incarnation = incarnationOf(watch.identity);
+    // Abort the remaining operations of this leadership. The server stays read-only.
+    this.#leadership.abort(new Error("leadership was transferred"));
+    this.#fencer.hasLed = false;
+    // Replication cannot be set up until this is done, so poll as soon as it is.
+    void database.release().then(() => watch.hurry());
+    return { kind: "closed", at: clock.now(), op, held, incarnation };
+  }
+
+  async #arrange(effect: Effect & { readonly kind: "arrange" }): Promise<OperationDone> {
+    const { database, clock } = this.#options;
+    const scope = this.#scope();
+    const cutOff = effect.cutOff === null
+      ? null
+      : { replica: effect.cutOff, staying: this.#staying() };
+    await database.setWaitCount({ k: effect.k, cutOff }, scope);
+    return { kind: "arranged", at: clock.now(), op: effect.op };
+  }
+
+  /** The other voters that acknowledge. */
+  #staying(): readonly Replica[] {
+    const { config, store } = this.#options;
+    const { membership } = store.current.durable;
+    if (membership === null) return [];
+    return ackers(membership).filter(({ id }) => id !== config.id).map(replicaOf);
+  }
+
+  #replicas(): readonly Replica[] {
+    const { membership } = this.#options.store.current.durable;
+    return membership === null ? [] : replicas(membership);
+  }
+
+  /** The scope of this leadership, which also ends when the elected mysqld process exits. */
+  #scope(): Scope {
+    const { server } = this.#options;
+    const identity = this.#elected;
+    const entitled = () => identity !== null && server.checkProcess(identity) !== "dead";
+    return { signal: this.#leadership.signal, entitled };
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Runs leader-start-command and leader-stop-command one at a time and in order, with one stop per
+ * leadership. A slow stop for an old leadership always ends before the start for a new one.
+ */
+import { formatEndpoint } from "../../base/config/endpoint.ts";
+import type { Config } from "../../../raft/types.ts";
+import type { Hooks, Log } from "../../base/ports.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+
+/** The environment variables of every hook command. */
+export function hookFacts(
+  { config, vip }: { readonly config: Config; readonly vip: { readonly address: string } },
+  { role, term }: { readonly role: "leader" | "follower"; readonly term: number },
+): Readonly<Record<string, string>> {
+  return {
+    XENON_ROLE: role,
+    XENON_TERM: String(term),
+    XENON_NODE: config.id,
+    // A resigning leader does not know its successor.
+    XENON_LEADER: role === "leader" ? config.id : "",
+    XENON_MYSQL: formatEndpoint(config.source),
+    XENON_ADDRESS: vip.address,
+  };
+}
+
+export interface LeaderHooksOptions {
+  readonly hooks: Pick<Hooks, "leaderStart" | "leaderStop">;
+  readonly log: Log;
+  /** The environment of a command. */
+  readonly environment: (role: "leader" | "follower") => Readonly<Record<string, string>>;
+}
+
+export class LeaderHooks {
+  readonly #options: LeaderHooksOptions;
+  /** Resolves when the last queued command has ended. */
+  #last: Promise<void> = Promise.resolve();
+  /** Number of the current leadership. Number 0 makes the stop command run at agent startup too. */
+  #leadership = 0;
+  /** The leadership whose stop command is running or has succeeded. */
+  #stopped = -1;
+
+  constructor(options: LeaderHooksOptions) {
+    this.#options = options;
+  }
+
+  /** Begins a leadership, whose end will run the stop command. */
+  begin(): void {
+    this.#leadership++;
+  }
+
+  /** Queues the start command. Rejects at once if the leadership ends. */
+  async start(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const { hooks, environment } = this.#options;
+    const over = Promise.withResolvers<never>();
+    const giveUp = () => over.reject(signal.reason);
+    signal.addEventListener("abort", giveUp, { once: true });
+    try {
+      await Promise.race([
+        over.promise,
+        this.#enqueue(async () => {
+          signal.throwIfAborted();
+          await hooks.leaderStart(environment("leader"), { signal });
+        }),
+      ]);
+    } finally {
+      signal.removeEventListener("abort", giveUp);
+    }
+  }
+
+  /**
+   * Runs the stop command without delaying the fence. After a failure, the next call runs it again.
+   */
+  stop(): void {
+    const { hooks, log, environment } = this.#options;
+    if (this.#stopped === this.#leadership) return;
+    const leadership = this.#leadership;
+    this.#stopped = leadership;
+    // Capture the environment now, because a later leadership has another term.
+    const facts = environment("follower");
+    this.#enqueue(() => hooks.leaderStop(facts)).catch((error) => {
+      if (this.#stopped === leadership) this.#stopped = leadership - 1;
+      log.write("warning", `The leader-stop-command failed: ${messageOf(error)}`, {});
+    });
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const done = this.#last.then(work);
+    this.#last = done.catch(ignore);
+    return done;
+  }
+}
+
+/** The caller receives the error, and the next command runs regardless. */
+function ignore(): void {}

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import type { State } from "../../../raft/state.ts";
+import { FakeClock } from "../../../tests/fakes/clock.ts";
+import type { Peers } from "../../base/ports.ts";
+import { LeaderProbe } from "./leader_probe.ts";
+
+Deno.test("the leader is probed after a missed heartbeat, and not without a leader", async () => {
+  const clock = new FakeClock();
+  const following = (id: string) => ({
+    role: "follower",
+    leader: { id },
+    leaderHeardAt: clock.now(),
+  });
+  let state = following("a");
+  const gone: string[] = [];
+  const probe = new LeaderProbe({
+    clock,
+    peers: { call: () => Promise.resolve({ failed: { kind: "refused" } }) } as unknown as Peers,
+    heartbeatMs: 200,
+    state: () => state as State,
+    gone: (peer) => gone.push(peer),
+  });
+  probe.heard();
+  await clock.advance(299);
+  assert.equal(gone.length, 0);
+  await clock.advance(1);
+  assert.deepEqual(gone, ["a"]);
+
+  state = { ...state, role: "leader" };
+  await clock.advance(1_000);
+  assert.equal(clock.waiting, 0);
+
+  state = following("b");
+  probe.heard();
+  await clock.advance(300);
+  assert.deepEqual(gone, ["a", "b"]);
+});

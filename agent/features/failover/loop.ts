@@ -1,0 +1,143 @@
+/**
+ * The event loop of the Raft core, and the only caller of `step`. It handles one event at a time.
+ * The results of effects come back as events through the same queue.
+ */
+import { persisting } from "../../../raft/common.ts";
+import type { Effect } from "../../../raft/effect.ts";
+import type { Event } from "../../../raft/event.ts";
+import type { State } from "../../../raft/state.ts";
+import { nextDeadline, start, step } from "../../../raft/step.ts";
+import type { Config, Durable } from "../../../raft/types.ts";
+import type { Clock } from "../../base/ports.ts";
+
+/**
+ * The queue grows this long only if the disk stalls. New events are then dropped if that is safe.
+ */
+const queueMax = 1_024;
+
+/**
+ * Operation results occur only once. They are bounded, because no operation starts while the disk
+ * stalls. A rewind is also reported only once; without it the node would keep the rewound
+ * transactions in `promised`. Polls and messages repeat, and requests time out.
+ */
+const neverDropped: ReadonlySet<Event["kind"]> = new Set(
+  [
+    "frozen",
+    "promoted",
+    "fenced",
+    "released",
+    "closed",
+    "arranged",
+    "opFailed",
+    "tookBack",
+  ] as const,
+);
+
+export interface LoopOptions {
+  readonly config: Config;
+  readonly durable: Durable;
+  readonly seed: number;
+  readonly clock: Clock;
+  /** The wall clock. */
+  readonly date: () => number;
+  /** Resolves when the effect is done, or, for an operation, when it has begun. */
+  readonly interpret: (effect: Effect) => Promise<void> | void;
+  /** Called after every event, before its effects. */
+  readonly changed: (state: State) => void;
+  /** Called when an event is dropped because the queue is full. */
+  readonly dropped: (event: Event) => void;
+}
+
+/** Runs the Raft core until it is stopped or an invariant is violated. */
+export class Loop {
+  readonly #options: LoopOptions;
+  readonly #queue: Event[] = [];
+  #state: State;
+  #first: readonly Effect[];
+  #wake: () => void = () => {};
+  #stopped = false;
+  /** Work that runs between two events. */
+  readonly #between: (() => Promise<void>)[] = [];
+
+  constructor(options: LoopOptions) {
+    this.#options = options;
+    const begin = { at: options.clock.now(), date: options.date(), seed: options.seed };
+    [this.#state, this.#first] = start(options.config, options.durable, begin);
+  }
+
+  get state(): State {
+    return this.#state;
+  }
+
+  /** Queues an event. A full queue drops it, unless it is in `neverDropped`. */
+  post(event: Event): void {
+    if (this.#stopped) return;
+    const full = this.#queue.length >= queueMax;
+    if (full && !neverDropped.has(event.kind)) return this.#options.dropped(event);
+    this.#queue.push(event);
+    this.#wake();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#wake();
+  }
+
+  /**
+   * Runs `decide` between two events. If it returns a durable state, the protocol starts again from that one,
+   * and the waiting events are dropped.
+   */
+  restart(decide: (state: State) => Promise<Durable | null>): Promise<void> {
+    const { config, clock, date, seed, changed } = this.#options;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#between.push(async () => {
+      const durable = await decide(this.#state).catch(reject);
+      if (durable) {
+        const [next, effects] = start(config, durable, { at: clock.now(), date: date(), seed });
+        this.#queue.length = 0;
+        this.#state = next;
+        changed(next);
+        await this.#perform([persisting(durable), ...effects]);
+      }
+      resolve();
+    });
+    this.#wake();
+    return promise;
+  }
+
+  /**
+   * Runs until `stop()`. Rejects if an invariant is violated or the state file cannot be written.
+   */
+  async run(): Promise<void> {
+    this.#options.changed(this.#state);
+    await this.#perform(this.#first);
+    while (!this.#stopped) {
+      while (this.#between.length > 0) await this.#between.shift()?.();
+      const event = this.#queue.shift() ?? await this.#sleep();
+      if (event === null) continue;
+      const [next, effects] = step(this.#options.config, this.#state, event);
+      this.#state = next;
+      this.#options.changed(next);
+      await this.#perform(effects);
+    }
+  }
+
+  /** Runs effects in order, so that state is on disk before the next message is sent. */
+  async #perform(effects: readonly Effect[]): Promise<void> {
+    for (const effect of effects) await this.#options.interpret(effect);
+  }
+
+  /** Sleeps until the next event or deadline. Returns a tick for a deadline. */
+  async #sleep(): Promise<Event | null> {
+    const { clock, config } = this.#options;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const waitMs = Math.max(0, nextDeadline(config, this.#state) - clock.now());
+    const cancel = Number.isFinite(waitMs) ? clock.after(waitMs, resolve) : () => {};
+    this.#wake = resolve;
+    await promise;
+    cancel();
+    this.#wake = () => {};
+    if (this.#queue.length + this.#between.length > 0 || this.#stopped) return null;
+    return { kind: "tick", at: clock.now() };
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Reconciles the server after each poll, while no operation is running: points a replica at its
+ * source, repairs the primary's settings, and releases commits whose acknowledgement was lost.
+ */
+import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
+import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import {
+  acceptsWrites,
+  hasMarker,
+  isManaged,
+  type Leader,
+  type State,
+} from "../../../raft/state.ts";
+import { quorum, replicas } from "../../../raft/quorum.ts";
+import { isHeld, relayLogReplacement } from "../../../raft/held.ts";
+import { format } from "../../../mysql/gtid.ts";
+import { position } from "../../base/schemas/positions.ts";
+import { mayForget } from "../../../raft/receipt.ts";
+import type { Config, ServerView } from "../../../raft/types.ts";
+import {
+  acknowledgementsAwaited,
+  CommittedRecord,
+  type CommittedRecordOptions,
+} from "./committed_record.ts";
+import type { ApplierSizing } from "./applier_sizing.ts";
+import type { Throttle } from "./throttle.ts";
+import { HeldReplica } from "./held_replica.ts";
+import type { Interpreter } from "./interpreter.ts";
+import type { Clock, Database, Log } from "../../base/ports.ts";
+import { SourceMonitor, type SourceMonitorOptions } from "./source_monitor.ts";
+import type { ErrantReconciler } from "../errant/reconciler.ts";
+
+/** The interval between no-op commits, and the timeout of each. */
+const noopCommitMs = 2_000;
+/** How often one agent process may raise max_connections for locked-out replicas. */
+const raisesMax = 8;
+/** The retry interval for an applier that stopped on a temporary error. */
+const resumeMs = 10_000;
+
+export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitorOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly database: Database;
+  readonly log: Log;
+  readonly interpreter: Interpreter;
+  readonly errants: Pick<ErrantReconciler, "skip">;
+  readonly throttle: Pick<Throttle, "adjust">;
+  readonly applier: Pick<ApplierSizing, "seen">;
+  readonly state: () => State;
+  /** Whether the primary's semi-sync settings are repaired. */
+  readonly repair: () => boolean;
+}
+
+/** Runs one round at a time. */
+export class Reconciler {
+  readonly #options: ReconcilerOptions;
+  readonly #held = new HeldReplica();
+  readonly #record: CommittedRecord;
+  readonly #source: SourceMonitor;
+  #running = false;
+  #prepared = "";
+  #noopCommitAt = -Infinity;
+  #raiseTriedAt = -Infinity;
+  /** Whether max_connections was raised since commits began to wait, and how often in total. */
+  #raised = false;
+  #raises = 0;
+  #resumedAt = -Infinity;
+  #lastBlocker = "";
+  #lastRepair = "";
+
+  constructor(options: ReconcilerOptions) {
+    this.#options = options;
+    this.#source = new SourceMonitor(options);
+    this.#record = new CommittedRecord(options);
+  }
+
+  /**
+   * Adds holds and the semi-sync wait count to the view. The Raft core must get it before `seen`
+   * does.
+   */
+  annotate(view: ServerView, facts: ServerFacts | null): ServerView {
+    const acknowledges = this.#options.interpreter.following?.acknowledge ?? false;
+    const waitsFor = facts === null ? 0 : acknowledgementsAwaited(facts);
+    this.#record.keep(this.#options.state().durable.committed);
+    return { ...this.#held.annotate(view, facts, acknowledges), waitsFor };
+  }
+
+  /** Called after a successful poll. A failure is logged once and retried. */
+  seen(view: ServerView, facts: ServerFacts): void {
+    const managed = isManaged(this.#options.state().durable);
+    if (!managed) this.#prepared = "";
+    // Outside a cluster, only a throttle that an earlier agent process left behind is removed.
+    if (this.#running || !managed && facts.commitDelayMicros === 0) return;
+    this.#running = true;
+    this.#round(view, facts).then((because) => this.#logBlocker(because ?? ""), (error) => {
+      this.#logBlocker(messageOf(error));
+    }).finally(() => {
+      this.#running = false;
+    });
+  }
+
+  async #round(view: ServerView, facts: ServerFacts): Promise<string | null> {
+    const throttling = this.#options.interpreter.busy ? null : this.#options.throttle.adjust(facts);
+    if (throttling !== null) await throttling;
+    const state = this.#options.state();
+    if (!isManaged(state.durable)) return null;
+    if (state.role === "leader") return await this.#reconcilePrimary(state, { view, facts });
+    if (this.#options.interpreter.busy || state.role === "fencing" || view.open) return null;
+    if (this.#source.isGone(state, facts)) return await this.#stopReceiver(facts);
+    if (state.role !== "follower") return null;
+    const run = view.incarnation?.process ?? "";
+    if (run !== this.#prepared) {
+      await this.#options.database.prepare();
+      this.#prepared = run;
+    }
+    // This comes first, so that a stopped applier starts with the new size. It can take a moment,
+    // in which the role may change.
+    if (await this.#options.applier.seen(facts)) return null;
+    if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
+    return await this.#reconcileReplica(view, facts);
+  }
+
+  async #reconcileReplica(view: ServerView, facts: ServerFacts): Promise<string | null> {
+    const { database, interpreter } = this.#options;
+    const state = this.#options.state();
+    const replaceRelayLog = isHeld(state.server)
+      ? relayLogReplacement(this.#options.config, state, position(format(unapplied(facts))))
+      : null;
+    // A diverged replica has had no source since its receiver was stopped.
+    const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;
+    if (following === undefined) return null;
+    if (following?.skip && !await this.#options.errants.skip(following.skip, facts)) return null;
+    const source = following === null
+      ? null
+      : { host: following.source.host, port: following.source.port };
+    const acknowledge = following?.acknowledge ?? false;
+    const replica = following?.replica ?? { id: "", since: 0 };
+    const { membership } = state.durable;
+    const all = membership === null ? [] : replicas(membership);
+    const may = { mayForget: mayForget(state), mayResume: this.#mayResume(facts) };
+    const mayShareAccount = membership?.ownAccounts !== true;
+    const request = {
+      source,
+      acknowledge,
+      replica,
+      replicas: all,
+      replaceRelayLog,
+      mayShareAccount,
+      ...may,
+    };
+    const { settled, because } = await database.follow(request, facts);
+    if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
+    return because;
+  }
+
+  async #stopReceiver(facts: ServerFacts): Promise<string | null> {
+    const noSource = {
+      source: null,
+      acknowledge: false,
+      replica: { id: "", since: 0 },
+      replicas: [],
+    };
+    const request = { ...noSource, mayShareAccount: false, mayForget: false, mayResume: false };
+    return (await this.#options.database.follow(request, facts)).because;
+  }
+
+  /** Restarts the applier periodically, so that it recovers once a full disk has been cleared. */
+  #mayResume({ replication }: ServerFacts): boolean {
+    if (replication === null || !applierMayResume(replication)) return false;
+    const now = this.#options.clock.now();
+    if (now - this.#resumedAt < resumeMs) return false;
+    this.#resumedAt = now;
+    return true;
+  }
+
+  async #reconcilePrimary(
+    state: Leader,
+    seen: { readonly view: ServerView; readonly facts: ServerFacts },
+  ): Promise<string | null> {
+    const { database, interpreter, log } = this.#options;
+    const { membership, term } = state.durable;
+    if (membership === null) return null;
+    // This also runs during a promotion, because the term marker's acknowledgement can be lost too.
+    await this.#unblock(state, seen);
+    if (interpreter.busy || state.handover !== null) return null;
+    const run = seen.view.incarnation?.process ?? "";
+    if (run !== this.#prepared) {
+      // The server was writable when this agent started, and the previous agent's statement may
+      // still be running.
+      await database.prepare(true);
+      this.#prepared = run;
+    }
+    if (!hasMarker(state) || state.change !== null) return null;
+    const k = this.#options.repair() ? quorum(membership).k : null;
+    const staysClosed = !acceptsWrites(state);
+    const all = replicas(membership);
+    const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };
+    const { because, corrected = "" } = await database.reconcilePrimary(request, seen.facts);
+    if (corrected !== "" && corrected !== this.#lastRepair) log.write("warning", corrected, {});
+    this.#lastRepair = corrected;
+    // The applier is not running now, and will have the right size after a demotion.
+    await this.#options.applier.seen(seen.facts);
+    return because;
+  }
+
+  /**
+   * MySQL never resends a lost acknowledgement; only a later commit releases the waiting sessions.
+   */
+  async #unblock(
+    state: Leader,
+    seen: { readonly view: ServerView; readonly facts: ServerFacts },
+  ): Promise<void> {
+    const { clock, database, log } = this.#options;
+    const { membership } = state.durable;
+    const blocked = seen.view.health === "blocked";
+    if (membership === null || !(blocked || waitsForUnpolledReplica(state, seen.facts))) {
+      this.#raised = false;
+      return;
+    }
+    const { clients } = seen.facts.semiSyncSource;
+    if (clients < quorum(membership).k) {
+      return await this.#raiseConnectionLimit(replicas(membership).length);
+    }
+    if (enoughNoopCommits(seen.facts, purposeUuid(seen.facts.serverUuid))) return;
+    if (clock.now() - this.#noopCommitAt < noopCommitMs) return;
+    this.#noopCommitAt = clock.now();
+    const message =
+      "Commits are waiting although enough replicas are connected: sending a no-op commit";
+    log.write(blocked ? "warning" : "info", message, {});
+    await database.commitNoop(noopCommitMs);
+  }
+
+  /**
+   * Blocked clients may use up all connections, which locks out the replicas that they wait for.
+   */
+  async #raiseConnectionLimit(more: number): Promise<void> {
+    const { clock, database, log } = this.#options;
+    if (this.#raised || this.#raises >= raisesMax) return;
+    if (clock.now() - this.#raiseTriedAt < noopCommitMs) return;
+    this.#raiseTriedAt = clock.now();
+    const connectionsMax = await database.raiseConnectionLimit(more);
+    if (connectionsMax === null) return;
+    this.#raised = true;
+    this.#raises++;
+    const message =
+      "All connections were in use, which locked out the replicas that commits wait for: " +
+      `max_connections is ${connectionsMax} until the next restart; raise it in my.cnf`;
+    log.write("warning", message, {});
+  }
+
+  #logBlocker(because: string): void {
+    if (because === this.#lastBlocker) return;
+    this.#lastBlocker = because;
+    if (because !== "") {
+      this.#options.log.write("warning", `Cannot reconcile MySQL yet: ${because}`, {});
+    }
+  }
+}
+
+/**
+ * Whether the term marker waits for a replica that the server is not yet polling. MySQL notices a
+ * new replica only when an earlier one sends an acknowledgement, or after a second, and the earlier
+ * ones have nothing left to send.
+ */
+function waitsForUnpolledReplica({ stage }: Leader, { semiSyncSource }: ServerFacts): boolean {
+  const { waitSessions, waitForCount, clients } = semiSyncSource;
+  return stage === "promoting" && waitSessions > 0 && waitForCount > 1 && clients >= waitForCount;
+}

@@ -1,0 +1,147 @@
+/** How the reconciler treats blocked commits and changed settings. */
+import assert from "node:assert/strict";
+import { followerWith } from "../../../tests/fakes/mysql_server.ts";
+import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
+import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
+import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
+
+const lookMs = 200;
+const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
+
+/**
+ * The leader of three nodes, with blocked commits. No-op commits wait until they are acknowledged.
+ */
+class Stage {
+  readonly clock = new FakeClock();
+  readonly lines: string[] = [];
+  readonly rooms: number[] = [];
+  clients = 0;
+  waitForCount = 1;
+  waiting = 0;
+  blocked = true;
+  exhausted = false;
+  corrected = "";
+  stage = "leading";
+  handover: { readonly candidate: string } | null = null;
+  readonly wishes: unknown[] = [];
+  readonly upkeep = new Reconciler({
+    clock: this.clock,
+    database: {
+      commitNoop: () => {
+        this.waiting++;
+        return Promise.reject(new Error("Cannot release commits: no answer"));
+      },
+      raiseConnectionLimit: (more: number) => {
+        if (!this.exhausted) return Promise.resolve(null);
+        this.rooms.push(more);
+        return Promise.resolve(151 + more);
+      },
+      reconcilePrimary: ({ staysClosed }: { readonly staysClosed?: boolean }) => {
+        this.wishes.push(staysClosed);
+        return Promise.resolve({ settled: true, because: null, corrected: this.corrected });
+      },
+    },
+    log: { write: (_: string, sentence: string) => void this.lines.push(sentence) },
+    throttle: { adjust: () => null },
+    applier: { seen: () => Promise.resolve(false) },
+    interpreter: { busy: false, following: null },
+    state: () => ({
+      role: "leader",
+      stage: this.stage,
+      change: null,
+      handover: this.handover,
+      durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
+    }),
+    repair: () => true,
+  } as unknown as ReconcilerOptions);
+
+  async pass(seconds: number): Promise<void> {
+    for (let look = 0; look < seconds * 1_000 / lookMs; look++) {
+      await this.clock.advance(lookMs);
+      const base = followerWith({ replication: null });
+      const source = purposeUuid(base.serverUuid);
+      const owned = this.waiting === 0 ? "" : `${source}:1-${this.waiting}`;
+      const { clients, waitForCount } = this;
+      const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
+      const view = { health: this.blocked ? "blocked" : "alive", open: true };
+      const facts = { ...base, owned, semiSyncSource };
+      this.upkeep.seen(view as Parameters<Reconciler["seen"]>[0], facts);
+      await settle();
+    }
+  }
+}
+
+Deno.test("a blocked primary sends at most two unacknowledged no-op commits", async () => {
+  const stage = new Stage();
+  stage.clients = 1;
+  await stage.pass(300);
+  assert.equal(stage.waiting, 2);
+  assert.equal(stage.lines.filter((line) => line.includes("no-op commit")).length, 2);
+  stage.waiting = 0;
+  await stage.pass(2);
+  assert.equal(stage.waiting, 1);
+});
+
+Deno.test("a term marker that waits for a second connected replica triggers a no-op commit", async () => {
+  const nudges = async (how: Partial<Stage>) => {
+    const opening = { stage: "promoting", blocked: false, waitForCount: 2, clients: 2 };
+    const stage = Object.assign(new Stage(), opening, how);
+    await stage.pass(lookMs / 1_000);
+    return stage.waiting;
+  };
+  assert.equal(await nudges({}), 1);
+  assert.equal(await nudges({ clients: 1 }), 0, "the second one is not there yet");
+  assert.equal(await nudges({ waitForCount: 1 }), 0, "the first one is heard at once");
+  assert.equal(await nudges({ stage: "leading" }), 0, "some commit of a busy leader always waits");
+});
+
+Deno.test("a blocked primary raises max_connections once if clients use all connections", async () => {
+  const stage = new Stage();
+  await stage.pass(10);
+  assert.deepEqual(stage.rooms, []);
+  stage.exhausted = true;
+  await stage.pass(300);
+  assert.deepEqual(stage.rooms, [3]);
+  assert.equal(stage.lines.filter((line) => line.includes("max_connections is 154")).length, 1);
+  for (let times = 0; times < 20; times++) {
+    stage.blocked = false;
+    await stage.pass(1);
+    stage.blocked = true;
+    await stage.pass(4);
+  }
+  assert.equal(stage.rooms.length, 8);
+});
+
+Deno.test("a primary with enough replicas does not raise max_connections", async () => {
+  const stage = new Stage();
+  stage.exhausted = true;
+  stage.clients = 1;
+  await stage.pass(10);
+  stage.blocked = false;
+  stage.clients = 0;
+  await stage.pass(10);
+  assert.deepEqual(stage.rooms, []);
+});
+
+Deno.test("a repair is logged once, and again if the setting is changed again", async () => {
+  const stage = new Stage();
+  stage.blocked = false;
+  for (const [corrected, said] of [["", 0], ["x", 1], ["x", 1], ["", 1], ["x", 2]] as const) {
+    stage.corrected = corrected;
+    await stage.pass(1);
+    assert.equal(stage.lines.length, said);
+  }
+});
+
+Deno.test("an interim leader maintains the accounts, but a promoting leader does not yet", async () => {
+  const stage = new Stage();
+  stage.blocked = false;
+  for (
+    const [name, wishes] of [["promoting", []], ["interim", [true]], ["leading", [false]]] as const
+  ) {
+    stage.stage = name;
+    stage.wishes.length = 0;
+    await stage.pass(lookMs / 1_000);
+    assert.deepEqual(stage.wishes, wishes, name);
+  }
+});

@@ -1,0 +1,182 @@
+/** Combines the members' history records into one record per leadership change. Pure. */
+import type { Link } from "../../../raft/reason.ts";
+import type { GivenVote, HistoryStep, Lost, Part, Won } from "../../base/schemas/history.ts";
+
+/**
+ * One election, with its cause, steps and outcome. The keys appear in JSON output and must not
+ * change.
+ */
+export interface Change {
+  readonly term: number;
+  /** When the elected node began its campaign, by its own clock. */
+  readonly at: string;
+  readonly leader: string;
+  /** The previous leader; null at bootstrap. */
+  readonly before: string | null;
+  readonly cause: Cause;
+  /** Whether its server became writable. */
+  readonly opened: boolean;
+  readonly writesAway: ChangeDowntime | null;
+  readonly votes: readonly GivenVote[];
+  readonly steps: readonly HistoryStep[];
+  /** The previous leader's rewound GTIDs. */
+  readonly givenUp: string;
+  /** Why this leadership ended; null while it lasts, or if the node could not record it. */
+  readonly ended: (Cause & { readonly at: string }) | null;
+}
+
+export interface Cause {
+  /** The name of the outermost reason, or of the campaign cause. */
+  readonly name: string;
+  readonly sentence: string;
+  readonly reasons: readonly Link[];
+}
+
+export interface ChangeDowntime {
+  readonly ms: number;
+  /**
+   * An upper bound, counted from the previous leader's last heartbeat because it left no record.
+   */
+  readonly atMost: boolean;
+}
+
+const forcedCause: Cause = {
+  name: "forced_failover",
+  sentence:
+    "an operator forced a failover without a majority, which may have lost acknowledged writes",
+  reasons: [],
+};
+
+/** Newest first. */
+export function changesOf(parts: readonly Part[], cluster: string): readonly Change[] {
+  const own = parts.filter((part) => part.cluster === cluster);
+  const lost = own.filter((part) => part.kind === "lost");
+  const endOf = (id: string | undefined, term: number | undefined) =>
+    lost.find((part) => part.node === id && part.term === term);
+  const won = own.filter((part) => part.kind === "won");
+  const recorded = won.map((won): Change => {
+    const { before } = won;
+    const end = endOf(before?.id, before?.term);
+    const own = endOf(won.node, won.term);
+    return {
+      term: won.term,
+      at: won.at,
+      leader: won.node,
+      before: before?.id ?? null,
+      cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : describeCause(end),
+      opened: won.openMs !== null,
+      writesAway: downtimeOf(won, end, own),
+      votes: won.votes,
+      steps: won.steps,
+      givenUp: end?.givenUp ?? "",
+      ended: own === undefined ? null : { at: own.at, ...describeCause(own) },
+    };
+  });
+  return [...recorded, ...reconstructed(won, lost)].sort((left, right) => right.term - left.term);
+}
+
+/**
+ * Reconstructs leaders that failed before their record spread, from the records of their successor
+ * and predecessor.
+ */
+function reconstructed(won: readonly Won[], lost: readonly Lost[]): readonly Change[] {
+  return won.flatMap((next) => {
+    const { before: leader } = next;
+    if (leader === null || won.some(({ term }) => term === leader.term)) return [];
+    // Do not reconstruct a term older than all retained records.
+    if (![...won, ...lost].some(({ term }) => term < leader.term)) return [];
+    const own = lost.find((part) => part.node === leader.id && part.term === leader.term);
+    const former = lost.filter(({ term }) => term < leader.term)
+      .reduce<Lost | null>((last, one) => last !== null && last.term > one.term ? last : one, null);
+    const awayMs = former?.awayMs ?? null;
+    return [{
+      term: leader.term,
+      at: former?.at ?? next.at,
+      leader: leader.id,
+      before: former?.node ?? null,
+      cause: former === null
+        ? { name: "unknown", sentence: `${leader.id} left no record of the cause`, reasons: [] }
+        : describeCause(former),
+      opened: awayMs !== null,
+      writesAway: awayMs === null ? null : { ms: awayMs, atMost: false },
+      votes: [],
+      steps: [],
+      givenUp: former?.givenUp ?? "",
+      ended: own === undefined ? null : { at: own.at, ...describeCause(own) },
+    }];
+  });
+}
+
+/** The cause according to the previous leader's own record. */
+export function describeCause(lost: Lost): Cause {
+  const { reasons, node, sentence } = lost;
+  const name = reasons[0]?.name ?? "unknown";
+  return { name, sentence: commonCause(lost) ?? `${node}: ${sentence}`, reasons };
+}
+
+/** Rewords common reasons around the node's name. Null for the others. */
+function commonCause({ node, reasons: [reason], wish }: Lost): string | null {
+  switch (reason?.name) {
+    case "server_unavailable":
+      return `MySQL on ${node} ${reason.health === "hung" ? "stopped responding" : "was down"}`;
+    case "server_restarted":
+      return `MySQL on ${node} was restarted`;
+    case "server_closed":
+      return `MySQL on ${node} was made read-only outside xenon`;
+    case "agent_started":
+      return `the agent or the host of ${node} went down`;
+    case "quorum_silent":
+      return `${node} lost contact with the majority`;
+    case "handed_over": {
+      const asked = {
+        leave: " because its agent was stopping",
+        disable: " because it was being disabled",
+      };
+      return `${node} switched over to ${reason.node}${asked[wish as keyof typeof asked] ?? ""}`;
+    }
+    default:
+      return null;
+  }
+}
+
+/** The cause as the elected node saw it, if the previous leader left no record. */
+function seenCause({ before, stood, silentMs }: Won): Cause {
+  const who = before?.id ?? "the previous leader";
+  const silence = silentMs === null ? "" : ` for ${seconds(silentMs)}`;
+  const sentences = {
+    founding: "the cluster was bootstrapped",
+    named: `${who} resigned and named its successor`,
+    asked: "an operator requested an election while there was no leader",
+    agent_gone: `the agent on ${who} was down`,
+    silence: `${who} was unreachable${silence}`,
+  };
+  return { name: stood, sentence: sentences[stood], reasons: [] };
+}
+
+function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): ChangeDowntime | null {
+  const { silentMs, steps, before } = won;
+  // An interim leader was never writable, and its own change already has the downtime.
+  const interim = end !== undefined && !end.opened && end.reasons[0]?.name === "handed_over";
+  if (before === null || interim) return null;
+  if (end !== undefined && end.awayMs !== null) return { ms: end.awayMs, atMost: false };
+  const elected = steps.find(({ name }) => name === "elected");
+  const openMs = won.openMs ?? othersOpenMs(won, own);
+  if (silentMs === null || openMs === null || elected === undefined) return null;
+  return { ms: silentMs + openMs - elected.ms, atMost: true };
+}
+
+/** For a leader that never became writable: the time from its campaign until another one did. */
+function othersOpenMs({ at }: Won, own: Lost | undefined): number | null {
+  if (own === undefined || own.opened || own.awayMs === null) return null;
+  return Date.parse(own.at) + own.awayMs - Date.parse(at);
+}
+
+/** "0.4 s", "12 s", "3 min 5 s". */
+export function seconds(ms: number): string {
+  if (ms < 10_000) return `${(ms / 1_000).toFixed(1)} s`;
+  const whole = Math.round(ms / 1_000);
+  if (whole < 60) return `${whole} s`;
+  const minutes = Math.floor(whole / 60);
+  if (minutes < 60) return `${minutes} min ${whole % 60} s`;
+  return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}

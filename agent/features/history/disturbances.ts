@@ -1,0 +1,108 @@
+/**
+ * Records interruptions that ended without a change of primary. Their lengths show how close the
+ * cluster comes to its timeouts. Each node records what it observes.
+ */
+import * as v from "valibot";
+import { acceptsWrites, type State } from "../../../raft/state.ts";
+import { leaseEnd } from "../../../raft/timing.ts";
+import type { Config, Millis } from "../../../raft/types.ts";
+import { blockedMs } from "../watch/view.ts";
+
+/** The names appear in JSON and in metrics. */
+export const disturbanceKinds = {
+  heartbeats: "no heartbeats from the leader",
+  quorum: "no replies from a quorum",
+  mysql: "the primary's MySQL did not respond",
+  acknowledgements: "commits waited for replicas",
+  agent_restart: "the leader's agent restarted",
+} as const;
+
+export type DisturbanceKind = keyof typeof disturbanceKinds;
+
+const text = v.pipe(v.string(), v.maxLength(500));
+const disturbanceSchema = v.object({
+  /** When it ended, in ISO 8601. */
+  at: text,
+  node: text,
+  term: v.number(),
+  /** May be a kind of a later version. */
+  kind: text,
+  durationMs: v.number(),
+});
+
+export type Disturbance = Readonly<v.InferOutput<typeof disturbanceSchema>>;
+
+/** Versions up to 0.3.0 have no such list. */
+export const disturbancesSchema = v.fallback(v.pipe(v.array(disturbanceSchema), v.readonly()), []);
+
+/** Ordinary scheduling delays are shorter. */
+const reportedMsMin = 500;
+
+export interface DisturbanceRecorderOptions {
+  readonly config: Config;
+  readonly date: () => string;
+  /** Time since the start of this process. */
+  readonly uptimeMs: () => number;
+  readonly record: (disturbance: Disturbance) => void;
+}
+
+export class DisturbanceRecorder {
+  readonly #options: DisturbanceRecorderOptions;
+  /** The latest time in this term at which each condition was known to be normal. */
+  readonly #normalAt = new Map<DisturbanceKind, Millis>();
+  #term = 0;
+  #calledAt = -Infinity;
+  #restartRecorded = false;
+
+  constructor(options: DisturbanceRecorderOptions) {
+    this.#options = options;
+  }
+
+  /** Called after every Raft event. */
+  changed(state: State, at: Millis): void {
+    const { config, uptimeMs } = this.#options;
+    if (state.durable.term !== this.#term) this.#normalAt.clear();
+    this.#term = state.durable.term;
+    const wasSuspended = at - this.#calledAt > this.#thresholdMs;
+    this.#calledAt = at;
+    if (state.role === "follower" && state.leader?.opened && state.leaderHeardAt !== null) {
+      this.#normal("heartbeats", state.leaderHeardAt);
+    }
+    if (!acceptsWrites(state)) return;
+    const confirmedAt = leaseEnd(config, state) - config.leaseMs;
+    if (Number.isFinite(confirmedAt)) this.#normal("quorum", confirmedAt);
+    else this.#normalAt.delete("quorum");
+    if (state.resumed && confirmedAt > -Infinity && !this.#restartRecorded) {
+      this.#restartRecorded = true;
+      this.#record("agent_restart", uptimeMs());
+    }
+    // No poll counts while the agent is suspended or is changing the server.
+    if (wasSuspended || state.handover || state.change || !this.#normalAt.has("mysql")) {
+      this.#normalAt.set("mysql", at);
+    }
+    const { logEndAt: polledAt, health } = state.server;
+    this.#normal("mysql", polledAt);
+    const waitedSince = this.#normalAt.get("acknowledgements");
+    if (health === "blocked") this.#normalAt.set("acknowledgements", waitedSince ?? at - blockedMs);
+    else if (waitedSince !== undefined) {
+      this.#normalAt.delete("acknowledgements");
+      this.#record("acknowledgements", at - waitedSince);
+    }
+  }
+
+  /** More than one heartbeat must be missing. */
+  get #thresholdMs(): Millis {
+    return Math.max(reportedMsMin, 2.5 * this.#options.config.heartbeatMs);
+  }
+
+  #normal(kind: DisturbanceKind, at: Millis): void {
+    const before = this.#normalAt.get(kind) ?? at;
+    this.#normalAt.set(kind, Math.max(before, at));
+    if (at - before > this.#thresholdMs) this.#record(kind, at - before);
+  }
+
+  #record(kind: DisturbanceKind, ms: Millis): void {
+    const { config, date, record } = this.#options;
+    record({ at: date(), node: config.id, term: this.#term, kind, durationMs: Math.round(ms) });
+  }
+}

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import type { State } from "../../../raft/state.ts";
+import { position } from "../../base/schemas/positions.ts";
+import { guardHistory } from "./guard.ts";
+
+Deno.test("guardHistory() stops recording at the first error, logs it once and does not throw", () => {
+  const said: string[] = [];
+  const told: string[] = [];
+  const historyRecorder = guardHistory({
+    changed: () => void told.push("changed"),
+    promotes: () => {
+      throw new RangeError("no such step");
+    },
+    tookBack: () => void told.push("tookBack"),
+  }, { write: (_level, sentence) => void said.push(sentence) });
+  historyRecorder.changed({} as State, 1);
+  historyRecorder.promotes("apply what was received", 2);
+  historyRecorder.promotes("open the server", 3);
+  historyRecorder.tookBack(position(""), position(""));
+  assert.deepEqual(told, ["changed"]);
+  assert.deepEqual(said, ["History recording is off until the agent restarts: no such step"]);
+});

@@ -1,0 +1,86 @@
+/**
+ * Fetches the other members' history after each leadership change, so that any member can report
+ * it.
+ */
+import type { State } from "../../../raft/state.ts";
+import type { Membership } from "../../../raft/types.ts";
+import type { Clock, Peers } from "../../base/ports.ts";
+import type { Part } from "../../base/schemas/history.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+
+/**
+ * The first round comes before the new primary can count as hung, so that its cooldown is known. By
+ * the second, the former leader's record is complete. Later rounds reach members that were down.
+ */
+const afterChangeMs = [500, 2_500, 10_000, 30_000] as const;
+const laterMs = 600_000;
+const answerMs = 2_000;
+
+export interface HistorySyncOptions {
+  readonly self: string;
+  readonly clock: Pick<Clock, "after">;
+  readonly peers: Peers;
+  readonly add: (parts: readonly Part[]) => void;
+}
+
+/** Idle until the first writable leader is known. */
+export class HistorySync {
+  readonly #options: HistorySyncOptions;
+  #membership: Membership | null = null;
+  #led = "";
+  #rounds = 0;
+  #cancel = () => {};
+  #stopped = false;
+
+  constructor(options: HistorySyncOptions) {
+    this.#options = options;
+  }
+
+  /** Called after every Raft event. */
+  changed(state: State): void {
+    this.#membership = state.durable.membership;
+    const led = writableLeader(state, this.#options.self);
+    if (led === null || led === this.#led) return;
+    this.#led = led;
+    this.#rounds = 0;
+    this.#next();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancel();
+  }
+
+  #next(): void {
+    if (this.#stopped) return;
+    this.#cancel();
+    this.#cancel = this.#options.clock.after(afterChangeMs[this.#rounds] ?? laterMs, () => {
+      this.#rounds++;
+      void this.#ask().then(() => this.#next());
+    });
+  }
+
+  /** Ignores members that are unreachable or too old to have a history. */
+  async #ask(): Promise<void> {
+    const { peers, add, self } = this.#options;
+    const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];
+
+    await Promise.all(others.map(async ({ id }) => {
+      const answer = await callPeer(peers, id, {
+        method: "node.history",
+        params: {},
+        deadlineMs: answerMs,
+      });
+      if ("ok" in answer) add(answer.ok.parts);
+    }));
+  }
+}
+
+/** The writable leader and its term as one string, or null. */
+export function writableLeader(state: State, self: string): string | null {
+  if (state.role === "leader") {
+    return state.stage === "leading" ? `${self} ${state.durable.term}` : null;
+  }
+  if (state.role !== "follower" || state.leader?.opened !== true) return null;
+  return `${state.leader.id} ${state.leader.term}`;
+}

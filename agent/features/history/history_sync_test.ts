@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
+import type { State } from "../../../raft/state.ts";
+import type { PeerAnswer } from "../../base/ports.ts";
+import { HistorySync } from "./history_sync.ts";
+import type { Part } from "../../base/schemas/history.ts";
+
+const won = {
+  kind: "won",
+  cluster: "c",
+  term: 5,
+  node: "b",
+  at: "2026-07-31T15:58:00.000Z",
+  revision: 1,
+  before: null,
+  stood: "silence",
+  silentMs: null,
+  votes: [],
+  steps: [],
+  openMs: 1,
+};
+
+/** A follower of "b" in this term. */
+function following(term: number, opened: boolean): State {
+  const members = ["a", "b", "old"].map((id) => ({ id }));
+  const leader = { id: "b", term, opened };
+  return { role: "follower", leader, durable: { membership: { members } } } as unknown as State;
+}
+
+Deno.test("the other members' history is fetched after each change, and then periodically", async () => {
+  const clock = new FakeClock();
+  const asked: string[] = [];
+  const taken: Part[] = [];
+  const answers: Record<string, PeerAnswer> = {
+    b: { ok: { parts: [won, { kind: "of a later version" }] } },
+    // An agent of an earlier version.
+    old: { failed: { kind: "rpc", because: "Node old knows no method" } },
+  };
+  const rounds = new HistorySync({
+    self: "a",
+    clock,
+    peers: {
+      call: (endpoint) => {
+        asked.push(endpoint);
+        return Promise.resolve(answers[endpoint] ?? { ok: null });
+      },
+    },
+    add: (parts) => void taken.push(...parts),
+  });
+  rounds.changed(following(5, false));
+  await clock.advance(60_000);
+  assert.deepEqual(asked, [], "nobody has opened yet");
+  rounds.changed(following(5, true));
+  rounds.changed(following(5, true));
+  await clock.advance(500);
+  assert.deepEqual(asked, ["b", "old"]);
+  assert.deepEqual(taken, [won]);
+  await clock.advance(30_000);
+  assert.equal(asked.length, 6);
+  await clock.advance(600_000);
+  assert.equal(asked.length, 8);
+  rounds.changed(following(6, true));
+  await clock.advance(500);
+  assert.equal(asked.length, 10);
+  rounds.stop();
+  await clock.advance(1_200_000);
+  await settle();
+  assert.equal(asked.length, 10);
+});

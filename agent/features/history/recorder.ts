@@ -1,0 +1,248 @@
+/**
+ * Observes the Raft state and records each leadership change that involves this node: why it
+ * campaigned and how it was promoted, or why it stopped leading and how long writes were down.
+ */
+import { chain, type Reason } from "../../../raft/reason.ts";
+import { reasonMessage } from "../../../raft/reason_messages.ts";
+import type { Candidate, Leader, State } from "../../../raft/state.ts";
+import type { Config, Millis, Position } from "../../../raft/types.ts";
+import {
+  type CampaignCause,
+  type HistoryStep,
+  type Lost,
+  type Part,
+  truncateMessage,
+  truncateReasons,
+  truncateSet,
+  truncateSteps,
+  type Won,
+} from "../../base/schemas/history.ts";
+
+export interface RecorderOptions {
+  readonly config: Pick<Config, "id" | "positions">;
+  /** Wall-clock time in ISO 8601, for display. */
+  readonly date: () => string;
+  /** The records of earlier changes. */
+  readonly known: () => readonly Part[];
+  /** Receives a new record, or a new revision of one. */
+  readonly told: (part: Part) => void;
+}
+
+/** This node's current campaign. */
+interface Campaign {
+  readonly at: Millis;
+  readonly date: string;
+  readonly stood: CampaignCause;
+  readonly steps: HistoryStep[];
+}
+
+export class Recorder {
+  readonly #options: RecorderOptions;
+  #former: State | null = null;
+  #campaign: Campaign | null = null;
+  #won: Won | null = null;
+  #lost: (Lost & { readonly since: Millis }) | null = null;
+  /** When the demotion for a switchover began. */
+  #demotingAt: { readonly at: Millis; readonly date: string } | null = null;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+  }
+
+  /** Called after every Raft event. */
+  changed(state: State, at: Millis): void {
+    const former = this.#former;
+    this.#former = state;
+    if (former === null || former === state) return;
+    if (state.role === "candidate") this.#onCandidate(former, state, at);
+    if (state.role === "leader") this.#onLeader(former, state, at);
+    else if (former.role === "leader") this.#onLeadershipEnd(former, { state, at });
+    if (state.role === "follower" && state.leader !== null) {
+      this.#campaign = null;
+      if (state.leader.opened) this.#onWritable(state.leader.term, at);
+    }
+  }
+
+  /** Records the progress of a promotion. */
+  promotes(sentence: string, at: Millis): void {
+    this.#step("promoting", sentence, at);
+  }
+
+  /** Records a rewind. */
+  tookBack(before: Position, held: Position): void {
+    const lost = this.#lost ?? this.#lostBefore();
+    if (lost === null) return;
+    const givenUp = truncateSet(this.#options.config.positions.subtract(before, held)) ?? "";
+    this.#recordLost({ ...lost, givenUp });
+  }
+
+  /**
+   * The record of a leadership that ended before this agent started. It is created if it is
+   * missing.
+   */
+  #lostBefore(): (Lost & { readonly since: Millis }) | null {
+    const { durable } = this.#former ?? {};
+    const { lastLeader = null, membership = null } = durable ?? {};
+    const { config: { id: node }, known, date } = this.#options;
+    if (lastLeader?.id !== node || membership === null) return null;
+    const { cluster } = membership;
+    const { term } = lastLeader;
+    const told = known().find((part) =>
+      part.kind === "lost" && part.node === node && part.term === term && part.cluster === cluster
+    );
+    if (told?.kind === "lost") return { ...told, since: NaN };
+    const why = { name: "agent_started", witness: false } as const;
+    return {
+      kind: "lost",
+      cluster,
+      term,
+      node,
+      at: date(),
+      revision: 0,
+      reasons: [why],
+      sentence: reasonMessage(why),
+      opened: true,
+      awayMs: null,
+      givenUp: "",
+      wish: null,
+      since: NaN,
+    };
+  }
+
+  #onCandidate(former: State, state: Candidate, at: Millis): void {
+    if (former.role !== "candidate") {
+      // After lost elections, keep the cause of the first one.
+      const stood = this.#campaign?.stood ?? campaignCause(former, state);
+      this.#campaign = { at, date: this.#options.date(), stood, steps: [] };
+    }
+    if (former.role === "candidate" && former.phase === state.phase) return;
+    this.#step(state.phase, phases[state.phase], at);
+  }
+
+  #onLeader(former: State, state: Leader, at: Millis): void {
+    // A leadership that resumes after a restart is not a change.
+    if (former.role === "fencing" && former.lookBy !== null) return;
+    if (former.role !== "leader") this.#elected(former, state, at);
+    if (state.handover?.stage === "closing") {
+      this.#demotingAt ??= { at, date: this.#options.date() };
+    } else {
+      this.#demotingAt = null;
+    }
+    const opened = state.stage === "leading" &&
+      (former.role !== "leader" || former.stage === "promoting");
+    if (!opened || this.#won === null || this.#campaign === null) return;
+    this.#step("open", "is writable", at);
+    this.#recordWon({ ...this.#won, openMs: Math.round(at - this.#campaign.at) });
+    this.#onWritable(state.durable.term, at);
+    this.#campaign = null;
+  }
+
+  #elected(former: State, state: Leader, at: Millis): void {
+    const { durable: { membership, term }, votes } = state;
+    this.#campaign ??= { at, date: this.#options.date(), stood: "founding", steps: [] };
+    const granted = Object.entries(votes).filter(([, vote]) => vote.granted !== "no");
+    const voters = [this.#options.config.id, ...granted.map(([id]) => id)];
+    this.#step("elected", `elected by ${voters.join(", ")}`, at);
+    const cluster = membership?.cluster ?? "";
+    const before = former.durable.lastLeader ?? this.#lastLeader(cluster);
+    const { leaderHeardAt } = former;
+    const forced = (membership?.override?.term ?? 0) > (before?.term ?? 0);
+    this.#recordWon({
+      kind: "won",
+      cluster,
+      term,
+      node: this.#options.config.id,
+      at: this.#campaign.date,
+      revision: 0,
+      before,
+      stood: before === null ? "founding" : this.#campaign.stood,
+      ...forced ? { forced } : {},
+      silentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
+      votes: granted.map(([node, vote]) => {
+        return { node, granted: vote.granted, held: truncateSet(vote.held) };
+      }),
+      steps: [],
+      openMs: null,
+    });
+  }
+
+  /** After a switchover `lastLeader` is null, so use the history. */
+  #lastLeader(cluster: string): Won["before"] {
+    const [last] = this.#options.known().filter((part) => part.cluster === cluster)
+      .sort((left, right) => right.term - left.term);
+    return last === undefined ? null : { id: last.node, term: last.term };
+  }
+
+  #onLeadershipEnd(
+    former: Leader,
+    { state, at }: { readonly state: State; readonly at: Millis },
+  ): void {
+    const { durable: { membership, term } } = former;
+    const why: Reason = (state.role === "fencing" ? state.because : state.why) ??
+      { name: "server_closing" };
+    const begun = this.#demotingAt ?? { at, date: this.#options.date() };
+    this.#demotingAt = null;
+    this.#campaign = null;
+    this.#recordLost({
+      kind: "lost",
+      cluster: membership?.cluster ?? "",
+      term,
+      node: this.#options.config.id,
+      at: begun.date,
+      revision: 0,
+      reasons: truncateReasons(chain(why)),
+      sentence: truncateMessage(reasonMessage(why)),
+      opened: former.stage === "leading",
+      awayMs: null,
+      givenUp: "",
+      wish: former.pendingRequest?.kind ?? null,
+      since: begun.at,
+    });
+  }
+
+  /** A leader is writable again. */
+  #onWritable(term: number, at: Millis): void {
+    const lost = this.#lost;
+    // A leadership that ended before this agent started has no monotonic start time.
+    if (lost === null || lost.awayMs !== null || Number.isNaN(lost.since)) return;
+    if (term <= lost.term) return;
+    this.#recordLost({ ...lost, awayMs: Math.round(at - lost.since) });
+  }
+
+  #step(name: string, sentence: string, at: Millis): void {
+    const campaign = this.#campaign;
+    if (campaign === null) return;
+    campaign.steps.push({
+      name,
+      sentence: truncateMessage(sentence),
+      ms: Math.round(at - campaign.at),
+    });
+  }
+
+  #recordWon(won: Won): void {
+    const steps = truncateSteps([...this.#campaign?.steps ?? []]);
+    this.#won = { ...won, steps, revision: won.revision + 1 };
+    this.#options.told(this.#won);
+  }
+
+  #recordLost(lost: Lost & { readonly since: Millis }): void {
+    this.#lost = { ...lost, revision: lost.revision + 1 };
+    const { since: _since, ...part } = this.#lost;
+    this.#options.told(part);
+  }
+}
+
+const phases = {
+  asking: "requests pre-votes",
+  freezing: "stops its receiver",
+  voting: "requests votes",
+} as const;
+
+function campaignCause(former: State, state: Candidate): CampaignCause {
+  if (state.consented) return "named";
+  if (state.pendingRequest?.kind === "stand") return "asked";
+  const { lastLeader } = former.durable;
+  const goneAt = lastLeader === null ? undefined : former.gone[lastLeader.id];
+  const isGone = goneAt !== undefined && goneAt > (former.leaderHeardAt ?? -Infinity);
+  return isGone ? "agent_gone" : "silence";
+}

@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import type { Reason } from "../../../raft/reason.ts";
+import type { State } from "../../../raft/state.ts";
+import type { NodeId } from "../../../raft/types.ts";
+import { gtidPositions, position } from "../../base/schemas/positions.ts";
+import { changesOf } from "./changes.ts";
+import { joinParts, type Part, readParts } from "../../base/schemas/history.ts";
+import { Recorder } from "./recorder.ts";
+
+const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
+
+/** A member of cluster "c" with a recorder. The test controls the time. */
+function member(id: string, known: readonly Part[] = []) {
+  let parts = known;
+  const recorder = new Recorder({
+    config: { id: id as NodeId, positions: gtidPositions },
+    date: () => "2026-07-31T15:58:00.000Z",
+    known: () => parts,
+    told: (part) => parts = joinParts(parts, [part]),
+  });
+  return { recorder, parts: () => parts };
+}
+
+function state(role: State["role"], term: number, more: Record<string, unknown> = {}): State {
+  const { lastLeader = null, ...rest } = more;
+  const durable = { term, lastLeader, membership: { cluster: "c", members: [] } };
+  return {
+    role,
+    durable,
+    gone: {},
+    wish: null,
+    why: null,
+    leader: null,
+    leaderHeardAt: null,
+    ...rest,
+  } as unknown as State;
+}
+
+const a = { id: "a", term: 4 };
+const votes = { c: { granted: "yes", held: `${uuid}:1-9` }, d: { granted: "no", held: "" } };
+
+/** b is elected in term 5 and promoted. */
+function elects(recorder: Recorder, former: Record<string, unknown>): void {
+  const before = { lastLeader: a, leaderHeardAt: 1_000, ...former };
+  recorder.changed(state("follower", 4, before), 1_500);
+  recorder.changed(state("candidate", 4, { ...before, phase: "asking" }), 4_000);
+  recorder.changed(state("candidate", 5, { ...before, phase: "voting" }), 4_010);
+  const elected = { ...before, lastLeader: { id: "b", term: 5 }, votes, handover: null };
+  recorder.changed(state("leader", 5, { ...elected, stage: "promoting" }), 4_050);
+  recorder.promotes("stops its applier", 4_060);
+  recorder.changed(state("leader", 5, { ...elected, stage: "leading" }), 4_250);
+}
+
+Deno.test("the elected node records the cause, the votes, each step and the promotion time", () => {
+  const { recorder, parts } = member("b");
+  elects(recorder, {});
+  const [change] = changesOf(parts(), "c");
+  assert.deepEqual(change?.cause, {
+    name: "silence",
+    sentence: "a was unreachable for 3.0 s",
+    reasons: [],
+  });
+  assert.deepEqual(change?.steps.map(({ name, ms }) => [name, ms]), [
+    ["asking", 0],
+    ["voting", 10],
+    ["elected", 50],
+    ["promoting", 60],
+    ["open", 250],
+  ]);
+  assert.deepEqual(change?.votes, [{ node: "c", granted: "yes", held: `${uuid}:1-9` }]);
+  assert.deepEqual([change?.leader, change?.before, change?.opened], ["b", "a", true]);
+  // From a's last heartbeat until b is writable.
+  assert.deepEqual(change?.writesAway, { ms: 3_250, atMost: true });
+});
+
+Deno.test("an election is timed from the winning round and keeps the first round's cause", () => {
+  const { recorder, parts } = member("b");
+  const before = { lastLeader: a, leaderHeardAt: 1_000 };
+  recorder.changed(state("follower", 4, { ...before, gone: { a: 1_600 } }), 1_700);
+  recorder.changed(
+    state("candidate", 4, { ...before, gone: { a: 1_600 }, phase: "asking" }),
+    2_000,
+  );
+  elects(recorder, {});
+  const [change] = changesOf(parts(), "c");
+  assert.equal(change?.cause.name, "agent_gone");
+  assert.deepEqual(change?.steps.map(({ name, ms }) => [name, ms])[0], ["asking", 0]);
+  assert.equal(change?.steps.filter(({ name }) => name === "asking").length, 1);
+  assert.deepEqual(change?.writesAway, { ms: 3_250, atMost: true });
+});
+
+Deno.test("the previous leader records the cause and measures the write downtime", () => {
+  const one = member("a");
+  const led = { stage: "leading", votes: {}, handover: null };
+  one.recorder.changed(state("leader", 4, led), 100);
+  const because: Reason = { name: "server_unavailable", health: "dead" };
+  one.recorder.changed(state("fencing", 4, { because }), 900);
+  one.recorder.changed(state("follower", 4), 950);
+  one.recorder.changed(state("follower", 5, { leader: { term: 5, opened: false } }), 1_000);
+  one.recorder.changed(state("follower", 5, { leader: { term: 5, opened: true } }), 1_300);
+  one.recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
+  const other = member("b");
+  elects(other.recorder, { consented: true });
+  const [change] = changesOf(joinParts(one.parts(), other.parts()), "c");
+  assert.equal(change?.cause.name, "server_unavailable");
+  assert.equal(change?.cause.sentence, "MySQL on a was down");
+  assert.deepEqual(change?.writesAway, { ms: 400, atMost: false });
+  assert.equal(change?.givenUp, `${uuid}:8-9`);
+});
+
+Deno.test("a switchover is timed from the demotion", () => {
+  const { recorder, parts } = member("a");
+  const led = { stage: "leading", votes: {} };
+  recorder.changed(state("leader", 4, { ...led, handover: null }), 100);
+  recorder.changed(state("leader", 4, { ...led, handover: { stage: "closing" } }), 200);
+  const why: Reason = { name: "handed_over", node: "b" as NodeId };
+  recorder.changed(state("follower", 5, { why }), 260);
+  recorder.changed(state("follower", 5, { leader: { term: 5, opened: true } }), 350);
+  const [part] = parts();
+  assert.ok(part?.kind === "lost");
+  assert.deepEqual([part.reasons[0]?.name, part.awayMs], ["handed_over", 150]);
+});
+
+Deno.test("an aborted switchover is not recorded", () => {
+  const { recorder, parts } = member("a");
+  const led = { stage: "leading", votes: {} };
+  recorder.changed(state("leader", 4, { ...led, handover: null }), 100);
+  recorder.changed(state("leader", 4, { ...led, handover: { stage: "closing" } }), 200);
+  recorder.changed(state("leader", 4, { ...led, handover: null }), 300);
+  assert.deepEqual(parts(), []);
+});
+
+Deno.test("after a host crash, the agent records the rewind once it is back", () => {
+  const { recorder, parts } = member("a");
+  recorder.changed(state("follower", 4, { lastLeader: a }), 10);
+  recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-8`));
+  const [part] = parts();
+  assert.ok(part?.kind === "lost");
+  assert.deepEqual([part.term, part.givenUp, part.awayMs], [4, `${uuid}:9`, null]);
+  // After another restart, the same record is updated.
+  const again = member("a", parts());
+  again.recorder.changed(state("follower", 5, { lastLeader: a }), 10);
+  again.recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
+  assert.equal(again.parts().length, 1);
+  assert.equal((again.parts()[0] as { givenUp: string }).givenUp, `${uuid}:8-9`);
+});
+
+Deno.test("only the first election after a forced failover is recorded as forced", () => {
+  for (const [term, name] of [[5, "forced_failover"], [3, "silence"]] as const) {
+    const { recorder, parts } = member("b");
+    const membership = { cluster: "c", members: [], override: { term } };
+    elects(recorder, { durable: { term: 5, lastLeader: a, membership } });
+    assert.equal(changesOf(readParts(parts()), "c")[0]?.cause.name, name);
+  }
+});

@@ -1,0 +1,113 @@
+/**
+ * Runs the operator's hook commands. As in radondb/xenon they are shell commands, taken only from
+ * the configuration. Values are passed in environment variables and never interpolated.
+ */
+import { describeEnd, type ProcessResult } from "../../../lib/process_end.ts";
+import { run, succeeded } from "../../../lib/process.ts";
+import type { Hooks } from "../../base/ports.ts";
+
+export interface HookSettings {
+  /** Null for none. */
+  readonly start: string | null;
+  readonly stop: string | null;
+  readonly limitMs: number;
+  /** The commands that can veto a promotion or switchover. `checkMs` is their timeout. */
+  readonly checks: { readonly leader: string | null; readonly handover: string | null };
+  readonly checkMs: number;
+}
+
+/** A short grace period after SIGTERM, because writes may be down until the check ends. */
+const checkTermMs = 300;
+
+/**
+ * Runs each command with a timeout. A nonzero exit code is an error that includes the last output
+ * line.
+ */
+export function createHooks(settings: () => HookSettings): Hooks {
+  return {
+    check: async (about, environment, scope) => {
+      const { checks: { [about]: text }, checkMs: limitMs } = settings();
+      if (text === null) return null;
+      const result = await shell(text, { environment, limitMs, termMs: checkTermMs, scope });
+      return succeeded(result) ? null : describeFailure(result);
+    },
+    leaderStart: async (environment, scope) => {
+      const { start, limitMs } = settings();
+      if (start !== null) {
+        await command("leader-start-command", start, { environment, limitMs, scope });
+      }
+    },
+    leaderStop: async (environment) => {
+      const { stop, limitMs } = settings();
+      if (stop !== null) await command("leader-stop-command", stop, { environment, limitMs });
+    },
+  };
+}
+
+interface RunOptions {
+  readonly environment: Readonly<Record<string, string>>;
+  readonly limitMs: number;
+  /** The grace period between SIGTERM and SIGKILL. */
+  readonly termMs?: number;
+  readonly scope?: { readonly signal: AbortSignal } | undefined;
+}
+
+async function command(name: string, text: string, how: RunOptions): Promise<void> {
+  const result = await shell(text, how);
+  if (!succeeded(result)) throw new Error(`The ${name} failed: ${describeFailure(result)}`);
+}
+
+async function shell(
+  text: string,
+  { environment, limitMs, termMs, scope }: RunOptions,
+): Promise<ProcessResult> {
+  let group = 0;
+  const result = await run(["bash", "-c", text], {
+    deadlineMs: limitMs,
+    env: environment,
+    ownSession: true,
+    stderrBytesMax: outputBytesMax,
+    onStart: (pid) => void (group = pid),
+    ...(termMs === undefined ? {} : { termMs }),
+    ...(scope === undefined ? {} : { signal: scope.signal }),
+  });
+  const { how } = result.ended;
+  if (how === "timeout" || how === "aborted") killGroup(group);
+  return result;
+}
+
+/** Kills the process group, because the command's children may have ignored the signal. */
+export function killGroup(group: number): void {
+  try {
+    Deno.kill(-group, "SIGKILL");
+  } catch {
+    // The group is already empty.
+  }
+}
+
+const lineCharactersMax = 200;
+
+/** Larger than the longest command, so that a line that quotes it keeps its identifying prefix. */
+export const outputBytesMax = 65_536;
+
+/**
+ * Shell diagnostics, which may quote the command: "bash: ...", "check: line 3: ...", "/a/check:
+ * Zeile 3: ...", "+ ...".
+ */
+const shellDiagnostic =
+  /^(\S*\/)?(ba|da)?sh: |^\S+: (\S+: )?line \d+: |^\S*\/\S*: \S+ \d+ ?: |^\++ /;
+
+/**
+ * The last output line, for the status. It never includes the command, which may contain a secret.
+ */
+export function describeFailure(result: ProcessResult): string {
+  const { stderrTail, stdoutTail, ended } = result;
+  const how = ended.how === "exit" ? `exit code ${ended.code}` : `it ${describeEnd(result)}`;
+  const lines = [stdoutTail, stderrTail].flatMap((text) => text.split("\n"))
+    .map((line) => line.replaceAll(/\p{Cc}/gu, " ").trim()).filter((line) => line !== "");
+  const line = lines.findLast((line) => !shellDiagnostic.test(line));
+  if (line !== undefined) return `${line.slice(0, lineCharactersMax)} (${how})`;
+  return lines.length === 0
+    ? how
+    : `it printed only shell errors: run it by hand to see them (${how})`;
+}

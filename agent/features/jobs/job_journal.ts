@@ -1,0 +1,90 @@
+/**
+ * The job journal: one small file per job in the state directory. It is written before and after
+ * each step, so that a restarted agent knows what was in progress.
+ */
+import * as v from "valibot";
+import { decodeState, encodeState } from "../../base/state/codec.ts";
+import type { Json } from "../../base/schemas/envelope.ts";
+import type { Files } from "../../base/ports.ts";
+import { jobLinesMax, jobStates } from "../../base/schemas/jobs.ts";
+
+/** Files that can also be listed and removed. */
+export interface JobFiles extends Files {
+  list(call: string, directory: string): Promise<readonly string[]>;
+  /** Succeeds if the file does not exist. */
+  remove(call: string, path: string): Promise<void>;
+}
+
+const recordSchema = v.object({
+  number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  kind: v.string(),
+  /** The request, whose format depends on the job kind. */
+  wish: v.unknown(),
+  state: v.picklist(jobStates),
+  step: v.string(),
+  word: v.string(),
+  /** The checkpoint from which a restarted agent resumes; null before the first step. */
+  memo: v.unknown(),
+  /** Why this job controls the server instead of the agent, or null. */
+  apart: v.nullable(v.string()),
+  startedAt: v.string(),
+  endedAt: v.nullable(v.string()),
+  sentence: v.string(),
+  linesDropped: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
+  lines: v.pipe(v.array(v.string()), v.maxLength(jobLinesMax)),
+});
+
+/** One job in the journal. `wish` and `memo` are JSON. */
+export type JobRecord = Readonly<v.InferOutput<typeof recordSchema>>;
+
+/** Reads and writes the records of one node. */
+export class JobJournal {
+  readonly #files: JobFiles;
+  readonly #directory: string;
+
+  constructor(files: JobFiles, directory: string) {
+    this.#files = files;
+    this.#directory = directory;
+  }
+
+  /**
+   * All records, oldest first. An unreadable record stops the agent, because it may refer to moved
+   * data.
+   */
+  async read(): Promise<readonly JobRecord[]> {
+    const names = await this.#files.list("listJobs", this.#directory);
+    const records: JobRecord[] = [];
+    for (const name of names.filter((one) => /^job-\d+\.json$/.test(one))) {
+      const path = `${this.#directory}/${name}`;
+      const decoded = decodeState(await this.#files.read("readJob", path));
+      if (decoded.kind === "missing") continue;
+      if (decoded.kind !== "intact") throw unreadable(path, decoded.because);
+      const result = v.safeParse(recordSchema, decoded.payload);
+      if (!result.success) throw unreadable(path, v.summarize(result.issues));
+      records.push(result.output);
+    }
+    return records.sort((left, right) => left.number - right.number);
+  }
+
+  /** Resolves when the record is on disk. */
+  write(record: JobRecord): Promise<void> {
+    const text = encodeState(record as unknown as Json);
+    return this.#files.writeDurably("writeJob", this.#path(record.number), text);
+  }
+
+  forget(number: number): Promise<void> {
+    return this.#files.remove("forgetJob", this.#path(number));
+  }
+
+  #path(number: number): string {
+    return `${this.#directory}/job-${number}.json`;
+  }
+}
+
+function unreadable(path: string, because: string): Error {
+  return new Error(
+    `Cannot use the journal "${path}" of a job: ${because}. It may name data that was moved ` +
+      "aside, so it is never discarded automatically. Restore it, or look for directories named " +
+      '".xenon-*" next to the data directory, repair the data by hand and remove the file',
+  );
+}

@@ -1,0 +1,398 @@
+/**
+ * Long-running work such as a rebuild. Jobs run one at a time, are journaled, can be cancelled at
+ * every step, and report output and progress to commands. They run in the agent, so a lost terminal
+ * does not affect them.
+ *
+ * If the agent stops during a job, the next agent process runs the job again from its last
+ * checkpoint. The job then continues or rolls back, and reports which.
+ */
+import type { CopyProgress } from "../../../backup/copy_method.ts";
+import type { Json } from "../../base/schemas/envelope.ts";
+import type { JobJournal, JobRecord } from "./job_journal.ts";
+import { advance, type Meter, shown } from "./job_meter.ts";
+import type { Clock, JobView, Log } from "../../base/ports.ts";
+import {
+  jobLineLengthMax,
+  jobLinesMax,
+  type JobPage,
+  jobsKeptMax,
+  type JobSummary,
+} from "../../base/schemas/jobs.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+
+/** Why a job's signal was aborted: an operator cancelled it, or the agent is stopping. */
+class JobInterrupt extends Error {
+  override readonly name = "JobInterrupt";
+  constructor(readonly why: "canceled" | "agentEnds") {
+    super(why === "canceled" ? "An operator canceled the job" : "The agent is stopping");
+  }
+}
+
+/** The context of a running job. */
+export interface JobTask {
+  readonly number: number;
+  /** The request, as returned by the kind's `accept`. */
+  readonly wish: Json;
+  /** The last checkpoint, possibly from an earlier agent process; null at first. */
+  readonly memo: Json;
+  /** An earlier agent process started this job. */
+  readonly resumed: boolean;
+  /**
+   * Aborted with a JobInterrupt. After "agentEnds" the job only stops; after "canceled" it rolls
+   * back.
+   */
+  readonly signal: AbortSignal;
+  /**
+   * Whether the agent is stopping, in which case the job leaves everything for the next process.
+   */
+  agentEnds(): boolean;
+  /** Adds a line to the job's output. It must not contain a secret. */
+  report(line: string): void;
+  progress(progress: CopyProgress): void;
+  /** Persists the step, the checkpoint and all output. Call it before and after each step. */
+  remember(step: JobStep): Promise<void>;
+}
+
+/** A job's position, for its journal and the node's status. */
+export interface JobStep {
+  /** The step's id, as stored in the journal. */
+  readonly step: string;
+  readonly memo: Json;
+  /** The value of the Backup column, as in radondb/xenon. Defaults to NONE. */
+  readonly word?: "NONE" | "BACKUPING" | "APPLYLOGGING";
+  /**
+   * A status message while this job controls the server. The agent neither starts nor polls the
+   * server meanwhile, even after a restart. Null or omitted returns control to the agent.
+   */
+  readonly apart?: string | null;
+}
+
+/** One kind of job. */
+export interface JobKind {
+  /** Decodes a request. If it throws, no job is started. */
+  readonly accept: (wish: unknown) => Json;
+  /** Runs the job and resolves with its final message. */
+  readonly run: (task: JobTask) => Promise<string>;
+}
+
+export interface JobsOptions {
+  readonly journal: JobJournal;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Local time in ISO format, for display only. */
+  readonly date: () => string;
+  readonly kinds: Readonly<Record<string, JobKind>>;
+}
+
+interface Running {
+  readonly abort: AbortController;
+  readonly ended: Promise<void>;
+}
+
+/** The jobs of one agent. */
+export class Jobs {
+  readonly #options: JobsOptions;
+  #records: readonly JobRecord[];
+  #running: Running | null = null;
+  #meter: Meter | null = null;
+  #bytesDone = 0;
+
+  private constructor(options: JobsOptions, records: readonly JobRecord[]) {
+    this.#options = options;
+    this.#records = records;
+  }
+
+  /** Reads the journal. `resume` continues an unfinished job. */
+  static async open(options: JobsOptions): Promise<Jobs> {
+    return new Jobs(options, await options.journal.read());
+  }
+
+  /** The running job, or one that an earlier agent process left unfinished; otherwise null. */
+  get current(): JobSummary | null {
+    const record = this.#records.findLast(({ state }) => state === "running");
+    return record === undefined ? null : this.#summary(record);
+  }
+
+  /** How the jobs affect the node. */
+  get view(): JobView {
+    const running = this.#records.findLast(({ state }) => state === "running");
+    // Status shows the result of a verification separately.
+    const ended = this.#records.findLast((one) =>
+      one.state !== "running" && !isDryRun(one) && one.kind !== "verify"
+    );
+    return {
+      word: running?.word ?? "NONE",
+      lastError: ended?.state === "failed" ? ended.sentence : "",
+      apart: running?.apart ?? this.#stuck?.apart ?? null,
+      holds: holdOf(running ?? this.#stuck),
+      lastBackup: this.#lastBackup(),
+    };
+  }
+
+  /** A failed job that could not roll back, and so still controls the server. */
+  get #stuck(): JobRecord | undefined {
+    return this.#records.findLast(({ state, apart }) => state !== "running" && apart !== null);
+  }
+
+  /** The latest verified backup on this host. */
+  #lastBackup(): JobView["lastBackup"] {
+    const record = this.#records.findLast(({ kind, state }) =>
+      kind === "backup" && state === "done"
+    );
+    return record === undefined
+      ? null
+      : { endedAt: record.endedAt ?? "", sentence: record.sentence };
+  }
+
+  /**
+   * Resumes an unfinished job. A job that could not roll back is retried too, because the operator
+   * who restarted the agent may have fixed the cause.
+   */
+  resume(): void {
+    const record = this.#records.findLast(({ state }) => state === "running") ?? this.#stuck;
+    if (record === undefined || this.#running !== null) return;
+    const again: JobRecord = { ...record, state: "running", endedAt: null };
+    this.#replace(again);
+    this.#start(again, true);
+  }
+
+  /** Starts a job and returns its number once it is in the journal. */
+  async submit(kind: string, wish: unknown): Promise<number> {
+    const { kinds, date } = this.#options;
+    const found = Object.hasOwn(kinds, kind) ? kinds[kind] : undefined;
+    if (found === undefined) throw new Error(`Unknown job kind ${JSON.stringify(kind)}`);
+    this.#refuseSecond();
+    const accepted = found.accept(wish);
+    const record: JobRecord = {
+      number: (this.#records.at(-1)?.number ?? 0) + 1,
+      kind,
+      wish: accepted,
+      state: "running",
+      step: "",
+      word: "NONE",
+      memo: null,
+      apart: null,
+      startedAt: date(),
+      endedAt: null,
+      sentence: "",
+      linesDropped: 0,
+      lines: [],
+    };
+    this.#records = [...this.#records, record];
+    try {
+      await this.#options.journal.write(record);
+    } catch (error) {
+      this.#records = this.#records.filter(({ number }) => number !== record.number);
+      throw error;
+    }
+    this.#start(record, false);
+    return record.number;
+  }
+
+  /** Newest first, with or without dry runs. */
+  list({ dryRuns } = { dryRuns: true }): readonly JobSummary[] {
+    return this.#records.filter((record) => dryRuns || !isDryRun(record))
+      .map((record) => this.#summary(record)).reverse();
+  }
+
+  /** A job's output from line `from` on. A null `number` means the latest job. */
+  read(number: number | null, from: number): JobPage {
+    const record = this.#find(number);
+    const skipped = Math.max(0, from - record.linesDropped);
+    return {
+      job: this.#summary(record),
+      from: record.linesDropped + Math.min(skipped, record.lines.length),
+      lines: record.lines.slice(skipped),
+    };
+  }
+
+  /** A job's last checkpoint, which is kept after its end. */
+  checkpoint(number: number): unknown {
+    return this.#find(number).memo;
+  }
+
+  /** Asks the running job to stop and roll back. It ends asynchronously. */
+  cancel(number: number | null): number {
+    const record = number === null ? this.#runningRecord() : this.#find(number);
+    if (record.state !== "running") {
+      throw new Error(`Cannot cancel job ${record.number} because it is already ${record.state}`);
+    }
+    this.#replace({ ...record, word: "CANCELED" });
+    this.#running?.abort.abort(new JobInterrupt("canceled"));
+    return record.number;
+  }
+
+  /** Stops the job for an agent shutdown. It stays in the journal for the next process. */
+  async stop(): Promise<void> {
+    this.#running?.abort.abort(new JobInterrupt("agentEnds"));
+    await this.#running?.ended;
+  }
+
+  #refuseSecond(): void {
+    const stuck = this.#stuck;
+    if (stuck !== undefined) throw new Error(`Cannot start another job: ${stuckAt(stuck)}`);
+    const running = this.current;
+    if (running === null) return;
+    throw new Error(
+      `Cannot start another job while job ${running.number} (${running.kind}) is running: follow it with ` +
+        `"xenon jobs follow", or cancel it with "xenon jobs cancel"`,
+    );
+  }
+
+  #start(record: JobRecord, resumed: boolean): void {
+    const abort = new AbortController();
+    this.#meter = null;
+    this.#bytesDone = 0;
+    const ended = this.#run(record, { resumed, signal: abort.signal });
+    this.#running = { abort, ended };
+  }
+
+  async #run(
+    { number, kind, wish, memo }: JobRecord,
+    { resumed, signal }: { readonly resumed: boolean; readonly signal: AbortSignal },
+  ): Promise<void> {
+    const task: JobTask = {
+      number,
+      wish: wish as Json,
+      memo: memo as Json,
+      resumed,
+      signal,
+      agentEnds: () => interruptOf(signal) === "agentEnds",
+      report: (line) => this.#addLine(number, line),
+      progress: (progress) => this.#progress(progress),
+      remember: async ({ step, memo, word = "NONE", apart = null }) => {
+        const canceled = interruptOf(signal) === "canceled";
+        // Each step has its own transfer rate.
+        if (step !== this.#find(number).step) this.#meter = null;
+        await this.#change(number, { step, memo, apart, word: canceled ? "CANCELED" : word });
+      },
+    };
+    try {
+      const run = this.#options.kinds[kind]?.run;
+      if (run === undefined) throw new Error(`This version does not know the job kind "${kind}"`);
+      const sentence = await run(task);
+      await this.#end(number, { state: "done", sentence, apart: null });
+    } catch (error) {
+      if (interruptOf(signal) === "agentEnds") return;
+      const state = interruptOf(signal) === "canceled" ? "canceled" : "failed";
+      // A complete rollback clears `apart`, so a remaining value means that the rollback failed.
+      const { apart } = this.#find(number);
+      await this.#end(number, { state, sentence: messageOf(error), apart });
+    } finally {
+      // The end is visible before it is written, so the next job may already have started.
+      if (this.#running?.abort.signal === signal) this.#running = null;
+    }
+  }
+
+  async #end(
+    number: number,
+    { state, sentence, apart }: Pick<JobRecord, "state" | "sentence" | "apart">,
+  ): Promise<void> {
+    const { date, log } = this.#options;
+    // The result is also the last output line, and is truncated like one.
+    this.#addLine(number, sentence);
+    const endedAt = date();
+    // Update the record in memory first, so that the job is not reported as running during the
+    // write.
+    const end = { state, endedAt, word: "NONE", apart };
+    const written = this.#change(number, end);
+    try {
+      await written;
+      await this.#forgetOld();
+    } catch (error) {
+      log.write("error", `Cannot record the end of job ${number}: ${String(error)}`, {});
+    }
+  }
+
+  async #forgetOld(): Promise<void> {
+    const old = this.#records.slice(0, Math.max(0, this.#records.length - jobsKeptMax));
+    this.#records = this.#records.slice(old.length);
+    for (const { number } of old) await this.#options.journal.forget(number);
+  }
+
+  #addLine(number: number, text: string): void {
+    const record = this.#find(number);
+    const line = text.length <= jobLineLengthMax ? text : `${text.slice(0, jobLineLengthMax)}...`;
+    const lines = [...record.lines, line];
+    const dropped = Math.max(0, lines.length - jobLinesMax);
+    this.#replace({
+      ...record,
+      sentence: line,
+      lines: lines.slice(dropped),
+      linesDropped: record.linesDropped + dropped,
+    });
+    this.#options.log.write("info", line, { job: number, kind: record.kind });
+  }
+
+  #progress(progress: CopyProgress): void {
+    this.#meter = advance(this.#meter, progress, this.#options.clock.now());
+    this.#bytesDone = progress.bytesDone;
+  }
+
+  #change(number: number, change: Partial<JobRecord>): Promise<void> {
+    const record = { ...this.#find(number), ...change };
+    this.#replace(record);
+    return this.#options.journal.write(record);
+  }
+
+  #replace(record: JobRecord): void {
+    this.#records = this.#records.map((one) => one.number === record.number ? record : one);
+  }
+
+  #runningRecord(): JobRecord {
+    const record = this.#records.findLast(({ state }) => state === "running");
+    if (record !== undefined) return record;
+    throw new Error("Cannot cancel: no job is running on this node: see xenon jobs");
+  }
+
+  #find(number: number | null): JobRecord {
+    const record = number === null
+      ? this.#records.at(-1)
+      : this.#records.find((one) => one.number === number);
+    if (record !== undefined) return record;
+    const which = number === null ? "a job" : `job ${number}`;
+    throw new Error(`Cannot find ${which} on this node: run xenon jobs to list them`);
+  }
+
+  #summary(record: JobRecord): JobSummary {
+    const { number, kind, state, step, word, startedAt, endedAt, sentence } = record;
+    const moving = state === "running" && this.#meter !== null;
+    return {
+      number,
+      kind,
+      state,
+      step,
+      word,
+      startedAt,
+      endedAt,
+      sentence,
+      progress: moving && this.#meter !== null ? shown(this.#meter, this.#bytesDone) : null,
+    };
+  }
+}
+
+function isDryRun({ wish }: JobRecord): boolean {
+  return (wish as { readonly dryRun?: unknown } | null)?.dryRun === true;
+}
+
+/** Which job controls the server, and how to end it. A rebuild controls it from its first check. */
+function holdOf(record: JobRecord | undefined): string | null {
+  if (record === undefined) return null;
+  const { number, kind, state, apart } = record;
+  if (state !== "running") return stuckAt(record);
+  const replaces = ["rebuild", "restore"].includes(kind) && !isDryRun(record);
+  if (apart === null && !replaces) return null;
+  return `job ${number} (${kind}) controls the server: follow it with "xenon jobs follow ${number}", or ` +
+    `cancel it with "xenon jobs cancel ${number}"`;
+}
+
+function stuckAt({ number, kind }: JobRecord): string {
+  return `job ${number} (${kind}) could not be rolled back: follow the instructions in "xenon jobs follow ${number}" ` +
+    "and restart the agent";
+}
+
+/** Why a job's signal was aborted, or null. */
+function interruptOf(signal: AbortSignal): "canceled" | "agentEnds" | null {
+  if (!signal.aborted) return null;
+  return signal.reason instanceof JobInterrupt ? signal.reason.why : "canceled";
+}

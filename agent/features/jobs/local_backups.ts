@@ -1,0 +1,125 @@
+/** Builds the backup and restore jobs, and both sides of an XtraBackup stream over ssh. */
+import { backupKind, restoreKind } from "./job_kinds.ts";
+import type { Config as FileConfig } from "../../base/config/config_shape.ts";
+import type { JobKind } from "./jobs.ts";
+import type { Clock, Log, Peers } from "../../base/ports.ts";
+import { isolateScratch } from "./scratch_keyring.ts";
+import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
+import { Sender } from "./sender.ts";
+import { createXtrabackupMethod } from "./xtrabackup_method.ts";
+import type { CopyMethod } from "../../../backup/copy_method.ts";
+import { fixedOptions } from "../../../backup/fixed_settings.ts";
+import { loadKeys, saveKeys } from "../../../backup/keyring.ts";
+import { Receiving } from "../../../backup/xtrabackup/receiving.ts";
+import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
+import type { BackupOptions } from "../../../backup/local/request.ts";
+import { restore } from "../../../backup/local/restore.ts";
+import { removeOldSends } from "../../../backup/xtrabackup/cleanup.ts";
+import { Sending } from "../../../backup/xtrabackup/sending.ts";
+import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
+import { startOnce } from "../../../backup/start_once.ts";
+import { takeBackup } from "../../../backup/local/take_backup.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import type { ServerLocation } from "../server/server.ts";
+
+/** Enough memory to start a prepared backup, without burdening the production server. */
+const checkMemoryBytes = 128 * 1024 ** 2;
+
+/** The donor's side. Processes and files left by an interrupted stream are removed first. */
+export async function createSender(
+  { config, secrets, clock, log, place }: {
+    readonly config: FileConfig;
+    readonly secrets: LoadedSecrets;
+    readonly place: ServerLocation;
+    readonly clock: Clock;
+    readonly log: Log;
+  },
+): Promise<Sender> {
+  const { mysql, raft } = config;
+  for (const problem of await removeOldSends(raft.stateDirectory)) {
+    log.write("warning", problem, {});
+  }
+  const tools = new Sending({
+    get toolFolder() {
+      return config.backup.xtrabackupDirectory;
+    },
+    get identity() {
+      const { sshKey: key, sshKnownHosts: knownHosts, sshCompress: compress } = config.backup;
+      return { key, knownHosts, compress };
+    },
+    server: { user: mysql.admin, host: mysql.host, port: mysql.port, socket: mysql.socket },
+    password: () => secrets.mysqlPassword.reveal(),
+    transport: mysql.transport,
+    defaultsFile: place.defaultsFile,
+    parentDirectory: raft.stateDirectory,
+  });
+  return new Sender({ clock, log, tools });
+}
+
+/** The receiving side. */
+export function createXtrabackup(
+  { config, peers, clock }: {
+    readonly config: FileConfig;
+    readonly peers: Peers;
+    readonly clock: Clock;
+  },
+): CopyMethod {
+  const { sshUser, sshHost, sshPort, xtrabackupDirectory } = config.backup;
+  return createXtrabackupMethod({
+    peers,
+    clock,
+    tools: new Receiving(xtrabackupDirectory),
+    destination: { user: sshUser, host: sshHost, port: sshPort, toolFolder: xtrabackupDirectory },
+    newId: () => crypto.randomUUID(),
+  });
+}
+
+/** The backup and restore jobs, which use the same ports as a rebuild. */
+export function backupKinds(
+  config: FileConfig,
+  place: ServerLocation,
+  ports: () => RebuildOptions,
+): Readonly<Record<string, JobKind>> {
+  return {
+    backup: backupKind((task) => takeBackup(backupOptions(config, place, ports()), task)),
+    restore: restoreKind((task) =>
+      restore({ ...ports(), serverVersion: () => serverVersion(place) }, task)
+    ),
+  };
+}
+
+export function backupOptions(
+  config: FileConfig,
+  place: ServerLocation,
+  ports: RebuildOptions,
+): BackupOptions {
+  const { mysqld } = place;
+  return {
+    ...ports,
+    retention: config.backup,
+    serverVersion: () => serverVersion(place),
+    now: () => new Date(),
+    startOnce: async ({ owner, settings, ...copy }) => {
+      const variables = await ports.host.variables();
+      const request = { workDirectory: copy.workDirectory, owner, sharesKeys: false };
+      const isolation = await isolateScratch(variables, request);
+      const options = [
+        ...isolation.options,
+        ...isolation.keyringOptions,
+        ...fixedOptions(settings, variables),
+        // Crash recovery may update full-text indexes.
+        ...startOptions(settingsOfHost(variables)),
+      ];
+      const memoryBytes = checkMemoryBytes;
+      const data = { isolation, directory: copy.dataDirectory, owner };
+      await loadKeys(data);
+      const started = await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+      return { ...started, hasKeys: await saveKeys(data) !== null };
+    },
+  };
+}
+
+async function serverVersion({ mysqld }: ServerLocation): Promise<string> {
+  const { major, minor, patch } = await versionOf(mysqld);
+  return `${major}.${minor}.${patch}`;
+}

@@ -1,0 +1,158 @@
+/** Gives a rebuild this node's status and that of the other members. */
+import type { DonorCandidate } from "../../../backup/donor.ts";
+import type { Host, LocalNode, Survey } from "../../../backup/ports.ts";
+import { formatLine, parse, union } from "../../../mysql/gtid.ts";
+import type { CopyCalls } from "./copy_calls.ts";
+import { parseEndpoint } from "../../base/config/endpoint.ts";
+import type { Peers } from "../../base/ports.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+
+/** Operations on the local server and its files. */
+export type RebuildTools = Pick<
+  Host,
+  | "variables"
+  | "stopServer"
+  | "startServer"
+  | "serverRuns"
+  | "executed"
+  | "inspect"
+  | "forgetSource"
+  | "setPurged"
+  | "whyItDied"
+  | "forcedShutdown"
+  | "saveTransactions"
+>;
+
+export interface RebuildHostOptions {
+  readonly status: () => NodeStatus;
+  /** Whether the replica has caught up and is not an uncertain voter. */
+  readonly inStep: () => boolean;
+  readonly hurry: () => void;
+  readonly peers: Peers;
+  readonly calls: CopyCalls;
+  readonly tools: RebuildTools;
+}
+
+/** Agents answer from memory. */
+const statusMs = 2_000;
+
+/** Implements a rebuild's `Host` port with a running node. */
+export function createRebuildHost(options: RebuildHostOptions): Host {
+  const { status, inStep, hurry, tools, calls } = options;
+  return {
+    ...tools,
+    self: status().id,
+    hurry,
+    local: () => localOf(status(), inStep()),
+    survey: (from) => survey(options, from),
+    dataBytes: (donor) => calls.size(donor),
+    fixedSettings: (donor) => calls.settings(donor),
+    inventory: (donor) => calls.inventory(donor),
+  };
+}
+
+function localOf(status: NodeStatus, inStep: boolean): LocalNode {
+  const { mysql, role } = status;
+  const alive = mysql.state === "ALIVE";
+  const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&
+    role !== "LEADER" && role !== "INVALID";
+  const held = () => formatLine(union(parse(mysql.executed), parse(mysql.received)));
+  return {
+    role,
+    alive,
+    running: status.mysqld.running === "RUNNING",
+    follows,
+    inStep: follows && inStep,
+    held: alive ? held() : null,
+    executed: mysql.executed,
+    onlyCopy: status.troubles.find(({ name }) => name === "only_copy")?.sentence ?? null,
+    reusedGtids: status.unfit?.reasons.some(({ name }) => name === "gtids_reset") ?? false,
+    sentence: status.sentence,
+  };
+}
+
+/** Gets the members from the leader if one is known, otherwise from the named donor. */
+async function survey(options: RebuildHostOptions, from: string | null): Promise<Survey> {
+  const own = options.status();
+  const first = await listOf(options, own, from);
+  const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
+  const answers = await Promise.all([...ids].map(async (id) => {
+    const status = id === own.id ? own : await ask(options, id);
+    const adopting = id === from && id !== own.id && own.cluster === null;
+    return [id, adopting && status !== null ? asPrimary(status) : status] as const;
+  }));
+  const statuses = answers.flatMap(([, status]) => status === null ? [] : [status]);
+  const [leading] = statuses.filter(({ role }) => role === "LEADER")
+    .toSorted((left, right) => right.term - left.term);
+  const view = leading ?? first;
+  return {
+    // Read the position again: the status is slightly old, and newer transactions would look
+    // errant.
+    leader: leading === undefined
+      ? null
+      : { id: leading.id, executed: await options.calls.position(leading.id) },
+    member: own.members.includes(own.id),
+    members: answers.map(([id, status]) => candidateOf(id, status)),
+    voters: view?.voters ?? [],
+    quorum: view?.quorum.q ?? 0,
+  };
+}
+
+/** Before an adoption there is no leader. The writable server that the operator named takes its place. */
+function asPrimary(status: NodeStatus): NodeStatus {
+  const isPrimary = status.cluster === null && status.mysql.option === "READWRITE";
+  return isPrimary ? { ...status, role: "LEADER", leader: status.id } : status;
+}
+
+/** The available status with the newest member list. */
+async function listOf(
+  options: RebuildHostOptions,
+  own: NodeStatus,
+  from: string | null,
+): Promise<NodeStatus | null> {
+  if (own.leader !== "" && own.leader !== own.id) return await ask(options, own.leader) ?? own;
+  if (own.members.length > 0) return own;
+  const donor = from === null ? null : await ask(options, from);
+  // The donor's leader knows which members are healthy.
+  if (donor === null || donor.leader === "" || donor.leader === donor.id) return donor;
+  return await ask(options, donor.leader) ?? donor;
+}
+
+async function ask({ peers }: RebuildHostOptions, id: string): Promise<NodeStatus | null> {
+  const answer = await callPeer(peers, id, {
+    method: "node.status",
+    params: {},
+    deadlineMs: statusMs,
+  });
+  return "ok" in answer ? answer.ok : null;
+}
+
+/** Agents up to 0.2.0 report an IPv6 endpoint without brackets. */
+function bracketed(endpoint: string): string {
+  return endpoint.replace(/^([^[]*:.*):(\d+)$/, "[$1]:$2");
+}
+
+function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
+  const endpoint = status === null ? null : parseEndpoint(bracketed(status.mysql.endpoint));
+  if (status === null || endpoint === null) return { id, seen: null };
+  const { mysql, role, backup } = status;
+  const seconds = Number(mysql.secondsBehind);
+  return {
+    id,
+    seen: {
+      role,
+      alive: mysql.state === "ALIVE",
+      replicates: mysql.receiverRunning && mysql.applierRunning,
+      delayed: status.unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false,
+      suspect: Boolean(status.suspect),
+      errant: status.errant !== "" || status.troubles.some(({ name }) => name === "diverged"),
+      unled: status.leader === "",
+      secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,
+      backup: backup.state,
+      mysql: endpoint,
+      version: mysql.version,
+      executed: mysql.executed,
+    },
+  };
+}

@@ -1,0 +1,191 @@
+/**
+ * The "xtrabackup" method: the donor's agent runs XtraBackup and streams its output over ssh to
+ * this host, where the files are unpacked, checked for completeness and prepared.
+ */
+import type {
+  Copied,
+  CopyControl,
+  CopyMethod,
+  CopyProgress,
+  CopyRequest,
+} from "../../../backup/copy_method.ts";
+import { EarlyCopy, untilReady } from "../../../backup/early_copy.ts";
+import { sshTargetProblem } from "../../../backup/xtrabackup/ssh.ts";
+import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
+import { parseVersion } from "../../../mysql/version.ts";
+import { formatEndpoint } from "../../base/config/endpoint.ts";
+import type { Clock, Peers } from "../../base/ports.ts";
+import type { Destination, Sent } from "../../base/schemas/sender.ts";
+import { callPeer, type PeerResult } from "../../transport/rpc/call_peer.ts";
+
+/** The host operations that the recipient uses. */
+export interface ReceiverTools {
+  /** The local xtrabackup version; null if it is not installed. */
+  version(): Promise<string | null>;
+  /** Creates the empty target directory. */
+  makeTarget(wish: CopyRequest): Promise<void>;
+  /** Kills processes that are still unpacking into the target. */
+  endReceivers(target: string): Promise<void>;
+  /** Verifies that the backup is complete, and returns its position. */
+  judge(target: string): Promise<Copied>;
+  /** Applies the redo log and sets the owner of the files. */
+  prepare(wish: CopyRequest, signal: AbortSignal): Promise<void>;
+}
+
+export interface XtrabackupOptions {
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly tools: ReceiverTools;
+  /** The ssh login that donors use on this host. */
+  readonly destination: Destination;
+  readonly newId: () => string;
+}
+
+const checkMs = 28_000;
+const callMs = 5_000;
+/**
+ * Short, because the rollback waits for it. A donor that misses the call stops when polling ends.
+ */
+const stopMs = 1_000;
+const pollEveryMs = 500;
+/** Longer than an agent restart takes. */
+const silentMsMax = 20_000;
+
+/** Used by rebuilds and backups. */
+export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
+  const early = new EarlyCopy((asked, control) => copy(options, asked, control));
+  return {
+    name: "xtrabackup",
+    check: (wish) => check(options, wish),
+    begin: (wish, start) => void early.begin(wish, start),
+    copy: (wish, control) => early.follow(wish, control),
+    prepare: async (wish, control) => {
+      control.report(`Applying the log with ${wish.limits.useMemory} of memory`);
+      await options.tools.prepare(wish, control.signal);
+    },
+    abandon: async ({ target }) => {
+      await early.end();
+      await options.tools.endReceivers(target);
+    },
+  };
+}
+
+async function check(
+  { peers, tools, destination }: XtrabackupOptions,
+  { donor }: CopyRequest,
+): Promise<readonly string[]> {
+  const place = sshTargetProblem(destination);
+  if (place !== null) return [`donors cannot log in here: ${place}; correct [backup] ssh-*`];
+
+  const [here, answer] = await Promise.all([
+    tools.version(),
+    callPeer(peers, donor.id, {
+      method: "backup.check",
+      params: { destination },
+      deadlineMs: checkMs,
+    }),
+  ]);
+  const own = here === null
+    ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
+    : versionProblems(here, donor.version);
+  if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.because}`];
+  const { problems, toolVersion } = answer.ok;
+  const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);
+  return [...own, ...[...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`)];
+}
+
+function versionProblems(tool: string, serverVersion: string): readonly string[] {
+  const server = parseVersion(serverVersion);
+  const because = server.ok ? toolVersionProblem(tool, server.version) : server.because;
+  return because === null ? [] : [because];
+}
+
+async function copy(
+  options: XtrabackupOptions,
+  { request: wish, donorReady }: {
+    readonly request: CopyRequest;
+    readonly donorReady: Promise<void>;
+  },
+  control: CopyControl,
+): Promise<Copied> {
+  await untilReady(donorReady, control.signal);
+  const { peers, tools, destination, newId } = options;
+  const { donor, target, limits } = wish;
+  const id = newId();
+  await tools.makeTarget(wish);
+  const { parallel, iopsMax: throttle } = limits;
+  const params = { id, destination, target, parallel, throttle };
+  const begun = await callPeer(peers, donor.id, {
+    method: "backup.send",
+    params,
+    deadlineMs: callMs,
+  });
+  if ("failed" in begun) {
+    throw new Error(`Donor ${donor.id} did not start the transfer: ${begun.failed.because}`);
+  }
+  control.report(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
+  try {
+    await follow(options, { id, wish, control });
+    return await tools.judge(target);
+  } catch (error) {
+    await callPeer(peers, donor.id, { method: "backup.stop", params: { id }, deadlineMs: stopMs });
+    await tools.endReceivers(target);
+    throw error;
+  }
+}
+
+/** Polls the donor until everything is sent. */
+async function follow(
+  { peers, clock }: XtrabackupOptions,
+  { id, wish, control }: {
+    readonly id: string;
+    readonly wish: CopyRequest;
+    readonly control: CopyControl;
+  },
+): Promise<void> {
+  const { donor } = wish;
+  let heardAt = clock.now();
+  while (true) {
+    control.signal.throwIfAborted();
+    const { signal } = control;
+    const call = { method: "backup.sent", params: { id }, deadlineMs: callMs, signal } as const;
+    const answer = await callPeer(peers, donor.id, call);
+    signal.throwIfAborted();
+    const sent = readProgress(answer, donor.id);
+    if (sent !== null) {
+      heardAt = clock.now();
+      if (sent.state === "failed") throw new Error(`The transfer failed: ${sent.because}`);
+      control.progress(progressOf(sent, donor.dataBytes));
+      if (sent.state === "done") return;
+    } else if (clock.now() - heardAt > silentMsMax) {
+      throw new Error(`The transfer failed: the donor's agent ${donor.id} is unreachable`);
+    }
+    await pause(clock, control.signal);
+  }
+}
+
+/** Null if the donor is unreachable, which may be temporary. */
+function readProgress(answer: PeerResult<"backup.sent">, donor: string): Sent | null {
+  if ("ok" in answer) return answer.ok;
+  const { kind, because } = answer.failed;
+  if (kind === "rpc" || kind === "decode") {
+    throw new Error(`The transfer failed on donor ${donor}: ${because}`);
+  }
+  return null;
+}
+
+function progressOf({ bytes }: Extract<Sent, { bytes: number }>, total: number | null) {
+  // The stream includes redo logs, so it can exceed the measured data size.
+  const bytesTotal = total === null ? null : Math.max(total, bytes);
+  return { bytesDone: bytes, bytesTotal } satisfies CopyProgress;
+}
+
+async function pause(clock: Clock, signal: AbortSignal): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const stop = clock.after(pollEveryMs, resolve);
+  const abort = () => resolve();
+  signal.addEventListener("abort", abort);
+  await promise;
+  signal.removeEventListener("abort", abort);
+  stop();
+}

@@ -1,0 +1,36 @@
+/** Sends a Raft message for an operator's command, to another member or to this node. */
+import type { Envelope, Message } from "../../../raft/message.ts";
+import type { NodeId } from "../../../raft/types.ts";
+import type { Peers } from "../../base/ports.ts";
+import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
+
+export interface AskOptions {
+  readonly self: NodeId;
+  readonly peers: Peers;
+  /** Delivers a message to this node. */
+  readonly own: (envelope: Envelope) => Promise<Message>;
+  readonly deadlineMs: number;
+}
+
+export type MemberReply =
+  | { readonly message: Message }
+  /** `name` is the kind of error that the agent returned; null if it did not respond. */
+  | { readonly because: string; readonly name: string | null };
+
+const silences: ReadonlySet<string> = new Set(["refused", "timeout", "unreachable", "canceled"]);
+
+export async function askMember(options: AskOptions, envelope: Envelope): Promise<MemberReply> {
+  const { self, peers, own, deadlineMs } = options;
+  if (envelope.to === self) return { message: await own(envelope) };
+  const question = { method: "raft.message", params: encodeEnvelope(envelope) };
+  const answer = await peers.call(envelope.to, question, { deadlineMs });
+  if ("failed" in answer) {
+    const { kind, because } = answer.failed;
+    const name = "name" in answer.failed ? String(answer.failed.name) : kind;
+    return { because, name: silences.has(kind) ? null : name };
+  }
+  const decoded = decodeEnvelope(answer.ok);
+  return decoded.kind === "refused"
+    ? { because: decoded.because, name: "invalidRequest" }
+    : { message: decoded.envelope.message };
+}

@@ -1,0 +1,193 @@
+/**
+ * The three steps of a bootstrap, which the initiating node sends to all nodes: promise, store, go.
+ */
+import type { BootstrapMessage, Envelope, Message } from "../../../raft/message.ts";
+import type { Bootstrap, Member, Membership, NodeId } from "../../../raft/types.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "./node_info.ts";
+import { askMember } from "./ask_member.ts";
+
+/** Another bootstrap has reserved some of these nodes. Nothing was changed. */
+export interface BootstrapConflict {
+  readonly kind: "contested";
+  readonly because: readonly string[];
+  readonly rivals: readonly Bootstrap[];
+}
+
+/**
+ * Each step completes on all nodes before the next begins, and this node takes the first two before
+ * any other. A bootstrap that this node has not stored can therefore always be aborted.
+ */
+export async function bootstrapCluster(
+  options: FormationOptions,
+  nodes: readonly NodeInfo[],
+  { first, ...preparation }: Preparation & { readonly first: { readonly id: string } },
+): Promise<AddResult | BootstrapConflict> {
+  const stored = await storeList(options, nodes, preparation);
+  if (stored.kind !== "stored") return stored;
+  const { cluster } = stored;
+  const ids = nodes.map((node) => node.id as NodeId);
+  const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
+  const missed = refusals(await sendToAll(options, ids, go));
+  const sentences = [
+    `Bootstrapped cluster ${cluster} of ${ids.join(", ")}`,
+    `${first.id} runs for election first, because it has every transaction of the others`,
+    ...missed.map((because) => `${because}: the leader will notify it`),
+  ];
+  return { kind: "done", sentences };
+}
+
+/** Additions to the first two steps. */
+export interface Preparation {
+  readonly adoptedPrimary?: NodeId;
+  /** Runs when all nodes have promised. If it throws, the promises are released. */
+  readonly before?: (cluster: string) => Promise<unknown>;
+}
+
+/** The first two steps. No node campaigns or changes its server because of them. */
+export async function storeList(
+  options: FormationOptions,
+  nodes: readonly NodeInfo[],
+  preparation: Preparation,
+): Promise<AddResult | BootstrapConflict | { readonly kind: "stored"; readonly cluster: string }> {
+  const ids = nodes.map((node) => node.id as NodeId);
+  const begun = nodes.find((node) => node.founding && node.cluster !== null);
+  const cluster = begun?.cluster ?? options.newUuid();
+  if (begun === undefined) {
+    const founding = { cluster, founder: options.self, members: ids };
+    const promised = await sendLocalFirst(options, ids, { kind: "foundingPromise", founding });
+    if (promised.some(isRefused)) return await abort(options, { ids, cluster, verdicts: promised });
+  }
+  try {
+    await preparation.before?.(cluster);
+  } catch (error) {
+    if (begun === undefined) await sendToAll(options, ids, { kind: "foundingRelease", cluster });
+    throw error;
+  }
+  const adoptedPrimary = (begun?.adoptedPrimary ?? preparation.adoptedPrimary) as
+    | NodeId
+    | undefined;
+  const membership: Membership = {
+    cluster,
+    epoch: 1,
+    members: nodes.map(memberOf),
+    ...adoptedPrimary === undefined ? {} : { adoptedPrimary },
+    ...nodes.every(({ priority }) => priority !== undefined) ? { ownAccounts: true } : {},
+  };
+  const store = { kind: "foundingStore", membership, begun: begun !== undefined } as const;
+  const stored = await sendLocalFirst(options, ids, store);
+  if (!stored.some(isRefused)) return { kind: "stored", cluster };
+  const onlyAsked = begun === undefined && stored.length === 1;
+  if (onlyAsked) return await abort(options, { ids, cluster, verdicts: stored });
+  return { kind: "incomplete", because: refusals(stored) };
+}
+
+/** No node has stored the list, so all promises are released. */
+async function abort(
+  options: FormationOptions,
+  { ids, cluster, verdicts }: {
+    readonly ids: readonly NodeId[];
+    readonly cluster: string;
+    readonly verdicts: readonly Verdict[];
+  },
+): Promise<AddResult | BootstrapConflict> {
+  await sendToAll(options, ids, { kind: "foundingRelease", cluster });
+  const others = verdicts.filter(isRefused).flatMap(({ founding }) => founding ?? [])
+    .filter((other) => other.cluster !== cluster);
+  // Several nodes may be reserved for the same bootstrap.
+  const rivals = [...new Map(others.map((other) => [other.cluster, other])).values()];
+  const [rival] = rivals;
+  if (rival === undefined) return { kind: "refused", because: refusals(verdicts) };
+  const fix =
+    `complete that bootstrap with "xenon cluster add" on ${rival.founder}, with the same nodes`;
+  return { kind: "contested", because: [...refusals(verdicts), fix], rivals };
+}
+
+/**
+ * Asks the initiators of other bootstraps to abort them. An initiator stores the list first, so
+ * once it has released its own promise, the other promises can be released too.
+ */
+export async function abortRivalBootstraps(
+  options: FormationOptions,
+  { rivals }: BootstrapConflict,
+): Promise<void> {
+  for (const { cluster, founder, members } of rivals) {
+    const release = { kind: "foundingRelease", cluster } as const;
+    const { refused, membership } = await send(options, founder, release);
+    if (refused !== null || membership?.cluster === cluster) continue;
+    await sendToAll(options, members.filter((id) => id !== founder), release);
+  }
+}
+
+function memberOf(node: NodeInfo): Member {
+  const kind = node.witness ? "witness" : "voter";
+  return { id: node.id as NodeId, member: node.member, kind };
+}
+
+interface Verdict {
+  readonly id: NodeId;
+  readonly refused: string | null;
+  readonly founding: Bootstrap | null;
+  readonly membership: Membership | null;
+}
+
+/** Sends to this node first, and to the others only if it accepts. */
+async function sendLocalFirst(
+  options: FormationOptions,
+  ids: readonly NodeId[],
+  message: BootstrapMessage,
+): Promise<readonly Verdict[]> {
+  const own = await send(options, options.self, message);
+  if (isRefused(own)) return [own];
+  const others = ids.filter((id) => id !== options.self);
+  return [own, ...await sendToAll(options, others, message)];
+}
+
+function sendToAll(
+  options: FormationOptions,
+  ids: readonly NodeId[],
+  message: BootstrapMessage,
+): Promise<readonly Verdict[]> {
+  return Promise.all(ids.map((id) => send(options, id, message)));
+}
+
+async function send(
+  options: FormationOptions,
+  to: NodeId,
+  message: BootstrapMessage,
+): Promise<Verdict> {
+  const { member } = options.introduce();
+  const envelope: Envelope = { cluster: null, from: options.self, member, to, message };
+  const reply = await askMember(options, envelope);
+  return "because" in reply ? unknown(to, reply.because) : verdictOf(to, reply.message);
+}
+
+function verdictOf(id: NodeId, message: Message): Verdict {
+  if (message.kind === "verdict") return { id, ...message };
+  return unknown(id, `unexpected answer of kind ${message.kind}`);
+}
+
+function unknown(id: NodeId, refused: string): Verdict {
+  return { id, refused, founding: null, membership: null };
+}
+
+function isRefused({ refused }: Verdict): boolean {
+  return refused !== null;
+}
+
+function refusals(verdicts: readonly Verdict[]): readonly string[] {
+  return verdicts.filter(isRefused).map(({ id, refused }) => `${id}: ${refused}`);
+}
+
+/** Sends the last step to members that stored the list but missed that step. */
+export async function finishBootstrap(
+  options: FormationOptions,
+  self: NodeInfo,
+  nodes: readonly NodeInfo[],
+): Promise<void> {
+  const cluster = self.cluster ?? "";
+  const waiting = nodes.filter((node) => node.founding && node.cluster === cluster);
+  const first = waiting.find((node) => !node.witness);
+  if (first === undefined) return;
+  const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
+  await sendToAll(options, waiting.map((node) => node.id as NodeId), go);
+}

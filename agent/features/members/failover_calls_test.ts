@@ -1,0 +1,129 @@
+/** `cluster failover` on the target's agent, with reachable and unreachable members. */
+import assert from "node:assert/strict";
+import * as v from "valibot";
+import type { Envelope, Message, SurveyReply } from "../../../raft/message.ts";
+import type { Config, Membership, NodeId, Position } from "../../../raft/types.ts";
+import type { PeerAnswer } from "../../base/ports.ts";
+import { gtidPositions } from "../../base/schemas/positions.ts";
+import { encodeEnvelope } from "../../base/schemas/raft.ts";
+import { FailoverCalls } from "./failover_calls.ts";
+import { surveySchema } from "../../base/schemas/cluster.ts";
+
+const [a, b, c, d, e] = ["a:1", "b:1", "c:1", "d:1", "e:1"] as const;
+const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
+const origin = "11111111-1111-1111-1111-111111111111";
+const membership = {
+  cluster,
+  epoch: 1,
+  members: [a, b, c, d, e].map((id) => ({ id, member: `member-${id}`, kind: "voter" })),
+} as unknown as Membership;
+
+const silent: PeerAnswer = { failed: { kind: "timeout", because: "no answer" } };
+const outdated = {
+  failed: { kind: "rpc", name: "invalidParams", because: 'Cannot read the message as "kind" ...' },
+} as PeerAnswer;
+
+function survey(changes: Partial<SurveyReply> = {}): SurveyReply {
+  return {
+    kind: "surveyReply",
+    term: 5,
+    membership,
+    leader: null,
+    leaderSilentMs: 60_000,
+    lastLeader: { term: 5, id: a as NodeId },
+    held: `${origin}:1-9` as Position,
+    promised: "" as Position,
+    uncertain: false,
+    ready: true,
+    votes: true,
+    unfit: null,
+    ...changes,
+  };
+}
+
+/** The agent of `c`, the failover target. */
+class Named {
+  /** The nodes that were sent the new list, in order. */
+  readonly stored: string[] = [];
+  stood = 0;
+  readonly #peers: Readonly<Record<string, PeerAnswer | SurveyReply>>;
+
+  constructor(peers: Readonly<Record<string, PeerAnswer | SurveyReply>>) {
+    this.#peers = peers;
+  }
+
+  async call(method: string, params: unknown = {}): Promise<unknown> {
+    const found = new FailoverCalls({
+      config: { id: c, positions: gtidPositions } as unknown as Config,
+      store: { current: { durable: { membership, member: `member-${c}` } } } as never,
+      peers: { call: (to, { params }) => Promise.resolve(this.#peer(to, params as Envelope)) },
+      log: { write: () => {} } as never,
+      exchanges: {
+        ask: ({ message }) => Promise.resolve(this.#answer(c, message, survey())),
+        operator: () => {
+          this.stood++;
+          return Promise.resolve({ refused: null, passing: false });
+        },
+      },
+    }).methods()[method];
+    assert.ok(found !== undefined);
+    const context = { from: null, cluster: null, remote: "", signal: new AbortController().signal };
+    return await found(params, context);
+  }
+
+  #peer(to: string, { message, ...envelope }: Envelope): PeerAnswer {
+    const known = this.#peers[to] ?? silent;
+    if (!("kind" in known)) return known;
+    const back = { ...envelope, from: to as NodeId, message: this.#answer(to, message, known) };
+    return { ok: encodeEnvelope(back) };
+  }
+
+  #answer(id: string, message: Message, reply: SurveyReply): Message {
+    if (message.kind === "survey") return reply;
+    this.stored.push(id);
+    const told = { refused: null, held: "" as Position, member: id, membership: null };
+    return { kind: "verdict", ...told, founding: null };
+  }
+}
+
+Deno.test("the survey reports the unreachable members, the last leader and the new quorum", async () => {
+  const told = v.parse(surveySchema, await new Named({ [d]: survey() }).call("cluster.survey"));
+  assert.ok(told !== null);
+  assert.deepEqual(told.silent.map(({ id }) => id), [a, b, e]);
+  assert.deepEqual([told.refused, told.electable, told.lastLeader], [null, [], { id: a, term: 5 }]);
+  assert.deepEqual(told.next, { members: [c, d], n: 2, q: 2, k: 0 });
+});
+
+Deno.test("the new list is stored here first, then by the others, before the election", async () => {
+  const named = new Named({ [d]: survey() });
+  await named.call("cluster.failover", { without: [a, b, e] });
+  assert.deepEqual([named.stored, named.stood], [[c, d], 1]);
+});
+
+Deno.test("nothing is stored if the operator confirmed other evictions", async () => {
+  const named = new Named({ [d]: survey() });
+  await assert.rejects(
+    named.call("cluster.failover", { without: [a, b, d, e] }),
+    /the reachability of d:1 has changed/,
+  );
+  const led = new Named({ [d]: survey({ leader: a as NodeId }) });
+  await assert.rejects(led.call("cluster.failover", { without: [a, b, e] }), /a:1 is the leader/);
+  assert.deepEqual([...named.stored, ...led.stored], []);
+});
+
+Deno.test("an agent that answers with an error is not evicted", async () => {
+  const busy = { failed: { kind: "rpc", name: "busy", because: "too many calls" } } as PeerAnswer;
+  const named = new Named({ [d]: busy });
+  await assert.rejects(
+    named.call("cluster.survey"),
+    /d:1 is reachable but cannot take part: too many calls/,
+  );
+});
+
+Deno.test("an agent of an earlier version must be upgraded first", async () => {
+  const named = new Named({ [d]: outdated });
+  await assert.rejects(
+    named.call("cluster.survey"),
+    /an earlier version of xenon still runs on d:1: upgrade all agents first/,
+  );
+});

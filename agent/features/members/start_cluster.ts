@@ -1,0 +1,98 @@
+/** Starts a cluster from new nodes: adopts their running primary, or elects the first one. */
+import { messageOf } from "../../../lib/message_of.ts";
+import { bootstrapCluster, type BootstrapConflict } from "./bootstrap_steps.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "./node_info.ts";
+import { adopt } from "./adopt.ts";
+import { readTopology, runStep } from "./node_calls.ts";
+import { changeLines, warningLines } from "./plan_text.ts";
+import { planStart, type StartOptions, type StartPlan } from "./start_plan.ts";
+import { topologyLines } from "../adoption/topology_text.ts";
+
+export type PlannedStart =
+  /** The topology, as lines for a terminal. */
+  & { readonly report: readonly string[] }
+  & (StartPlan | { readonly kind: "refused"; readonly because: readonly string[] });
+
+/**
+ * Changes nothing. Null if an agent of an older version takes part and no server is writable: such an agent has
+ * fenced its server and cannot describe it, so only the GTID sets can decide.
+ */
+export async function readPlan(
+  options: FormationOptions,
+  nodes: readonly NodeInfo[],
+  given: StartOptions,
+): Promise<PlannedStart | null> {
+  const old = nodes.filter(({ priority }) => priority === undefined).map(({ id }) => id);
+  const current = nodes.map(({ id }) => id).filter((id) => !old.includes(id));
+  const topology = await readTopology(options, current);
+  const report = topologyLines(topology);
+  const unread = topology.withoutServer.filter(({ id }) =>
+    nodes.some((node) => node.id === id && !node.witness)
+  );
+  const needed = topology.primaries.length > 0 || given.primary !== undefined;
+  if (old.length > 0 && !needed && unread.length === 0) return null;
+  const because = [
+    ...unread.map(({ id, error }) => `${id}: ${error}`),
+    ...old.map((id) => `the agent of ${id} is too old to adopt a running primary: upgrade it`),
+  ];
+  if (because.length > 0) return { report, kind: "refused", because };
+  const plan = planStart(topology, nodes, given);
+  const begun = nodes.find((node) => node.adoptedPrimary !== undefined)?.adoptedPrimary;
+  const differs = plan.kind !== "refused" && (plan.kind !== "adopt" || plan.primary.id !== begun);
+  if (begun === undefined || !differs) return { report, ...plan };
+  const changed = `an adoption of ${begun} is unfinished, and it is no longer the writable ` +
+    'primary: stop all agents, run "xenon cluster leave --force" on each node, and start them again';
+  return { report, kind: "refused", because: [changed] };
+}
+
+/** The topology alone, for a dry run that is refused before there is a plan. */
+export async function describeNodes(
+  options: FormationOptions,
+  nodes: readonly NodeInfo[],
+): Promise<readonly string[]> {
+  return topologyLines(await readTopology(options, nodes.map(({ id }) => id)));
+}
+
+/** The answer to `--dry-run`. */
+export function describePlan(
+  plan: PlannedStart & StartPlan,
+  nodes: readonly NodeInfo[],
+): AddResult {
+  const changes = changeLines(plan).map((line) => `  ${line}`);
+  const verdict = plan.kind === "adopt"
+    ? `${plan.primary.id} would stay the primary and writable`
+    : `No server is writable; ${plan.primary.id} would become the primary`;
+  return {
+    kind: "done",
+    report: [...plan.report, "", "Changes:", ...changes, ""],
+    sentences: [...warningLines(plan, nodes), verdict],
+  };
+}
+
+export async function startCluster(
+  options: FormationOptions,
+  nodes: readonly NodeInfo[],
+  plan: PlannedStart & StartPlan,
+): Promise<AddResult | BootstrapConflict> {
+  const formed = await (plan.kind === "adopt" ? adopt : bootstrap)(options, nodes, plan);
+  if (formed.kind !== "done") return formed;
+  return { ...formed, sentences: [...formed.sentences, ...warningLines(plan, nodes)] };
+}
+
+/** The servers are fenced only when all nodes are reserved, so a concurrent command knows what interrupted it. */
+async function bootstrap(
+  options: FormationOptions,
+  nodes: readonly NodeInfo[],
+  { primary, replicas }: StartPlan,
+): Promise<AddResult | BootstrapConflict> {
+  const before = () =>
+    Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
+      await runStep(options, node.id, { step: "fence" });
+      if (errant !== "") await runStep(options, node.id, { step: "errant", gtids: errant });
+    }));
+  try {
+    return await bootstrapCluster(options, nodes, { first: primary, before });
+  } catch (error) {
+    return { kind: "interrupted", because: [messageOf(error)] };
+  }
+}

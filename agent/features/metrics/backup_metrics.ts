@@ -1,0 +1,59 @@
+/** The metrics of point-in-time recovery. Every member exports the leader's last report. */
+import { gauge, type Metric } from "../../transport/http/exposition.ts";
+import type { BackupStatus } from "../../base/schemas/backup.ts";
+
+export function backupMetrics({ repository, accessError }: BackupStatus): readonly Metric[] {
+  const overview = repository?.overview ?? null;
+  const drill = overview?.lastDrill ?? null;
+  const backup = overview?.backups.findLast(({ damaged }) => !damaged);
+  const seconds = (at: number | null | undefined) =>
+    typeof at === "number" ? Math.round(at / 1_000) : null;
+  return [
+    gauge(
+      "xenon_repository_usable",
+      "1 if archiving works and this node can use the backup repository.",
+      repository === null ? null : repository.error === null && accessError === null,
+    ),
+    gauge(
+      "xenon_repository_intact",
+      "0 if the archive has a gap after the newest backup, or objects are missing.",
+      overview === null ? null : overview.gap === "" && overview.missingObjects.length === 0,
+    ),
+    gauge(
+      "xenon_repository_maintenance_success",
+      "1 if the last run of retention and merging succeeded.",
+      repository?.maintenance === undefined ? null : repository.maintenance.error === null,
+    ),
+    gauge(
+      "xenon_archive_lag_seconds",
+      "Age of the oldest committed transaction that is not archived.",
+      repository?.lagSeconds ?? null,
+    ),
+    gauge(
+      "xenon_archive_history",
+      "Number of the current history.",
+      overview?.history.number ?? null,
+    ),
+    gauge(
+      "xenon_backup_timestamp_seconds",
+      "When the newest backup was taken.",
+      seconds(backup?.takenAt),
+    ),
+    gauge(
+      "xenon_backup_due_timestamp_seconds",
+      "When a backup that is still missing was due.",
+      seconds(repository?.backupDueAt),
+    ),
+    gauge("xenon_drill_success", "1 if the last restore drill succeeded.", drill?.ok ?? null),
+    gauge(
+      "xenon_drill_timestamp_seconds",
+      "When the last restore drill ended.",
+      seconds(drill?.endedAt),
+    ),
+    gauge(
+      "xenon_drill_duration_seconds",
+      "Duration of the last restore drill.",
+      drill?.seconds ?? null,
+    ),
+  ];
+}

@@ -1,0 +1,196 @@
+/** Metrics of a node: its role, the cluster's failure tolerance, and its server. Pure. */
+import type { State } from "../../../raft/state.ts";
+import { type NodeStatus, roles } from "../../base/schemas/status.ts";
+import { counter, gauge, type Metric, oneOf, present } from "../../transport/http/exposition.ts";
+import { count, parse } from "../../../mysql/gtid.ts";
+import { publishMetrics } from "./publish_metrics.ts";
+
+export interface NodeFacts {
+  readonly status: NodeStatus;
+  readonly state: State;
+  /** The node is the writable primary. */
+  readonly open: boolean;
+}
+
+const healths = ["alive", "blocked", "hung", "dead", "unknown"] as const;
+
+/** All metrics except those of the history, the jobs and the process. */
+export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
+  const { status } = facts;
+  return [
+    ...roleMetrics(facts),
+    ...status.role === "LEADER" ? leaderMetrics(facts) : [],
+    ...publishMetrics(status.publish),
+    ...fitnessMetrics(status),
+    ...status.role === "WITNESS" ? [] : [...serverMetrics(facts), ...errantMetrics(facts.state)],
+  ];
+}
+
+function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
+  const { agentVersion: version, cluster, leader, counters } = status;
+  const writesOpen = state.role === "follower" ? state.leader?.opened ?? false : open;
+  return [
+    gauge("xenon_build_info", "Version of the agent.", present([{ version }])),
+    gauge(
+      "xenon_cluster_info",
+      "UUID of the node's cluster.",
+      present(cluster === null ? [] : [{ uuid: cluster }]),
+    ),
+    gauge("xenon_observing", "1 while the node is not in a cluster.", cluster === null),
+    gauge("xenon_role", "1 for the current role.", oneOf("role", roles, status.role)),
+    gauge("xenon_term", "Raft term; it increases with each election.", status.term),
+    gauge("xenon_members", "Cluster members, including idle ones.", status.members.length),
+    gauge("xenon_voters", "Members with a vote.", status.voters.length),
+    gauge("xenon_primary", "1 if this node is the writable primary.", open),
+    gauge("xenon_leader_known", "1 while this node knows a leader.", leader !== ""),
+    gauge(
+      "xenon_leader_info",
+      "The leader that this node knows.",
+      present(leader === "" ? [] : [{ leader }]),
+    ),
+    gauge(
+      "xenon_writes_open",
+      "1 while this node knows a writable primary.",
+      writesOpen,
+    ),
+    gauge(
+      "xenon_pause_left_seconds",
+      "Remaining time of the failover pause; 0 without one.",
+      (status.pause?.leftMs ?? 0) / 1_000,
+    ),
+    gauge(
+      "xenon_cooldown_left_seconds",
+      "Remaining time of the cooldown, which tolerates a slow primary; 0 without one.",
+      (status.cooldown?.leftMs ?? 0) / 1_000,
+    ),
+    counter(
+      "xenon_elections_total",
+      "Elections that this node has started since its agent started.",
+      counters.candidatePromotes,
+    ),
+  ];
+}
+
+/** Only the leader hears from all other members. */
+function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
+  const { margin, away, mysql: { semiSync } } = status;
+  const needed = semiSync.source ? semiSync.k : 0;
+  return [
+    gauge(
+      "xenon_writes_waiting",
+      "1 while commits wait because too few replicas acknowledge them.",
+      state.server.health === "blocked" || semiSync.clients < needed,
+    ),
+    gauge("xenon_acknowledgements_needed", "Acknowledgements that a commit waits for.", needed),
+    gauge(
+      "xenon_acknowledging_replicas",
+      "Connected replicas that acknowledge.",
+      semiSync.clients,
+    ),
+    gauge(
+      "xenon_margin_losses",
+      "Node failures that the cluster can still tolerate without losing data.",
+      margin.losses,
+    ),
+    gauge(
+      "xenon_margin_reason",
+      "1 for each reason that lowers the failure tolerance, with the affected voter.",
+      present(margin.reasons.map(({ name: reason, node }) => ({ reason, node: node ?? "" }))),
+    ),
+    gauge(
+      "xenon_commit_throttle_seconds",
+      "The delay that the agent adds to commits so that replicas can catch up.",
+      (status.commitThrottleMs ?? 0) / 1_000,
+    ),
+    gauge(
+      "xenon_writes_away_estimate_seconds",
+      "Estimated write downtime if the primary's host failed now.",
+      away === null ? null : away.ms / 1_000,
+    ),
+  ];
+}
+
+function fitnessMetrics({ unfit, troubles }: NodeStatus): readonly Metric[] {
+  const reasons = new Set(unfit?.reasons.map(({ name }) => name));
+  const names = new Set(troubles.map(({ name }) => name));
+  return [
+    gauge(
+      "xenon_unfit",
+      "1 for each reason why this node cannot become the primary.",
+      present([...reasons].map((reason) => ({ reason }))),
+    ),
+    gauge(
+      "xenon_trouble",
+      "1 for each health warning that could affect the next failover.",
+      present([...names].map((trouble) => ({ trouble }))),
+    ),
+  ];
+}
+
+function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
+  const { mysql, mysqld, ageMs } = status;
+  const { version } = mysql;
+  const alive = mysql.state === "ALIVE";
+  // Outside a cluster, a server without a source is not a replica.
+  const hasSource = status.cluster !== null || mysql.sourceLogFile + mysql.lastError !== "";
+  const replicates = status.role !== "LEADER" && alive && hasSource;
+  const behind = mysql.secondsBehind === "" ? null : Number(mysql.secondsBehind);
+  return [
+    gauge(
+      "xenon_mysql_info",
+      "Version of MySQL.",
+      present(version === "" ? [] : [{ version }]),
+    ),
+    gauge(
+      "xenon_mysql_health",
+      "1 for the current health of the server; blocked means that commits wait.",
+      oneOf("health", healths, state.server.health),
+    ),
+    gauge(
+      "xenon_mysql_read_only",
+      "1 while the server refuses client writes.",
+      mysql.option === "" || !alive ? null : mysql.option === "READONLY",
+    ),
+    gauge(
+      "xenon_mysql_monitored",
+      "1 if the agent restarts the server after a crash.",
+      mysqld.monitor === "ON",
+    ),
+    gauge(
+      "xenon_mysql_facts_age_seconds",
+      "Time since the last successful poll of the server.",
+      ageMs / 1_000,
+    ),
+    gauge(
+      "xenon_replication_receiver_running",
+      "1 while the receiver runs.",
+      replicates ? mysql.receiverRunning : null,
+    ),
+    gauge(
+      "xenon_replication_applier_running",
+      "1 while the applier runs.",
+      replicates ? mysql.applierRunning : null,
+    ),
+    gauge(
+      "xenon_replication_lag_seconds",
+      "Replication lag as reported by MySQL.",
+      replicates ? behind : null,
+    ),
+  ];
+}
+
+/** Both are 0 on a server without any. */
+function errantMetrics({ server: { errants } }: State): readonly Metric[] {
+  return [
+    gauge(
+      "xenon_errant_transactions",
+      "Transactions that this server has and the primary lacks.",
+      Number(count(parse(errants?.set ?? ""))),
+    ),
+    gauge(
+      "xenon_diverged",
+      "1 while errant transactions may have changed data on this server.",
+      (errants?.diverged ?? "") !== "",
+    ),
+  ];
+}

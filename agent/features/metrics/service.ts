@@ -1,0 +1,99 @@
+/** Collects this agent's metrics for `/metrics`. */
+import process from "node:process";
+import { backupMetrics } from "./backup_metrics.ts";
+import type { BackupService } from "../backup/service.ts";
+import type { Jobs } from "../jobs/jobs.ts";
+import { ChangeCounts, lastChangeMetrics } from "./change_metrics.ts";
+import { counter, expose, gauge, type Metric } from "../../transport/http/exposition.ts";
+import { jobMetrics } from "./job_metrics.ts";
+import { LoopDelay } from "./loop_delay.ts";
+import { nodeMetrics } from "./node_metrics.ts";
+import type { Node } from "../../assembly/node.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { Certificates } from "../checks/server.ts";
+import type { VirtualIp } from "../vip/vip.ts";
+import type { OpenHistory } from "../../assembly/history.ts";
+
+export interface MetricSources {
+  readonly node: Node;
+  readonly clock: Clock;
+  readonly jobs: Pick<Jobs, "list">;
+  readonly backups: Pick<BackupService, "status">;
+  readonly history: Pick<OpenHistory, "changes" | "disturbanceLengths">;
+  readonly vip: Pick<VirtualIp, "address" | "holds">;
+  readonly certificates?: Pick<Certificates, "known">;
+}
+
+/** Measures until it is disposed. */
+export interface OpenMetrics extends Disposable {
+  /** The Prometheus text format. */
+  text(): string;
+}
+
+/** Uses only values in memory, so a scrape never waits for MySQL or the disk. */
+export function openMetrics(
+  { node, clock, jobs, backups, history, vip, certificates }: MetricSources,
+): OpenMetrics {
+  const counts = new ChangeCounts();
+  const delay = new LoopDelay(clock);
+  return {
+    text: () => {
+      const status = node.status();
+      const changes = history.changes(status.cluster ?? "");
+      counts.seen(status.cluster, changes, clock.now());
+      return expose([
+        ...nodeMetrics({ status, state: node.state, open: node.open() }),
+        addressMetric(vip),
+        certificateMetric(certificates?.known ?? []),
+        counts.metric,
+        ...lastChangeMetrics(changes),
+        history.disturbanceLengths.metric,
+        ...jobMetrics(jobs.list({ dryRuns: false })),
+        ...backupMetrics(backups.status()),
+        delay.metric,
+        ...processMetrics(),
+      ]);
+    },
+    [Symbol.dispose]: () => delay[Symbol.dispose](),
+  };
+}
+
+function addressMetric(vip: MetricSources["vip"]): Metric {
+  const { address } = vip;
+  const held = [{ value: Number(vip.holds()), labels: { address } }];
+  return gauge(
+    "xenon_address_held",
+    "1 while this host has the virtual IP.",
+    address === "" ? [] : held,
+  );
+}
+
+function certificateMetric(known: Certificates["known"]): Metric {
+  return gauge(
+    "xenon_certificate_expiry_timestamp_seconds",
+    "When a TLS certificate expires.",
+    known.map(({ name, expiresAt }) => ({
+      value: expiresAt / 1_000,
+      labels: { certificate: name },
+    })),
+  );
+}
+
+/** The standard Prometheus process metrics. */
+function processMetrics(): readonly Metric[] {
+  const { user, system } = process.cpuUsage();
+  const startedAt = Date.now() - performance.now();
+  return [
+    gauge("process_resident_memory_bytes", "Memory of the agent.", Deno.memoryUsage().rss),
+    counter(
+      "process_cpu_seconds_total",
+      "CPU time of the agent.",
+      (user + system) / 1_000_000,
+    ),
+    gauge(
+      "process_start_time_seconds",
+      "When the agent started.",
+      Math.round(startedAt / 1_000),
+    ),
+  ];
+}

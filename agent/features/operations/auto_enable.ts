@@ -1,0 +1,56 @@
+/** Re-enables a node when `raft disable --for` expires, even after an agent restart. */
+import type { Clock, Log } from "../../base/ports.ts";
+import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
+import type { Store } from "../../base/state/store.ts";
+
+export interface AutoEnableOptions {
+  readonly clock: Clock;
+  /** Wall-clock time, because the host may reboot meanwhile. */
+  readonly date: () => number;
+  readonly store: Store;
+  readonly log: Log;
+  readonly enable: () => Promise<OperatorAnswer>;
+}
+
+const checkEveryMs = 1_000;
+
+export class AutoEnable {
+  readonly #options: AutoEnableOptions;
+
+  constructor(options: AutoEnableOptions) {
+    this.#options = options;
+    this.#schedule();
+  }
+
+  /**
+   * Persists when to re-enable the node. With null it stays disabled until an operator enables it.
+   */
+  async plan(forMs: number | null): Promise<void> {
+    const { store, date } = this.#options;
+    const disabledUntil = forMs === null ? null : date() + forMs;
+    if (store.current.memory.disabledUntil === disabledUntil) return;
+    await store.remember({ disabledUntil });
+  }
+
+  #schedule(): void {
+    this.#options.clock.after(checkEveryMs, () => {
+      this.#check().catch((error) => {
+        this.#options.log.write("error", `Cannot re-enable this node: ${error}`, {});
+      }).finally(() => this.#schedule());
+    });
+  }
+
+  async #check(): Promise<void> {
+    const { store, date, log, enable } = this.#options;
+    const { disabledUntil } = store.current.memory;
+    if (disabledUntil === null || date() < disabledUntil) return;
+    const { refused } = await enable();
+    if (refused !== null) return;
+    await this.plan(null);
+    log.write(
+      "info",
+      "The disable period has ended: this node votes and acknowledges again",
+      {},
+    );
+  }
+}

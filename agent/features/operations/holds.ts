@@ -1,0 +1,145 @@
+/** "xenon mysql hold" and "xenon mysql release" on the agent of a replica. */
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { describeDelay, describeHolds } from "../../../mysql/replication/operator_holds.ts";
+import type { Statement } from "../../../mysql/plans/plan.ts";
+import { clearDelay, resumeApplier } from "../../../mysql/plans/plan_hold.ts";
+import type { ThreadMemory } from "../../../mysql/replication/threads.ts";
+import { memberOf } from "../../../raft/quorum.ts";
+import { formatDuration } from "../../../raft/reason_messages.ts";
+import type { State } from "../../../raft/state.ts";
+import type { Config, NodeId } from "../../../raft/types.ts";
+import type { Administration, Database, Log } from "../../base/ports.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Store } from "../../base/state/store.ts";
+import type { Watch } from "../watch/watch.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+import { threadStatement } from "../../../mysql/plans/statements.ts";
+
+const pollMs = 3_000;
+
+export interface HoldOptions {
+  readonly config: Config;
+  readonly date: () => number;
+  readonly store: Store;
+  readonly log: Log;
+  readonly database: Pick<Database, "poll">;
+  readonly administration: Pick<Administration, "changeReplication">;
+  readonly watch: Pick<Watch, "hurry">;
+  readonly state: () => State;
+  /** Why a job controls the server, or null. */
+  readonly held: () => string | null;
+}
+
+/** The record of the replication threads, kept in the state file. */
+export function threadMemory(
+  { id, store, log, date }: Pick<HoldOptions, "store" | "log" | "date"> & { readonly id: NodeId },
+): ThreadMemory {
+  return {
+    read: () => store.current.memory.threads,
+    write: (threads) =>
+      void store.remember({ threads }).catch((error) => {
+        log.write("error", `Cannot record the replication threads: ${messageOf(error)}`, {});
+      }),
+    hold: () => {
+      const { hold } = store.current.memory;
+      if (hold === null || date() >= hold.until) return null;
+      return { until: new Date(hold.until).toISOString(), reason: hold.reason };
+    },
+    isMember: () => memberOf(store.current.durable.membership, id) !== undefined,
+    log: (level, message) => log.write(level, message, {}),
+  };
+}
+
+export function holdMethods(options: HoldOptions): RpcMethods {
+  return serve({
+    "mysql.hold": (params) => hold(options, params),
+    "mysql.release": (params) => release(options, params),
+  });
+}
+
+async function hold(options: HoldOptions, { forMs, reason }: Params<"mysql.hold">) {
+  const { store, log, date, state } = options;
+  const { replication } = await replicaFacts(options);
+  if (state().role !== "follower") {
+    throw refusal("this node is the primary or is being elected; only a replica can be held");
+  }
+  if (replication === null) throw refusal("this server does not replicate yet");
+  const { hold: before } = store.current.memory;
+  const until = date() + forMs;
+  await store.remember({ hold: { until, reason } });
+  try {
+    // An operator's UNTIL stops the applier where the operator wants it.
+    await change(
+      options,
+      (facts) => facts.replication?.until ? [] : [threadStatement(facts, "stopApplier")],
+    );
+  } catch (error) {
+    await store.remember({ hold: before });
+    throw error;
+  }
+  const end = `${new Date(until).toISOString()} (${formatDuration(forMs)})`;
+  log.write("warning", `An operator put the applier on hold until ${end}`, { reason });
+  const manual = store.current.memory.threads?.applier === "operator" || replication.until;
+  return {
+    sentences: [
+      `The applier is on hold until ${end}, and this node is not promoted meanwhile`,
+      manual
+        ? 'It was stopped by hand before, so it stays stopped after that, until "xenon mysql release"'
+        : 'It starts again then, or earlier with "xenon mysql release"',
+    ],
+  };
+}
+
+async function release(options: HoldOptions, request: Params<"mysql.release">) {
+  const { store, log } = options;
+  const facts = await replicaFacts(options);
+  const [held, delayed] = [describeHolds(facts) !== null, describeDelay(facts)];
+  const clears = request.clearDelay && delayed !== null;
+  const stays = delayed === null || clears
+    ? []
+    : [`The delay stays (${delayed}); "xenon mysql release --clear-delay" removes it`];
+  if (!held && !clears) return { sentences: ["Replication was not held", ...stays] };
+  await change(options, (now) => [...clears ? clearDelay(now) : [], ...resumeApplier(now)]);
+  const { threads } = store.current.memory;
+  const receiver = threads?.receiver === "running" ? "running" : "stopped";
+  const applier = threads?.applier === "running" ? "running" : "stopped";
+  const delay = clears ? { delaySeconds: 0 } : {};
+  await store.remember({
+    hold: null,
+    threads: threads === null ? null : { ...threads, receiver, applier, ...delay },
+  });
+  options.watch.hurry();
+  const done = `replication is released${clears ? ", and its delay is removed" : ""}`;
+  log.write("warning", `Operator change: ${done}`, {});
+  return { sentences: [`The relay log is being applied: ${done}`, ...stays] };
+}
+
+async function replicaFacts({ config, state, database, held }: HoldOptions): Promise<ServerFacts> {
+  if (config.witness) throw refusal("a witness has no MySQL server");
+  if (memberOf(state().durable.membership, config.id) === undefined) {
+    throw refusal("this node is not in a cluster, so the agent does not manage its replication");
+  }
+  const job = held();
+  if (job !== null) throw refusal(job);
+  const look = await database.poll(pollMs);
+  if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.because}`);
+  return look.facts;
+}
+
+async function change(
+  { administration, watch }: HoldOptions,
+  plan: (facts: ServerFacts) => readonly Statement[],
+): Promise<void> {
+  try {
+    await administration.changeReplication(plan);
+  } catch (error) {
+    throw refusal(messageOf(error));
+  }
+  watch.hurry();
+}
+
+function refusal(because: string): RpcError {
+  return new RpcError("refused", because);
+}

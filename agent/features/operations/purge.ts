@@ -1,0 +1,252 @@
+/**
+ * Purges binary logs that no member needs any more. It runs on every node, because a replica's logs
+ * grow as fast as the primary's. Each node decides from the GTID sets that all members report, and
+ * keeps everything if one is unreachable.
+ *
+ * A file is purged one full interval after it first became removable. By then the members have
+ * their executed transactions on disk, and a node being rebuilt has had time to join.
+ *
+ * Files within the minimum retention stay for readers outside the cluster, unless the disk is short
+ * of space.
+ */
+import { type ArchiveHold, releasable } from "../../../backup/archive/purge_hold.ts";
+import { plural } from "../../../lib/plural.ts";
+import { planRetention, type Retention } from "../../../mysql/plans/plan_retention.ts";
+import {
+  type BinaryLog,
+  type MemberPosition,
+  planPurge,
+  type PurgePlan,
+} from "../../../mysql/plans/plan_purge.ts";
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import type { Membership } from "../../../raft/types.ts";
+import type { Administration, Clock, Log, Peers } from "../../base/ports.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+
+export interface PurgeOptions {
+  readonly self: string;
+  readonly intervalMs: () => number;
+  readonly retentionMs: () => number;
+  /** Retention is left to MySQL's own expiry settings: nothing is purged, however full the disk. */
+  readonly leftToMysql: () => boolean;
+  readonly archiveHold?: () => ArchiveHold | null;
+  readonly date: () => number;
+  /** The timeout for one member's status. */
+  readonly requestMs: () => number;
+  readonly clock: Clock;
+  readonly peers: Peers;
+  readonly administration: Administration;
+  readonly log: Log;
+  readonly enabled: () => boolean;
+  readonly membership: () => Membership | null;
+  /** The latest poll of the local server; null while it is not responding. */
+  readonly facts: () => ServerFacts | null;
+  /** This server's errant transactions. */
+  readonly errant: () => string;
+}
+
+/** One member's reported position. */
+interface MemberReport extends MemberPosition {
+  /** The member is the donor or the target of a running rebuild or backup. */
+  readonly copying: boolean;
+}
+
+/** How long a rebuilt or restored node may need to join. */
+const joinMs = 3_600_000;
+
+/** How often an unreachable member is rechecked, so that its warning is cleared soon. */
+const recheckMs = 5_000;
+
+const purgedEarly =
+  "binary logs were purged before raft.purge-binlog-retention because their disk " +
+  "was short of space, so readers outside the cluster may miss transactions: add space";
+
+export class BinlogPurger {
+  readonly #options: PurgeOptions;
+  #held: string | null = null;
+  /** The unreachable member that blocks the purge, if any. */
+  #unreachable: string | null = null;
+  /** The previous round's target, which has now waited one interval. */
+  #pendingTarget: string | null = null;
+  #copiedAt = -Infinity;
+  #purgedEarlyAt = -Infinity;
+  /** When each closed file was first seen, which bounds the age of one whose time cannot be read. */
+  #closedAt: ReadonlyMap<string, number> = new Map();
+  #cancel: () => void = () => {};
+  #cancelRecheck: () => void = () => {};
+  #stopped = false;
+
+  constructor(options: PurgeOptions) {
+    this.#options = options;
+  }
+
+  /** What blocks the purge of otherwise removable files, or null. */
+  get held(): string | null {
+    return this.#held;
+  }
+
+  /** A warning for the status, for as long as the binary logs do not cover the retention. */
+  get notes(): readonly string[] {
+    const { clock, retentionMs } = this.#options;
+    return clock.now() - this.#purgedEarlyAt < retentionMs() ? [purgedEarly] : [];
+  }
+
+  start(): void {
+    this.#startRounds();
+    this.#startRechecks();
+  }
+
+  #startRechecks(): void {
+    this.#cancelRecheck = this.#options.clock.after(recheckMs, () => {
+      this.pollAgain().finally(() => {
+        if (!this.#stopped) this.#startRechecks();
+      });
+    });
+  }
+
+  #startRounds(): void {
+    const { clock, intervalMs, log } = this.#options;
+    this.#cancel = clock.after(intervalMs(), () => {
+      this.round().catch((error) => {
+        const because = messageOf(error);
+        log.write("warning", `Cannot remove binary logs: ${because}`, {});
+      }).finally(() => {
+        if (!this.#stopped) this.#startRounds();
+      });
+    });
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancel();
+    this.#cancelRecheck();
+  }
+
+  /**
+   * Clears the warning about an unreachable member that is back or removed. The next round decides
+   * what to purge.
+   */
+  async pollAgain(): Promise<void> {
+    const id = this.#unreachable;
+    if (id === null) return;
+    const members = this.#options.membership()?.members ?? [];
+    const gone = !members.some((member) => member.id === id);
+    const answers = gone || (await this.#askMember(id)).executed !== null;
+    if (answers && this.#unreachable === id) this.#keep(null);
+  }
+
+  /**
+   * Finds the removable files, and purges those that were already removable in the previous round.
+   */
+  async round(): Promise<void> {
+    const { enabled, leftToMysql, membership, facts, log, administration } = this.#options;
+    const own = facts();
+    const members = membership();
+    const member = members?.members.some(({ id }) => id === this.#options.self) === true;
+    if (!enabled() || members === null || !member || own === null) return this.#keep(null);
+    if (leftToMysql()) return this.#keep(null);
+    const reports = await this.#ask(members, own);
+    if (reports.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
+    const logs = await administration.binaryLogs();
+    const { expired, removable: unheld, forSpace } = await this.#retention(logs);
+    const { archived, released } = releasable(
+      logs,
+      this.#options.archiveHold?.() ?? null,
+      own.purged,
+    );
+    // Free disk space matters more than a complete archive.
+    const removable = Math.min(unheld, Math.max(released, forSpace));
+    if (removable === 0 && Math.min(unheld, logs.length - 2) > 0) {
+      return this.#keep("they are not archived in the backup repository yet");
+    }
+    const plan = planPurge({
+      // The plan always keeps the last two files that it is given.
+      logs: logs.slice(0, removable + 2),
+      purged: own.purged,
+      errant: this.#options.errant(),
+      members: reports,
+    });
+    if (plan.kind !== "purge") {
+      const because = heldBy(plan);
+      const unreachable = reports.find(({ executed }) => executed === null);
+      return this.#keep(because, because === null ? null : unreachable?.id);
+    }
+    if (this.#options.clock.now() - this.#copiedAt < joinMs) {
+      return this.#keep("a server was recently rebuilt or backed up, and may still need them");
+    }
+    const order = logs.map(({ name }) => name);
+    const pending = order.indexOf(this.#pendingTarget ?? "");
+    const due = Math.min(pending, order.indexOf(plan.to));
+    this.#held = null;
+    this.#unreachable = null;
+    this.#pendingTarget = plan.to;
+    if (due <= 0) return;
+    const to = order[due] ?? "";
+    await administration.purge(to);
+    const bytes = logs.slice(0, due).reduce((sum, file) => sum + file.bytes, 0);
+    log.write("info", `Removed ${due} binary logs before ${to}: no member needs them`, { bytes });
+    if (due > archived) {
+      const reason = "repository.hold-limit-mb was exceeded or the disk was short of space";
+      log.write("warning", `Purged binary logs that were not archived, because ${reason}`, {});
+    }
+    if (due <= expired) return;
+    this.#purgedEarlyAt = this.#options.clock.now();
+    log.write("warning", `${plural(due - expired, "file")} too early: ${purgedEarly}`, {});
+  }
+
+  async #retention(logs: readonly BinaryLog[]): Promise<Retention & { readonly forSpace: number }> {
+    const { date, retentionMs, administration } = this.#options;
+    const now = date();
+    this.#closedAt = new Map(
+      logs.slice(0, -1).map(({ name }) => [name, this.#closedAt.get(name) ?? now]),
+    );
+    const facts = {
+      logs: logs.map(({ name, bytes, writtenAt = this.#closedAt.get(name) ?? now }) => ({
+        bytes,
+        ageMs: Math.max(0, now - writtenAt),
+      })),
+      retentionMs: retentionMs(),
+      disk: await administration.binaryLogDisk(),
+    };
+    const forSpace = planRetention({ ...facts, retentionMs: Infinity }).removable;
+    return { ...planRetention(facts), forSpace };
+  }
+
+  #keep(because: string | null, unreachable: string | null = null): void {
+    if (because !== null && because !== this.#held) {
+      this.#options.log.write("warning", `Binary logs are kept: ${because}`, {});
+    }
+    this.#held = because;
+    this.#unreachable = unreachable;
+    this.#pendingTarget = null;
+  }
+
+  /** The positions of all members with data, including this node. */
+  async #ask(membership: Membership, own: ServerFacts): Promise<readonly MemberReport[]> {
+    const withData = membership.members.filter(({ kind }) => kind !== "witness");
+    return await Promise.all(withData.map(({ id }) => {
+      if (id !== this.#options.self) return this.#askMember(id);
+      return { id, executed: own.executed, because: "", copying: false };
+    }));
+  }
+
+  async #askMember(id: string): Promise<MemberReport> {
+    const { peers, requestMs } = this.#options;
+    const unknown = (because: string) => ({ id, executed: null, because, copying: false });
+    const answer = await callPeer(peers, id, {
+      method: "node.status",
+      params: {},
+      deadlineMs: requestMs(),
+    });
+    if ("failed" in answer) return unknown(answer.failed.because);
+    const { mysql, backup } = answer.ok;
+    const copying = backup.state !== "NONE" && backup.state !== "";
+    if (mysql.state !== "ALIVE") return { ...unknown("its MySQL does not answer"), copying };
+    return { id, executed: mysql.executed, because: "", copying };
+  }
+}
+
+function heldBy(plan: Exclude<PurgePlan, { readonly kind: "purge" }>): string | null {
+  return plan.kind === "held" ? plan.because : null;
+}

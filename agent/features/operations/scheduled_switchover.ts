@@ -1,0 +1,171 @@
+/**
+ * Scheduled switchovers. The leader's agent stores the schedule, so no terminal has to stay open.
+ * The schedule ends with that leadership, because an earlier failover has already moved the
+ * primary.
+ */
+import { successorsOf } from "../../../raft/transfer.ts";
+import { formatDuration, reasonMessage } from "../../../raft/reason_messages.ts";
+import type { State } from "../../../raft/state.ts";
+import type { Config } from "../../../raft/types.ts";
+import type { Clock, Log, Peers } from "../../base/ports.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import type { ScheduledSwitchover, Store } from "../../base/state/store.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+
+export interface SwitchoverSchedulerOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  /** This host's wall clock decides when the time has come. */
+  readonly date: () => number;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly log: Log;
+  readonly state: () => State;
+}
+
+/** The longest sleep, because the wall clock may be changed. */
+const checkMsMax = 10_000;
+/** The retry interval if there is no leader at the scheduled time. */
+const checkMsMin = 1_000;
+const aheadMsMax = 7 * 86_400_000;
+/** A switchover scheduled for a quiet time must not run much later. */
+const lateMsMax = 60_000;
+const switchoverMs = 25_000;
+
+export class SwitchoverScheduler {
+  readonly #options: SwitchoverSchedulerOptions;
+  #cancel = () => {};
+
+  constructor(options: SwitchoverSchedulerOptions) {
+    this.#options = options;
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "raft.orderSwitchover": (params) => this.#order(params),
+      "raft.cancelSwitchover": async () => ({
+        cancelled: shownOrder(await this.#forget("an operator cancelled it")),
+      }),
+    });
+  }
+
+  start(): void {
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  async #order({ at, to }: Params<"raft.orderSwitchover">) {
+    const { config, clock, date, state, store, log } = this.#options;
+    const now = state();
+    if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
+    const leftMs = at - date();
+    if (leftMs <= 0) {
+      throw new RpcError(
+        "refused",
+        `that time has passed: the leader's clock shows ${isoOf(date())}`,
+      );
+    }
+    if (leftMs > aheadMsMax) {
+      throw new RpcError("refused", `that is in ${formatDuration(leftMs)}; the limit is 7 days`);
+    }
+    const successors = successorsOf(config, now, clock.now());
+    if (to !== null && !successors.some(({ id }) => id === to)) {
+      throw new RpcError("refused", `${to} is not another voter with a MySQL server`);
+    }
+    const order = { at, to, term: now.durable.term, refused: null };
+    await store.remember({ switchover: order });
+    log.write("info", `An operator scheduled a switchover: ${describeSchedule(order)}`, {});
+    this.#schedule();
+    return { date: date(), order: shownOrder(order) };
+  }
+
+  async #forget(because: string): Promise<ScheduledSwitchover | null> {
+    const { store, log } = this.#options;
+    const { switchover } = store.current.memory;
+    if (switchover === null) return null;
+    await store.remember({ switchover: null });
+    log.write(
+      "info",
+      `Dropped the switchover scheduled for ${isoOf(switchover.at)}: ${because}`,
+      {},
+    );
+    return switchover;
+  }
+
+  /** Sets the timer, if a switchover is scheduled. */
+  #schedule(): void {
+    this.#cancel();
+    const { clock, date, store, log } = this.#options;
+    const { switchover: order } = store.current.memory;
+    if (order === null) return;
+    const leftMs = order.at - date();
+    const waitMs = leftMs > 0 ? leftMs + 1 : order.refused === null ? checkMsMin : checkMsMax;
+    this.#cancel = clock.after(Math.min(checkMsMax, waitMs), () => {
+      this.#check(order).catch((error) => {
+        log.write("error", `Cannot run the scheduled switchover: ${String(error)}`, {});
+      }).finally(() => this.#schedule());
+    });
+  }
+
+  async #check(order: ScheduledSwitchover): Promise<void> {
+    const { date, state, store, log } = this.#options;
+    const now = state();
+    const ledBy = now.role === "follower" ? now.leader?.id : undefined;
+    if (ledBy !== undefined || (now.role === "leader" && now.durable.term !== order.term)) {
+      await this.#forget("the leader has changed since it was scheduled");
+      return;
+    }
+    if (now.role !== "leader" || order.refused !== null || date() < order.at) return;
+    const late = date() - order.at > lateMsMax;
+    const refused = late ? "the agent was not running at that time" : await this.#switchOver(order);
+    // The switchover was cancelled or rescheduled meanwhile.
+    if (store.current.memory.switchover !== order) return;
+    if (refused === null) return await store.remember({ switchover: null });
+    await store.remember({ switchover: { ...order, refused } });
+    log.write("warning", `The leader is unchanged: ${describeSchedule({ ...order, refused })}`, {});
+  }
+
+  /**
+   * Like `cluster switchover`: checks the successors, then asks one to take over. Returns the
+   * reason for a failure.
+   */
+  async #switchOver({ to }: ScheduledSwitchover): Promise<string | null> {
+    const { config, clock, state, peers, log } = this.#options;
+    const now = state();
+    if (now.role !== "leader") return "this node was no longer the leader";
+    const all = successorsOf(config, now, clock.now()).filter(({ id }) => to === null || id === to);
+    const successor = all.find(({ refused }) => refused === null);
+    if (successor === undefined) {
+      const reasons = all.flatMap(({ refused }) =>
+        refused === null ? [] : [reasonMessage(refused)]
+      );
+      return reasons.join("; ") || "no other voter with a MySQL server matches";
+    }
+    log.write("info", `Starting the scheduled switchover to ${successor.id}`, {});
+    const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
+    const answer = await callPeer(peers, successor.id, call);
+    return "ok" in answer ? null : answer.failed.because;
+  }
+}
+
+/** The schedule as shown in the status. */
+export function shownOrder(order: ScheduledSwitchover | null) {
+  return order === null ? null : { at: isoOf(order.at), to: order.to, refused: order.refused };
+}
+
+/** The note that is appended to the leader's status message. */
+export function describeSchedule({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
+  const target = to === null ? "" : ` to ${to}`;
+  return refused === null
+    ? `a switchover${target} is scheduled for ${isoOf(at)}`
+    : `the switchover${target} scheduled for ${isoOf(at)} did not happen: ${refused}`;
+}
+
+function isoOf(ms: number): string {
+  return new Date(ms).toISOString();
+}

@@ -1,0 +1,332 @@
+/**
+ * The agent's side of "mysql start", "shutdown", "kill" and "sysvar".
+ *
+ * A shutdown on the leader switches over first. Only a fenced server is shut down cleanly, because
+ * MySQL reports waiting commits as successful during a shutdown. An operator's shutdown is
+ * persisted, so that neither the monitor nor a restarted agent starts the server again.
+ */
+import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
+import type {
+  Administration,
+  Clock,
+  Database,
+  Log,
+  Peers,
+  Server,
+  ServerIdentity,
+} from "../../base/ports.ts";
+import { ServerWork, type WorkPage } from "./server_work.ts";
+import type { Store } from "../../base/state/store.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import type { UnitStop } from "./unit_stop.ts";
+import { wait } from "../../../lib/clock.ts";
+import type { Report } from "../../base/schemas/methods.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+
+/** The node's leadership, as these commands need it. */
+export interface Leadership {
+  /** Whether this node is the leader, in any stage. */
+  readonly leads: () => boolean;
+  /** The best successor, or why there is none. */
+  readonly successor: () => { readonly id: string } | { readonly because: string };
+  /** Whether this node is the only voter. */
+  readonly alone: () => boolean;
+  /**
+   * Gives up the leadership unconditionally and fences the server. Returns the reason if no node
+   * took over.
+   */
+  readonly leave: () => Promise<string | null>;
+}
+
+/** The parts of the server monitor that these commands use. */
+export interface WatchedServer {
+  readonly identity: ServerIdentity | null;
+  /** Monotonic time of the last successful poll; -Infinity while there is none. */
+  readonly answeredAt: number;
+  /** A short description of the server's health. */
+  readonly condition: string;
+  startNow(): Promise<void>;
+}
+
+export interface ServerCommandsOptions {
+  readonly witness: boolean;
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly server: Server;
+  readonly database: Database;
+  readonly administration: Administration;
+  readonly peers: Peers;
+  readonly log: Log;
+  readonly watch: WatchedServer;
+  readonly leadership: Leadership;
+  readonly monitored: () => boolean;
+  /** Why a job controls the server, or null. */
+  readonly held: () => string | null;
+  readonly fenceMs: number;
+  /** Whether this node is in a cluster. */
+  readonly member: () => boolean;
+  readonly unitStop: Pick<UnitStop, "record">;
+}
+
+const pollMs = 50;
+const reportEveryMs = 5_000;
+/** Crash recovery, or a shutdown that flushes a large buffer pool, can take minutes. */
+const workMs = 1_800_000;
+/** The monitor never sees a process that exits immediately. */
+const appearMs = 3_000;
+const killMs = 20_000;
+const switchoverMs = 25_000;
+const successorMs = 3_000;
+/**
+ * A generous limit is safe here: a replica is already read-only, and a former primary has no
+ * clients.
+ */
+const fenceMsMin = 5_000;
+
+export class ServerCommands {
+  readonly #options: ServerCommandsOptions;
+  readonly #work: ServerWork;
+
+  constructor(options: ServerCommandsOptions) {
+    this.#options = options;
+    this.#work = new ServerWork(options.log);
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "mysql.start": () => this.#start(),
+      "mysql.shutdown": ({ force }) => this.#shutdown(force),
+      "mysql.prestop": async ({ pid }) => ({ sentences: [await this.#prestop(pid)] }),
+      "mysql.work": () => this.#work.page,
+      "mysql.kill": () => this.#kill(),
+      "mysql.setGlobal": ({ statement }) => this.#setGlobal(statement),
+    });
+  }
+
+  #needServer(): void {
+    if (this.#options.witness) throw new RpcError("refused", "a witness has no MySQL server");
+  }
+
+  /** Refuses while a job controls the server, because the two would interfere. */
+  #needFreeServer(): void {
+    this.#needServer();
+    const held = this.#options.held();
+    if (held !== null) throw new RpcError("refused", held);
+  }
+
+  #start(): WorkPage {
+    this.#needFreeServer();
+    return this.#work.begin("start", (report) => this.#startServer(report));
+  }
+
+  async #startServer(report: (sentence: string) => void): Promise<string> {
+    const { watch, clock, store } = this.#options;
+    await store.remember({ stopped: false, unitStop: null });
+    const begunAt = clock.now();
+    const ran = watch.identity !== null;
+    if (!ran) {
+      report("Starting mysqld");
+      await watch.startNow();
+    }
+    const launchedAt = clock.now();
+    let pid = 0;
+    const answers = await this.#until(workMs, () => {
+      const { identity } = watch;
+      if (identity !== null) {
+        pid = identity.pid;
+        return watch.answeredAt > (ran ? -Infinity : begunAt);
+      }
+      // The process appeared and exited, or exited before it was seen.
+      if (pid > 0 || clock.now() - launchedAt >= appearMs) throw new Error(this.#ended());
+      return false;
+    }, (seconds) => report(`mysqld has not answered for ${seconds} s: ${watch.condition}`));
+    if (!answers) throw new Error(`mysqld ${pid} does not answer: ${watch.condition}`);
+    const how = ran ? "was already running" : "is running";
+    return `mysqld ${how} (pid ${pid}) and responds; it becomes writable only if this node is elected`;
+  }
+
+  #ended(): string {
+    const again = this.#options.monitored() ? "; the monitor will retry" : "";
+    return `mysqld exited during startup${again}; ${this.#options.server.whyItDied()}`;
+  }
+
+  #shutdown(force: boolean): WorkPage {
+    this.#needFreeServer();
+
+    return this.#work.begin("shutdown", (report) => this.#stopServer(force, report));
+  }
+
+  async #stopServer(force: boolean, report: (sentence: string) => void): Promise<string> {
+    const { leadership, store } = this.#options;
+    const abandon = leadership.leads() && !await this.#switchOver(force, report);
+    await store.remember({ stopped: true, unitStop: null });
+    if (abandon) {
+      report("Resigning without a successor: the cluster will accept no writes");
+      await leadership.leave();
+    }
+    await this.#refuseLeading();
+    const identity = await this.#findServer();
+    if (identity === null) return `mysqld was not running; ${staysDown}`;
+    await this.#stopAndWait(identity, report);
+    return `mysqld is stopped; ${staysDown}`;
+  }
+
+  /**
+   * systemd waits for this before it signals mysqld. Its stop cannot be refused, so without a
+   * successor the server is fenced. This must not wait for the unit or for other work, because the
+   * agent itself may be stopping the unit.
+   */
+  async #prestop(pid: number): Promise<string> {
+    const { member, watch, server, store, held, leadership, unitStop, log } = this.#options;
+    const { identity } = watch;
+    if (!member()) return "Nothing to do: this node is not in a cluster";
+    if (identity === null || server.belongsTo?.(identity, pid) !== true) {
+      return `Nothing to do: process ${pid} is not the server of this agent`;
+    }
+    if (!leadership.leads() && (store.current.memory.stopped || held() !== null)) {
+      return "Nothing to do: xenon already controls this stop";
+    }
+    const report = (sentence: string) => log.write("info", sentence, {});
+    report("systemd is stopping MySQL");
+    const switched = leadership.leads() && await this.#switchOver(true, report);
+    await unitStop.record(identity);
+    // The node may also have been elected meanwhile.
+    if (leadership.leads()) await leadership.leave();
+    await this.#fenceAndStop(identity, report, () => Promise.resolve());
+    return `${switched ? "Switchover done; " : ""}MySQL is read-only and may stop`;
+  }
+
+  /** True once another node leads; false if the shutdown goes ahead without a successor. */
+  async #switchOver(force: boolean, report: (sentence: string) => void): Promise<boolean> {
+    const { leadership, peers } = this.#options;
+    if (leadership.alone()) return false;
+    // Right after a failover, the replicas may still be connecting.
+    await this.#until(successorMs, () => "id" in leadership.successor());
+    const successor = leadership.successor();
+    let because = "because" in successor ? successor.because : "";
+    if ("id" in successor) {
+      report(`Switching over to ${successor.id}`);
+      const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
+      const answer = await callPeer(peers, successor.id, call);
+      if ("ok" in answer) {
+        if (await this.#until(switchoverMs, () => !leadership.leads())) return true;
+        because = "the switchover timed out";
+      } else because = answer.failed.because;
+    }
+    if (force) return false;
+    throw new Error(
+      `Nothing was changed: this node is the leader and no other node can take over: ${because}; ` +
+        'fix that first, or run "xenon mysql shutdown --force", which stops all writes',
+    );
+  }
+
+  /** A node marked as stopped does not campaign, but one elected just before that keeps leading. */
+  async #refuseLeading(): Promise<void> {
+    if (!this.#options.leadership.leads()) return;
+    await this.#options.store.remember({ stopped: false });
+    throw new Error("this node was elected meanwhile: try again");
+  }
+
+  /** Fences the server and then calls `stop`, or kills it if the fence fails. */
+  async #fenceAndStop(
+    identity: ServerIdentity,
+    report: (sentence: string) => void,
+    stop: () => Promise<void>,
+  ): Promise<void> {
+    const { database, server, fenceMs } = this.#options;
+    // The fence would interrupt a running operation.
+    await database.finish();
+    const fenced = await database.fence(Math.max(fenceMs, fenceMsMin));
+    await this.#refuseLeading();
+    if (fenced.kind === "mustKill") {
+      report(`Killing mysqld ${identity.pid} because it cannot be fenced: ${fenced.because}`);
+      server.kill(identity);
+    } else {
+      report(`Stopping mysqld ${identity.pid}`);
+      await database.stopBetweenOperations(stop);
+    }
+  }
+
+  async #stopAndWait(identity: ServerIdentity, report: (sentence: string) => void): Promise<void> {
+    const { server } = this.#options;
+    await this.#fenceAndStop(identity, report, () => server.terminate(identity));
+    const gone = await this.#until(
+      workMs,
+      () => server.checkProcess(identity) === "dead",
+      (seconds) => report(`mysqld ${identity.pid} has been stopping for ${seconds} s`),
+    );
+    if (gone) return;
+    throw new Error(
+      `mysqld ${identity.pid} did not stop: see its error log, or run "xenon mysql kill"`,
+    );
+  }
+
+  /** Null if the server is not running. Refuses if a foreign server runs in its place. */
+  async #findServer(): Promise<ServerIdentity | null> {
+    const { watch, server } = this.#options;
+    const identity = watch.identity ?? await server.identify();
+    const stranger = identity === null ? server.stranger?.() ?? null : null;
+    if (stranger !== null) throw new RpcError("refused", `Nothing was stopped: ${stranger}`);
+    return identity;
+  }
+
+  async #kill(): Promise<Report> {
+    this.#needFreeServer();
+    const { server, log, store } = this.#options;
+    const identity = await this.#findServer();
+    if (identity === null) return { sentences: ["mysqld is not running"] };
+    log.write("warning", "Killing mysqld at an operator's request", { pid: identity.pid });
+    server.kill(identity);
+    if (!await this.#until(killMs, () => server.checkProcess(identity) === "dead")) {
+      const because =
+        `mysqld ${identity.pid} is still present ${killMs / 1_000} s after SIGKILL: ` +
+        "it is blocked on I/O, so check its disk";
+      throw new RpcError("refused", because);
+    }
+    const next = store.current.memory.stopped
+      ? staysDown
+      : this.#options.monitored()
+      ? "the monitor will restart it"
+      : 'the monitor is OFF: start it with "xenon mysql start"';
+    return { sentences: [`mysqld ${identity.pid} was killed; ${next}`] };
+  }
+
+  async #setGlobal(statement: string): Promise<Report> {
+    this.#needServer();
+
+    try {
+      const plan = planSetGlobal(statement, { leads: this.#options.leadership.leads() });
+      if (plan.kind === "refuse") throw new Error(plan.because);
+      await this.#options.administration.setGlobals(plan.statement);
+      return { sentences: [`${plan.names.join(", ")} set until mysqld restarts`] };
+    } catch (error) {
+      const because = messageOf(error);
+      throw new RpcError("refused", because, { cause: error });
+    }
+  }
+
+  /** Waits for a condition, calling `onProgress` every five seconds. False on a timeout. */
+  async #until(
+    limitMs: number,
+    holds: () => boolean,
+    onProgress: (seconds: number) => void = () => {},
+  ): Promise<boolean> {
+    const { clock } = this.#options;
+    const begunAt = clock.now();
+    let reportedAt = begunAt;
+    while (!holds()) {
+      const now = clock.now();
+      if (now - begunAt >= limitMs) return false;
+      if (now - reportedAt >= reportEveryMs) {
+        reportedAt = now;
+        onProgress(Math.round((now - begunAt) / 1_000));
+      }
+      await wait(clock, pollMs);
+    }
+    return true;
+  }
+}
+
+const staysDown = 'it stays down until "xenon mysql start"';

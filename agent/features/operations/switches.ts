@@ -1,0 +1,56 @@
+/** A node's persistent switches: the monitor, binary log purging and the semi-sync check. */
+import type { Log } from "../../base/ports.ts";
+import type { NodeMemory, Store } from "../../base/state/store.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+
+export interface SwitchesOptions {
+  readonly witness: boolean;
+  readonly store: Store;
+  readonly log: Log;
+  /** Why a job controls the server, or null. */
+  readonly held: () => string | null;
+}
+
+type SwitchName = Params<"node.switch">["name"];
+
+const keys = {
+  monitor: "monitor",
+  purgeBinlog: "purge",
+  checkSemiSync: "semiSyncCheck",
+} as const satisfies Readonly<Record<SwitchName, keyof NodeMemory>>;
+
+const sentences: Readonly<Record<SwitchName, { readonly on: string; readonly off: string }>> = {
+  monitor: {
+    on: "mysqld is restarted after a crash",
+    off: "mysqld is not restarted after a crash",
+  },
+  purgeBinlog: {
+    on: "binary logs that no member needs any more are removed on this node",
+    off: "no binary logs are removed on this node: watch its disk",
+  },
+  checkSemiSync: {
+    on: "semi-sync is verified and repaired while this node is the primary",
+    off:
+      "semi-sync is NOT verified or repaired while this node is the primary: disabling it by hand " +
+      "makes writes unsafe; a promotion still requires it",
+  },
+};
+
+export function switchMethods({ witness, store, log, held }: SwitchesOptions): RpcMethods {
+  return serve({
+    "node.switch": async ({ name, on }) => {
+      if (witness) throw new RpcError("refused", "a witness has no MySQL server");
+      const because = name === "monitor" ? held() : null;
+      if (because !== null) throw new RpcError("refused", because);
+      await store.remember({ [keys[name]]: on });
+      const sentence = sentences[name][on ? "on" : "off"];
+      log.write(on ? "info" : "warning", `Operator change: ${sentence}`, {});
+      const stopped = name === "monitor" && on && store.current.memory.stopped
+        ? ['an operator stopped it, so it stays down until "xenon mysql start"']
+        : [];
+      return { sentences: [`From now on ${sentence}`, ...stopped] };
+    },
+  });
+}

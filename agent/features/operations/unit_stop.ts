@@ -1,0 +1,53 @@
+/**
+ * Records that systemd stopped the server, so that the agent neither restarts it during a package
+ * upgrade nor lets it be elected while it stops. Unlike `mysql shutdown`, this ends with the next
+ * start or boot.
+ */
+import { messageOf } from "../../../lib/message_of.ts";
+import type { Clock, Log, Server, ServerIdentity } from "../../base/ports.ts";
+import type { Store } from "../../base/state/store.ts";
+
+export interface UnitStopOptions {
+  readonly clock: Pick<Clock, "after">;
+  readonly store: Store;
+  readonly server: Pick<Server, "bootId">;
+  readonly watch: { readonly identity: ServerIdentity | null };
+  readonly log: Log;
+}
+
+const checkEveryMs = 250;
+
+export class UnitStop {
+  readonly #options: UnitStopOptions;
+  #cancel = () => {};
+
+  constructor(options: UnitStopOptions) {
+    this.#options = options;
+  }
+
+  async record({ incarnation }: ServerIdentity): Promise<void> {
+    await this.#options.store.remember({ stopped: true, unitStop: incarnation });
+    this.start();
+  }
+
+  /** Polls only while a stop is recorded. */
+  start(): void {
+    const { clock, store, server, watch, log } = this.#options;
+    this.#cancel();
+    const { unitStop = null } = store.current.memory;
+    if (unitStop === null) return;
+    const restarted = (watch.identity?.incarnation ?? unitStop) !== unitStop;
+    const rebooted = !unitStop.startsWith(server.bootId?.() ?? "");
+    if (!restarted && !rebooted) {
+      this.#cancel = clock.after(checkEveryMs, () => this.start());
+      return;
+    }
+    store.remember({ stopped: false, unitStop: null }).catch((error) => {
+      log.write("error", `Cannot record that MySQL may run again: ${messageOf(error)}`, {});
+    });
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * The agent's side of the account commands. Any node forwards them to the leader, whose server
+ * executes and replicates them. Passwords are encrypted in transit and never appear in messages.
+ */
+import { type AccountRequest, shownAccount } from "../../../mysql/accounts/users.ts";
+import { noLeaderError } from "./no_leader.ts";
+import type { Administration, Log, Peers } from "../../base/ports.ts";
+import { type RpcContext, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import type { MethodCall, MethodName, Report, Result } from "../../base/schemas/methods.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+
+export interface UserCallsOptions {
+  readonly self: string;
+  readonly peers: Peers;
+  readonly administration: Administration;
+  readonly log: Log;
+  /** Id of the current leader; empty if there is none. */
+  readonly leader: () => string;
+  /** Whether this node is in a cluster. */
+  readonly member: () => boolean;
+  /** Whether this node is the writable primary. */
+  readonly open: () => boolean;
+}
+
+/** Covers forwarding to the leader, the change and its acknowledgements. */
+const forwardMs = 28_000;
+
+const done = {
+  create: "was created",
+  password: "has its new password",
+  drop: "was dropped",
+} as const;
+
+export class UserCalls {
+  readonly #options: UserCallsOptions;
+
+  constructor(options: UserCallsOptions) {
+    this.#options = options;
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "user.list": (params, context) =>
+        this.#atLeader({ method: "user.list", params }, context, () => this.#list()),
+      "user.change": (params, context) =>
+        this.#atLeader({ method: "user.change", params }, context, () => this.#change(params)),
+    });
+  }
+
+  /** Runs the call on the leader. A call from another agent is not forwarded again. */
+  async #atLeader<M extends MethodName, Own>(
+    call: MethodCall<M>,
+    { from }: RpcContext,
+    here: () => Promise<Own>,
+  ): Promise<Own | Result<M>> {
+    const { self, peers, leader, open } = this.#options;
+    const id = leader();
+    if (id === self) {
+      if (open()) return await here();
+      throw new RpcError("refused", `the leader ${self} is not writable yet; try again`);
+    }
+    if (id === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
+    if (from !== null) throw new RpcError("refused", `${self} is no longer the leader; try again`);
+    const answer = await callPeer(peers, id, { ...call, deadlineMs: forwardMs });
+    if ("ok" in answer) return answer.ok;
+    const { kind, because } = answer.failed;
+    throw new RpcError("refused", kind === "rpc" ? because : `the leader ${id}: ${because}`);
+  }
+
+  async #list() {
+    return { accounts: await refusing(() => this.#options.administration.accounts()) };
+  }
+
+  async #change(wish: AccountRequest): Promise<Report> {
+    await refusing(() => this.#options.administration.changeAccount(wish));
+    const sentence = `The account ${shownAccount(wish)} ${done[wish.kind]}`;
+    this.#options.log.write("info", sentence, {});
+    return { sentences: [`${sentence} on ${this.#options.self} and replicated from there`] };
+  }
+}

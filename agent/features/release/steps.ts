@@ -1,0 +1,167 @@
+/** The part of `xenon cluster release` that reads and changes the server of this host. */
+import { Connection } from "../../../mysql/client/client.ts";
+import {
+  cleanUpPrimary,
+  ownSemiSync,
+  releasePrimary,
+  releaseReplica,
+} from "../../../mysql/plans/plan_release.ts";
+import {
+  type AccountRow,
+  accountRows,
+  accountsQuery,
+  allAccountsQuery,
+  isReplicationAccount,
+} from "../../../mysql/accounts/replication_account.ts";
+import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
+import { readUnit } from "../../../mysql/server/server_service.ts";
+import { pause, TimeLeft } from "../../../lib/real_clock.ts";
+import { channelSummary } from "../adoption/topology_text.ts";
+import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../../base/schemas/release.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
+import { copyAccount } from "../jobs/service.ts";
+import { readServerLocation } from "../server/server.ts";
+import { ServerSession } from "../server/server_changes.ts";
+
+export interface StepParts {
+  readonly config: Config;
+  readonly secrets: LoadedSecrets;
+}
+
+const loginMs = 15_000;
+const connectMs = 15_000;
+const pollMs = 50;
+
+/** Changes nothing. */
+export function probeServer(
+  parts: StepParts,
+  { primary, source }: Pick<ReleasePlan, "primary" | "source">,
+): Promise<Probe> {
+  const { config } = parts;
+  const { user } = config.replication;
+  return ServerSession.use(config, async (session) => {
+    const facts = await session.read();
+    const isPrimary = primary === config.server.id;
+    const exists = accountRows(await session.query(accountsQuery([user]))).length > 0;
+    const usable = exists && (isPrimary || await canReplicate(parts, { source, user }));
+    return {
+      blocker: isPrimary ? null : replicaBlocker(facts.state, source),
+      user,
+      account: usable ? "usable" : exists ? "other" : "absent",
+      semiSync: ownSemiSync(facts),
+    };
+  });
+}
+
+/** Idempotent. */
+export function runStep(
+  parts: StepParts,
+  { plan, step, dryRun }: StepParams,
+): Promise<ChangeReport> {
+  const { config, secrets } = parts;
+  const goal = { ...plan, password: secrets.replicationPassword.reveal() };
+  return ServerSession.use(config, async (session) => {
+    const accounts = await clusterAccounts(parts, session, plan);
+    if (step === "replica" && !dryRun && !await canReplicate(parts, plan)) {
+      throw new Error(
+        `the account ${plan.user} cannot replicate from the primary with the password in ` +
+          "replication.passwd-file of this node",
+      );
+    }
+    const report = await session.apply((read) => {
+      const facts = { ...read, accounts };
+      if (step === "primary") return releasePrimary(facts, goal);
+      if (step === "replica") return releaseReplica(facts, goal);
+      // In a dry run the members still use their own accounts.
+      const inUse = dryRun ? [] : read.state.readers.map(({ user }) => user);
+      return cleanUpPrimary(facts, { user: plan.user, inUse });
+    }, { dryRun });
+    if (step === "replica" && !dryRun) await untilReceiving(session);
+    if (step === "cleanup") return report;
+    return { ...report, manual: [...report.manual, ...await hostAdvice(config, step)] };
+  });
+}
+
+/**
+ * A release restarts the receiver, so it refuses if an operator or an error has stopped
+ * replication.
+ */
+function replicaBlocker(
+  { channels }: ReplicationState,
+  { host, port }: ReleasePlan["source"],
+): string | null {
+  const channel = channels.find(({ name }) => name === "");
+  if (channel?.sourceHost !== host || channel.sourcePort !== port) {
+    return "its server does not replicate from the primary";
+  }
+  if (channel.receiver === "running" && channel.applier === "running") return null;
+  return `its replication is not running (${channelSummary(channel)})`;
+}
+
+/** The accounts of all memberships, the account for clones, and the account that remains. */
+async function clusterAccounts(
+  { config, secrets }: StepParts,
+  session: ServerSession,
+  plan: ReleasePlan,
+): Promise<readonly AccountRow[]> {
+  const { user } = config.replication;
+  const members = accountRows(await session.query(allAccountsQuery(user)));
+  return [
+    ...members.filter((row) => row.user !== user && isReplicationAccount(user, row.user)),
+    ...accountRows(await session.query(accountsQuery([plan.user, copyAccount(secrets).user]))),
+  ];
+}
+
+async function canReplicate(
+  { config, secrets }: StepParts,
+  { source, user }: Pick<ReleasePlan, "source" | "user">,
+): Promise<boolean> {
+  const { transport } = config.replication;
+  const login = { ...source, user, transport, password: secrets.replicationPassword.reveal() };
+  try {
+    await using connection = await Connection.connect({ ...login, connectMs: loginMs });
+    const rows = await connection.query("SHOW GRANTS", { deadlineMs: loginMs });
+    const grants = rows.flatMap((row) => Object.values(row)).map(String);
+    return grants.some((grant) => /(REPLICATION SLAVE|ALL PRIVILEGES).* ON \*\.\*/.test(grant));
+  } catch {
+    return false;
+  }
+}
+
+async function untilReceiving(session: ServerSession): Promise<void> {
+  const time = new TimeLeft(connectMs);
+  while (true) {
+    const { channels } = await readReplicationState(session.query);
+    const channel = channels.find(({ name }) => name === "");
+    if (channel?.receiver === "running") return;
+    if (time.over) {
+      throw new Error(`its receiver does not connect: ${channel?.receiverError || "no error"}`);
+    }
+    await pause(pollMs);
+  }
+}
+
+/** Tasks that the agent did for this host and that the operator must take over. */
+async function hostAdvice(config: Config, step: "primary" | "replica"): Promise<readonly string[]> {
+  const { service } = await readServerLocation(config);
+  const unit = service === null ? null : await readUnit({ service }).catch(() => null);
+  const { vip } = config;
+  const advice: string[] = [];
+  if (vip !== null && step === "primary") {
+    advice.push(
+      `Add ${vip.address}/${vip.prefix} to the network configuration of ${vip.interface}: ` +
+        "the address stays until the host reboots",
+    );
+  }
+  if (unit?.enabled === false) {
+    advice.push(`Run "systemctl enable ${service}", so that MySQL starts without the agent`);
+  }
+  if (unit?.restart === "") {
+    advice.push(`Remove "Restart=no" from the unit ${service}: the agent no longer restarts MySQL`);
+  }
+  if (service === null && config.mysql.monitored) {
+    advice.push("Put MySQL under a service manager: the agent no longer restarts it after a crash");
+  }
+  return advice;
+}

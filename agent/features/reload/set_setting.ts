@@ -1,0 +1,78 @@
+/**
+ * Writes one setting to this host's configuration file when an operator sets it for the cluster.
+ * The new text must pass all startup checks before the file is changed.
+ */
+import { type FileFindings, type FoundConfig, readConfigText } from "../../base/config/config.ts";
+import { editSetting, readWanted } from "../../base/config/config_edit.ts";
+import { effectOf } from "../../base/config/config_change.ts";
+import { countProblems, findingsOf } from "../../base/config/config_findings.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import { replaceInPlace } from "../../../lib/atomic_file.ts";
+import type { SettingAnswer } from "../../base/schemas/node.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { checkFiles } from "./check_files.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+
+export interface SetSettingParts {
+  readonly path: string;
+  readonly logger: Pick<Logger, "write">;
+  /** Applies the settings that need no restart. */
+  readonly reload: () => Promise<unknown>;
+  readonly check?: (found: FoundConfig) => Promise<FileFindings>;
+}
+
+type SetRequest = Params<"node.set">;
+
+export function settingMethods(parts: SetSettingParts): RpcMethods {
+  // Calls run one at a time, because each writes the whole file.
+  let last: Promise<unknown> = Promise.resolve();
+  return serve({
+    "node.set": (request) => {
+      const done = last.then(() => set(parts, request));
+      last = done.catch(() => {});
+      return done;
+    },
+  });
+}
+
+async function set(
+  parts: SetSettingParts,
+  { key, value, write }: SetRequest,
+): Promise<SettingAnswer> {
+  const { path, check = checkFiles, logger } = parts;
+  const wanted = readWanted(key, value);
+  if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
+  const text = await readExactly(path);
+  const edited = editSetting(text, wanted);
+  if ("refused" in edited) throw new RpcError("refused", `${path}: ${edited.refused}`);
+  const { from } = edited;
+  const effect = effectOf(key);
+  const answer = { path, key, from, to: wanted.value, effect };
+  if (edited.text === text) return { ...answer, written: false };
+  const read = readConfigText(edited.text);
+  const findings = findingsOf(read, await check({ path, text: edited.text }));
+  if (countProblems(findings) > 0) {
+    const because = "the agent would not start with this file: run xenon config check for details";
+    throw new RpcError("refused", `${path}: ${because}`);
+  }
+  if (!write) return { ...answer, written: false };
+  await replaceInPlace(path, edited.text).catch((error: unknown) => {
+    throw new RpcError("refused", `Cannot write ${path}: ${messageOf(error)}`);
+  });
+  logger.write("info", `An operator set ${key} in ${path}`, {});
+  await parts.reload();
+  return { ...answer, written: true };
+}
+
+/** Keeps a byte order mark, so that the rest of the file is written back unchanged. */
+export async function readExactly(path: string): Promise<string> {
+  try {
+    const bytes = await Deno.readFile(path);
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch (error) {
+    const because = error instanceof TypeError ? "it is not UTF-8; convert it" : messageOf(error);
+    throw new RpcError("refused", `Cannot read ${path}: ${because}`);
+  }
+}

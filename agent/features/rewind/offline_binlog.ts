@@ -1,0 +1,279 @@
+/**
+ * Reads and truncates the binary log of a stopped server. A rewind can be repeated after a crash at
+ * any step: it first saves the transactions, then removes the server_uuid, and truncates last.
+ */
+import { makeDirectory, syncDirectory } from "../../../backup/files/directory.ts";
+import { headerBytes, magic, readHeader } from "../../../mysql/binary_log/events.ts";
+import { LogScan } from "../../../mysql/binary_log/scan.ts";
+import { type LogEnd, TailReader } from "../../../mysql/binary_log/tail.ts";
+import { count, formatLine, type GtidSet } from "../../../mysql/gtid.ts";
+import type { ServerDirectories } from "../../../mysql/server/server_variables.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import { parseVersion } from "../../../mysql/version.ts";
+import type { OfflineBinlog } from "./rewind.ts";
+import { readRewindRecord, type RewindRecord } from "../../base/schemas/rewind.ts";
+import { isWritable } from "../../base/host/writable.ts";
+
+const directoryName = "taken-back";
+const recordName = "record.json";
+const chunkBytes = 4 * 1024 * 1024;
+/** Enough of an event's body to classify it. */
+const bodyBytesMax = 64 * 1024;
+
+export interface OfflineBinlogOptions {
+  readonly directories: ServerDirectories;
+  /** Each rewind creates a directory below this one. */
+  readonly keepIn: string;
+  /** Local time in ISO format, for display. */
+  readonly date: () => string;
+  /**
+   * Why the rewind must not proceed, or null. Checked before anything is recorded, and again right
+   * before the server's files are changed.
+   */
+  readonly refusal: (binaryLog: string) => Promise<string | null>;
+}
+
+/** The rewinds recorded below `keepIn`, newest first. */
+export async function listRewound(keepIn: string): Promise<readonly RewindRecord[]> {
+  const found: RewindRecord[] = [];
+  for await (const { name } of Deno.readDir(keepIn)) {
+    if (!name.startsWith(directoryName)) continue;
+    // An interrupted rewind may have no record yet.
+    const text = await Deno.readTextFile(`${keepIn}/${name}/${recordName}`).catch(() => "");
+    const record = readRewindRecord(text);
+    if (record !== null) found.push(record);
+  }
+  found.sort((left, right) => right.at.localeCompare(left.at));
+  // A rewind that was repeated after a crash has saved the same transactions twice.
+  const newest = new Map(found.toReversed().map((record) => [record.gtids, record]));
+  return found.filter((record) => newest.get(record.gtids) === record);
+}
+
+/** Reads the newest binary log file, or rejects with the reason. */
+export async function openOfflineBinlog(
+  { directories, keepIn, date, refusal }: OfflineBinlogOptions,
+): Promise<OfflineBinlog> {
+  const path = await newestFile(directories);
+  const scan = await scanFile(path);
+  const { headEnd } = scan;
+  const mayCut = async () => {
+    const refused = await refusal(path);
+    if (refused !== null) throw new Error(refused);
+  };
+  return {
+    held: scan.held(),
+    end: (transactions) => readEnd(path, { scan, transactions }),
+    cut: async (cut, readers = []) => {
+      await mayCut();
+      const directory = await makeDirectory(`${keepIn}/${directoryName}`);
+      try {
+        await keepEnd({ path, directory, headEnd, at: cut.at });
+        await describeKept({ path, directory, gtids: cut.gtids, date: date(), readers });
+        await copyUuid(directories.data, directory);
+        await syncDirectory(directory, { deep: true });
+        await syncDirectory(keepIn, { deep: false });
+        await mayCut();
+        await forgetUuid(directories.data);
+      } catch (error) {
+        // The server still has the transactions, so remove the record, which may also be filling
+        // the disk.
+        await Deno.remove(directory, { recursive: true }).catch(() => {});
+        throw error;
+      }
+      await truncate(path, cut.at);
+      return directory;
+    },
+  };
+}
+
+/**
+ * Why the transactions at the end of `binaryLog` may be committed; null if no server has started since they
+ * were written. Crash recovery commits them before it clears the log's in-use flag, so that flag misses a
+ * start that was killed in between. InnoDB creates its temporary tablespace before any recovery, and each run
+ * creates its binary logs after it: a tablespace that is newer than the log belongs to a later start.
+ */
+export async function laterStart(binaryLog: string, tablespace: string): Promise<string | null> {
+  const log = await Deno.stat(binaryLog);
+  const temporary = await Deno.stat(tablespace).catch(ignoreMissing);
+  const name = JSON.stringify(tablespace);
+  const recovery = "so a start after the crash may have committed the transactions";
+  if (temporary === undefined) return `${name} is missing, ${recovery}`;
+  // Without creation times, the last write to the tablespace is an upper bound.
+  const startedAt = (temporary.birthtime ?? temporary.mtime)?.getTime() ?? Infinity;
+  const writtenAt = log.mtime?.getTime() ?? -Infinity;
+  const createdAt = Math.min(log.birthtime?.getTime() ?? Infinity, writtenAt);
+  return startedAt <= createdAt ? null : `${name} is newer than the binary log, ${recovery}`;
+}
+
+/** The newest binary log, after checking that a rewind has the access that it needs. Changes nothing. */
+export async function checkLogAccess(directories: ServerDirectories): Promise<string> {
+  const path = await newestFile(directories);
+  (await Deno.open(path, { read: true, write: true })).close();
+  if (!await isWritable(directories.data)) throw new Error(`cannot write in ${directories.data}`);
+  return path;
+}
+
+async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
+  if (binaryLog === null) throw new Error("the server has no binary log");
+  const index = await Deno.readTextFile(binaryLog.index);
+  const last = index.trim().split("\n").at(-1)?.trim() ?? "";
+  if (last === "") throw new Error(`${JSON.stringify(binaryLog.index)} names no file`);
+  if (last.startsWith("/")) return last;
+  // MySQL looks for a relative entry in the directory of log_bin, so that logs can be moved there.
+  return `${binaryLog.folder}/${nameOf(last)}`;
+}
+
+async function scanFile(path: string): Promise<LogScan> {
+  using file = await Deno.open(path);
+  const { size } = await file.stat();
+  const buffer = new Uint8Array(chunkBytes);
+  const begin = await readAt(file, 0, buffer);
+  if (magic.some((byte, index) => begin[index] !== byte)) {
+    throw new Error(`${JSON.stringify(path)} is encrypted or is not a binary log`);
+  }
+  const scan = new LogScan();
+  while (scan.read(await readAt(file, scan.at, buffer), size));
+  refuseOld(scan.version);
+  return scan;
+}
+
+async function readEnd(
+  path: string,
+  { scan, transactions }: { readonly scan: LogScan; readonly transactions: number },
+): Promise<LogEnd> {
+  using file = await Deno.open(path);
+  const buffer = new Uint8Array(chunkBytes);
+  const reader = new TailReader();
+  let [chunk, from]: [Uint8Array, number] = [buffer.subarray(0, 0), 0];
+  for (let at = scan.beginOf(transactions); at < scan.at;) {
+    // A new chunk contains enough of the next event, or the end of the file.
+    if (Math.min(at + headerBytes + bodyBytesMax, scan.at) > from + chunk.length) {
+      [chunk, from] = [await readAt(file, at, buffer), at];
+    }
+    const header = readHeader(chunk.subarray(at - from));
+    const body = chunk.subarray(at - from + headerBytes, at - from + header.bytes);
+    reader.read(header, body.subarray(0, bodyBytesMax), at);
+    at += header.bytes;
+  }
+  return { last: reader.last, closed: scan.closed };
+}
+
+/** Before 8.0.17 there is no way to verify after the start that a transaction was rolled back. */
+function refuseOld(text: string): void {
+  const read = parseVersion(text);
+  if (read.ok && has(read.version, "GTIDs in the undo log")) return;
+  throw new Error(`the binary log is from MySQL ${text}, and a rewind needs 8.0.17 or later`);
+}
+
+/** Fills `buffer` from offset `at`, and returns the filled part. */
+async function readAt(
+  file: Deno.FsFile,
+  at: number,
+  buffer: Uint8Array = new Uint8Array(chunkBytes),
+): Promise<Uint8Array> {
+  await file.seek(at, Deno.SeekMode.Start);
+  let length = 0;
+  while (length < buffer.length) {
+    const count = await file.read(buffer.subarray(length));
+    if (count === null) break;
+    length += count;
+  }
+  return buffer.subarray(0, length);
+}
+
+interface Kept {
+  /** The binary log. */
+  readonly path: string;
+  /** The directory for the saved transactions. */
+  readonly directory: string;
+}
+
+/** Copies the file header that mysqlbinlog needs, and everything from `at` on. */
+async function keepEnd(
+  { path, directory, headEnd, at }: Kept & { readonly headEnd: number; readonly at: number },
+): Promise<void> {
+  using from = await Deno.open(path);
+  using kept = await Deno.open(`${directory}/${nameOf(path)}`, {
+    write: true,
+    createNew: true,
+    mode: 0o600,
+  });
+  const head = await readAt(from, 0);
+  await writeAll(kept, head.subarray(0, headEnd));
+  for (let next = at;;) {
+    const bytes = await readAt(from, next);
+    if (bytes.length === 0) return;
+    await writeAll(kept, bytes);
+    next += bytes.length;
+  }
+}
+
+async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+}
+
+/** Writes a README, and the record for `xenon mysql rewound`. */
+async function describeKept(
+  { path, directory, gtids, date, readers }: Kept & {
+    readonly gtids: GtidSet;
+    readonly date: string;
+    readonly readers: readonly string[];
+  },
+): Promise<void> {
+  const record: RewindRecord = {
+    at: date,
+    gtids: formatLine(gtids),
+    transactions: Number(count(gtids)),
+    file: `${directory}/${nameOf(path)}`,
+    ...readers.length === 0 ? {} : { readers },
+  };
+  const texts = {
+    README: readme(nameOf(path), record.gtids),
+    [recordName]: JSON.stringify(record),
+  };
+  for (const [file, text] of Object.entries(texts)) {
+    await Deno.writeTextFile(`${directory}/${file}`, text, { mode: 0o600 });
+  }
+}
+
+function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
+const uuidFile = "auto.cnf";
+
+function ignoreMissing(error: unknown): undefined {
+  if (!(error instanceof Deno.errors.NotFound)) throw error;
+}
+
+/** An interrupted rewind may already have removed the file. */
+async function copyUuid(data: string, directory: string): Promise<void> {
+  await Deno.copyFile(`${data}/${uuidFile}`, `${directory}/${uuidFile}`).catch(ignoreMissing);
+}
+
+/**
+ * The server would reuse the rewound GTIDs while another server may still have the old
+ * transactions. A new server_uuid prevents that.
+ */
+async function forgetUuid(data: string): Promise<void> {
+  await Deno.remove(`${data}/${uuidFile}`).catch(ignoreMissing);
+  await syncDirectory(data, { deep: false });
+}
+
+async function truncate(path: string, at: number): Promise<void> {
+  using file = await Deno.open(path, { write: true });
+  await file.truncate(at);
+  await file.sync();
+}
+
+function readme(name: string, gtids: string): string {
+  return [
+    "This server wrote these transactions as the primary, and no replica acknowledged them:",
+    gtids,
+    "",
+    "No client saw them committed. They were rewound, and the cluster continued without them.",
+    `To read them, run: mysqlbinlog --verbose ${name}`,
+    "To apply any of them as new transactions, omit their GTIDs (mysqlbinlog --skip-gtids).",
+    "",
+  ].join("\n");
+}

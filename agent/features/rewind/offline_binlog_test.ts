@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import { cutOf } from "../../../mysql/binary_log/tail.ts";
+import { fakeBinaryLog } from "../../../tests/fakes/binary_log.ts";
+import { formatLine, parse } from "../../../mysql/gtid.ts";
+import { directoriesOf } from "../../../mysql/server/server_variables.ts";
+import {
+  laterStart,
+  listRewound,
+  type OfflineBinlogOptions,
+  openOfflineBinlog,
+} from "./offline_binlog.ts";
+
+const uuid = "11111111-1111-1111-1111-111111111111";
+const transactions = [1, 2, 3].map((number) =>
+  ({ gtid: `${uuid}:${number}`, ends: "innodb" }) as const
+);
+const file = "binlog.000002";
+
+Deno.test("a rewind saves the transactions, removes the server_uuid and is idempotent", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  const kept = await cutTail(place.options, `${uuid}:2-3`);
+  assert.equal(kept, `${place.keepIn}/taken-back`);
+  assert.equal(await heldIn(place.options), `${uuid}:1`);
+  assert.throws(() => Deno.statSync(`${place.data}/auto.cnf`), Deno.errors.NotFound);
+  assert.match(Deno.readTextFileSync(`${kept}/auto.cnf`), /server-uuid/);
+  assert.match(Deno.readTextFileSync(`${kept}/README`), new RegExp(`${uuid}:2-3`));
+  assert.deepEqual(await listRewound(place.keepIn), [{
+    at: "2026-11-23 15:58:33",
+    gtids: `${uuid}:2-3`,
+    transactions: 2,
+    file: `${kept}/${file}`,
+  }]);
+  // The saved file is a valid binary log with exactly the rewound transactions.
+  const own = { ...place.options.directories, data: kept, binaryLog: indexOf(kept) };
+  assert.equal(await heldIn({ ...place.options, directories: own }), `${uuid}:2-3`);
+});
+
+Deno.test("a rewind interrupted at any step can be repeated", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  Deno.mkdirSync(`${place.keepIn}/taken-back`);
+  Deno.writeTextFileSync(`${place.keepIn}/taken-back/${file}`, "a piece");
+  Deno.removeSync(`${place.data}/auto.cnf`);
+  assert.equal(await cutTail(place.options, `${uuid}:3`), `${place.keepIn}/taken-back-2`);
+  assert.equal(await heldIn(place.options), `${uuid}:1-2`);
+  // The crash came after saving and before truncating.
+  Deno.writeFileSync(`${place.data}/${file}`, fakeBinaryLog({ transactions }));
+  const again = await cutTail(place.options, `${uuid}:3`);
+  const listed = await listRewound(place.keepIn);
+  assert.deepEqual(listed.map((one) => one.gtids), [`${uuid}:3`]);
+  assert.ok(again.endsWith("-3"));
+});
+
+Deno.test("if the transactions cannot be saved, nothing is truncated or recorded", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  Deno.removeSync(`${place.data}/auto.cnf`);
+  Deno.mkdirSync(`${place.data}/auto.cnf`);
+  await assert.rejects(cutTail(place.options, `${uuid}:3`));
+  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
+  assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
+});
+
+Deno.test("a refused rewind is never recorded", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  const seen: unknown[] = [];
+  const refusal = () => {
+    seen.push(...Deno.readDirSync(place.keepIn));
+    return Promise.resolve("the server was stopped while commits waited");
+  };
+  await assert.rejects(cutTail({ ...place.options, refusal }, `${uuid}:3`), /was stopped/);
+  assert.deepEqual(seen, []);
+  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
+});
+
+Deno.test("a refusal at the second check leaves the server unchanged", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  const answers = [null, "somebody started the server meanwhile"];
+  const refusal = () => Promise.resolve(answers.shift() ?? null);
+  await assert.rejects(cutTail({ ...place.options, refusal }, `${uuid}:3`), /somebody started/);
+  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
+  assert.match(Deno.readTextFileSync(`${place.data}/auto.cnf`), /server-uuid/);
+  assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
+});
+
+Deno.test("a torn end, an encrypted log and an old server's log are distinguished", async () => {
+  const whole = fakeBinaryLog({ transactions });
+  for (let missing = 1; missing < 60; missing++) {
+    using place = new Place(whole.subarray(0, whole.length - missing));
+    const held = await heldIn(place.options);
+    assert.ok([`${uuid}:1-2`, `${uuid}:1-3`].includes(held), `${missing} bytes less: ${held}`);
+  }
+  using encrypted = new Place(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e, 0, 0));
+  await assert.rejects(openOfflineBinlog(encrypted.options), /encrypted/);
+  using old = new Place(fakeBinaryLog({ transactions, version: "8.0.16" }));
+  await assert.rejects(
+    openOfflineBinlog(old.options),
+    /8\.0\.16, and a rewind needs 8\.0\.17 or later/,
+  );
+});
+
+Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  const [log, tablespace] = [`${place.data}/binlog.000003`, `${place.data}/ibtmp1`];
+  Deno.writeTextFileSync(tablespace, "");
+  Deno.writeTextFileSync(log, "");
+  assert.equal(await laterStart(log, tablespace), null);
+  Deno.utimeSync(log, 1_000, 1_000);
+  assert.match(await laterStart(log, tablespace) ?? "", /ibtmp1" is newer than the binary log/);
+  Deno.removeSync(tablespace);
+  assert.match(await laterStart(log, tablespace) ?? "", /ibtmp1" is missing/);
+});
+
+class Place implements Disposable {
+  readonly #directory = Deno.makeTempDirSync({ prefix: "xenon-dead-log-" });
+  readonly data = `${this.#directory}/data`;
+  readonly keepIn = `${this.#directory}/meta`;
+
+  constructor(bytes: Uint8Array) {
+    Deno.mkdirSync(this.data);
+    Deno.mkdirSync(this.keepIn);
+    Deno.writeFileSync(`${this.data}/${file}`, bytes);
+    Deno.writeTextFileSync(`${this.data}/binlog.index`, `./binlog.000001\n./${file}\n`);
+    Deno.writeTextFileSync(`${this.data}/auto.cnf`, `[auto]\nserver-uuid=${uuid}\n`);
+  }
+
+  get options(): OfflineBinlogOptions {
+    const directories = directoriesOf(new Map([["datadir", this.data], ["log_bin", "binlog"]]));
+    assert.ok(directories !== null);
+    return {
+      directories,
+      keepIn: this.keepIn,
+      date: () => "2026-11-23 15:58:33",
+      refusal: () => Promise.resolve(null),
+    };
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#directory, { recursive: true });
+  }
+}
+
+function indexOf(folder: string) {
+  Deno.writeTextFileSync(`${folder}/binlog.index`, `${file}\n`);
+  return { folder, base: "binlog", index: `${folder}/binlog.index` };
+}
+
+async function heldIn(options: OfflineBinlogOptions): Promise<string> {
+  return formatLine((await openOfflineBinlog(options)).held);
+}
+
+async function cutTail(options: OfflineBinlogOptions, gtids: string): Promise<string> {
+  const dead = await openOfflineBinlog(options);
+  const cut = cutOf(await dead.end(transactions.length), parse(gtids));
+  assert.ok(cut.kind === "cut");
+  return await dead.cut(cut);
+}

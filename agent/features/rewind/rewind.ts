@@ -1,0 +1,319 @@
+/**
+ * Rewinds a former primary's unacknowledged transactions before its server restarts. Until the
+ * start they are only prepared, so crash recovery rolls them back once they are removed from the
+ * binary log. The node can then replicate at once, without a rebuild.
+ *
+ * The start waits until a later leader is known. That leader's election saw every transaction that
+ * a client saw committed, so anything it lacks can be discarded.
+ */
+import { type Cut, cutOf, type LogEnd } from "../../../mysql/binary_log/tail.ts";
+import { count, formatLine, type GtidSet, isEmpty, parse } from "../../../mysql/gtid.ts";
+import { plural } from "../../../lib/plural.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { usualStartMsMax } from "../../../mysql/server/restart.ts";
+import { acknowledgedPart } from "../../../raft/committed.ts";
+import type { Event } from "../../../raft/event.ts";
+import { extraTransactions } from "../../../raft/heartbeat.ts";
+import { otherVoters, quorum } from "../../../raft/quorum.ts";
+import { hasReusedGtids, type KnownLeader, type State } from "../../../raft/state.ts";
+import type { Config, Position } from "../../../raft/types.ts";
+import type { Clock, Log, Peers } from "../../base/ports.ts";
+import { position } from "../../base/schemas/positions.ts";
+import { readerName } from "../../base/schemas/readers.ts";
+import type { NodeMemory } from "../../base/state/store.ts";
+import { readersWarning } from "../../base/schemas/rewind.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+
+/** The binary log of a stopped server. */
+export interface OfflineBinlog {
+  /** All transactions in the log. */
+  readonly held: GtidSet;
+  /** Reads at least this many transactions from the end, if the log has them. */
+  end(transactions: number): Promise<LogEnd>;
+  /**
+   * Saves and removes the transactions, and resets the server_uuid. Returns the directory of the
+   * saved ones.
+   */
+  cut(cut: Extract<Cut, { readonly kind: "cut" }>, readers?: readonly string[]): Promise<string>;
+}
+
+export interface RewindOptions {
+  /** Whether rewinds are enabled. A change applies from the next start of the server. */
+  readonly rewinds: () => boolean;
+  readonly config: Config;
+  readonly clock: Pick<Clock, "now">;
+  readonly log: Log;
+  readonly state: () => State;
+  readonly peers: Peers;
+  /** Known errant GTIDs, which the Raft core ignores. */
+  readonly errant: () => string;
+  /** Lists the readers outside the cluster, which may have received the rewound transactions. */
+  readonly store: { readonly current: { readonly memory: Pick<NodeMemory, "readers"> } };
+  /** False while an operator has disabled the semi-sync check. */
+  readonly checksSemiSync: () => boolean;
+  /** Rejects if the log cannot be read, or if clients may have seen its transactions committed. */
+  readonly open: () => Promise<OfflineBinlog>;
+  readonly post: (event: Event) => void;
+}
+
+/** If the others have not elected a leader after this many timeouts, they need this server. */
+const electionsMax = 3;
+/** The timeout for another agent's status. */
+const answerMs = 300;
+/** In a minority the server is useful only for stale reads, which wait at most this long. */
+const aloneMsMax = 600_000;
+
+const waiting =
+  "it was the primary and starts once a new leader is known, so that unacknowledged transactions can be " +
+  'rewound first ("xenon mysql start" starts it at once, without a rewind)';
+
+const unchecked = "an operator disabled the semi-sync check here, so clients may have " +
+  "seen the transactions committed";
+
+type MayStart = "start" | "wait" | "rewind";
+
+/** The state of the other voters. */
+interface Others {
+  /** Voters whose agents respond. */
+  readonly heard: readonly string[];
+  /** Those that could vote now, which needs a running server. */
+  readonly able?: readonly string[];
+  /** Those that can vote once their server has started. */
+  readonly restarting?: readonly string[];
+  /** Whether one of them knows a later leader, whose heartbeats will also arrive here. */
+  readonly led?: boolean;
+}
+
+interface Polled extends Required<Others> {
+  /** Voters whose replies timed out. */
+  readonly late: readonly string[];
+}
+
+interface Waited {
+  readonly deadMs: number;
+  /** The result of `laterLeader` over all states so far. */
+  readonly later?: KnownLeader | null;
+  /** How long a quorum of the others has been able to vote. */
+  readonly ableMs?: number;
+}
+
+/**
+ * The newest leader heard after this node's own term; `before` is the previous result. While the
+ * server is down, a leader that has since failed still counts: it was elected, so no client saw
+ * what it lacked.
+ */
+export function laterLeader(
+  config: Config,
+  state: State,
+  before: KnownLeader | null,
+): KnownLeader | null {
+  const { lastLeader } = state.durable;
+  if (lastLeader?.id !== config.id) return null;
+  const present = state.role === "follower" ? state.leader : null;
+  const newest = present ?? (state.server.health === "dead" ? before : null);
+  return newest !== null && newest.term > lastLeader.term ? newest : null;
+}
+
+/** Whether the stopped server may start now. Pure. */
+export function mayStart(config: Config, state: State, seen: Others & Waited): MayStart {
+  const { deadMs, ableMs = deadMs, heard, able = heard, restarting = [], led = false } = seen;
+  const { lastLeader, membership, term } = state.durable;
+  if (membership === null || lastLeader?.id !== config.id) return "start";
+  // After a forced failover, the later leader may lack transactions that clients saw committed.
+  if (lastLeader.term < (membership.override?.term ?? 0)) return "start";
+  if (hasReusedGtids(state.durable)) return "start";
+  const { k, q } = quorum(membership);
+  // Without semi-sync there are no unacknowledged transactions.
+  if (k === 0) return "start";
+  // The leader need not be writable yet: with a witness, its promotion needs this server.
+  if (laterLeader(config, state, seen.later ?? null) !== null) return "rewind";
+  const others = otherVoters(membership, config.id);
+  const reachable = others.filter((id) => heard.includes(id)).length;
+  // This server is needed only if it completes a majority. A later term shows that a majority
+  // exists.
+  const needed = !led && reachable > 0 && (reachable + 1 >= q || term > lastLeader.term);
+  if (!needed) return deadMs < aloneMsMax ? "wait" : "start";
+  // During a pause no other node is elected, so this one must lead again.
+  if (state.paused) return "start";
+  const votes = others.filter((id) => able.includes(id)).length;
+  if (votes >= q) return ableMs < electionsMax * config.electionMs ? "wait" : "start";
+  // The others could elect a leader during this server's start, which would commit transactions
+  // that they lack.
+  const soon = others.filter((id) => restarting.includes(id)).length;
+  return votes + soon >= q && deadMs < usualStartMsMax ? "wait" : "start";
+}
+
+/** Consulted before each start of the server. */
+export class Rewind {
+  readonly #options: RewindOptions;
+  #deadSince: number | null = null;
+  /** When fewer than a quorum of the others were last seen able to vote. */
+  #tooFewAt = -Infinity;
+  /** When each voter was last seen able to vote, or restarting its server. */
+  readonly #expectedAt = new Map<string, number>();
+  #later: KnownLeader | null = null;
+  #busy = false;
+  #note: string | null = null;
+  #refused: string | null = null;
+
+  constructor(options: RewindOptions) {
+    this.#options = options;
+  }
+
+  /** Called with every state, because a leader may come and go between two start attempts. */
+  changed(state: State): void {
+    this.#later = laterLeader(this.#options.config, state, this.#later);
+    // The server may have been started outside the agent.
+    if (state.server.health === "alive") this.#deadSince = null;
+  }
+
+  /** Why the server must not start yet, or null. An operator's start does not wait. */
+  async startBlocker(requested: boolean): Promise<string | null> {
+    const { config, clock, state, log, rewinds } = this.#options;
+    if (!rewinds()) return null;
+    const now = clock.now();
+    this.#deadSince ??= now;
+    const deadMs = now - this.#deadSince;
+    let known = state();
+    let verdict = mayStart(config, known, { deadMs, heard: [], later: this.#later });
+    if (verdict === "wait" && !requested) {
+      const others = this.#withRecent(await this.#pollVoters(), now - deadMs);
+      known = state();
+      const { membership } = known.durable;
+      if (membership !== null && others.able.length < quorum(membership).q) this.#tooFewAt = now;
+      const ableMs = Math.min(deadMs, now - this.#tooFewAt);
+      verdict = mayStart(config, known, { deadMs, ableMs, later: this.#later, ...others });
+      if (verdict === "wait") return waiting;
+    }
+    this.#deadSince = null;
+    this.#expectedAt.clear();
+    this.#refused = null;
+    if (verdict !== "rewind") return null;
+    this.#busy = true;
+    try {
+      await this.#rewind(known);
+    } catch (error) {
+      this.#refused = messageOf(error);
+      log.write("warning", `Starting without a rewind: ${this.#refused}`, {});
+    }
+    this.#busy = false;
+    return null;
+  }
+
+  /** Whether the log is being read or truncated, after which the server starts. */
+  get busy(): boolean {
+    return this.#busy;
+  }
+
+  /** A note for the node's status message, or null. */
+  get note(): string | null {
+    if (!this.#options.rewinds()) return null;
+    const state = this.#options.state();
+    if (state.role !== "follower" || state.invalid?.kind !== "extra") return this.#note;
+    return this.#refused === null
+      ? "the server has committed them, so they cannot be rewound"
+      : `they could not be rewound: ${this.#refused}`;
+  }
+
+  /**
+   * Starting the server cannot be undone, so one late reply, or one between two phases of a
+   * restart, must not end the wait. Such a voter counts as restarting for one more election
+   * timeout. If even its first reply is late, that timeout counts from `deadSince`.
+   */
+  #withRecent({ late, ...others }: Polled, deadSince: number): Required<Others> {
+    const { clock, config } = this.#options;
+    const now = clock.now();
+    for (const id of [...others.able, ...others.restarting]) this.#expectedAt.set(id, now);
+    for (const id of late) if (!this.#expectedAt.has(id)) this.#expectedAt.set(id, deadSince);
+    const recent = [...this.#expectedAt].flatMap(([id, at]) =>
+      now - at < config.electionMs && !others.able.includes(id) ? id : []
+    );
+    return { ...others, restarting: recent };
+  }
+
+  /** Polls the other voters, because no heartbeats arrive while there is no leader. */
+  async #pollVoters(): Promise<Polled> {
+    const { config, peers, state } = this.#options;
+
+    const { membership, lastLeader } = state().durable;
+    const others = otherVoters(membership, config.id);
+    const late: string[] = [];
+    const answers = await Promise.all(others.map(async (id) => {
+      const answer = await callPeer(peers, id, {
+        method: "node.status",
+        params: {},
+        deadlineMs: answerMs,
+      });
+      if ("ok" in answer) return [{ id, status: answer.ok as NodeStatus | null }];
+      if (answer.failed.kind === "timeout") late.push(id);
+      // An agent whose status cannot be read may still vote.
+      return answer.failed.kind === "decode" ? [{ id, status: null }] : [];
+    }));
+    const heard = answers.flat();
+    return {
+      late,
+      heard: heard.map(({ id }) => id),
+      able: heard.flatMap(({ id, status }) => couldVote(id, status) ? id : []),
+      restarting: heard.flatMap(({ id, status }) =>
+        status?.mysqld.restarting && !couldVote(id, status) ? id : []
+      ),
+      led: heard.some(({ status }) =>
+        status !== null && status.leader !== "" && status.term > (lastLeader?.term ?? 0)
+      ),
+    };
+  }
+
+  async #rewind(known: State): Promise<void> {
+    const { clock, config, log, open, errant, checksSemiSync, post } = this.#options;
+    const leader = laterLeader(config, known, this.#later);
+    const { membership } = known.durable;
+    if (leader === null || membership === null) throw new Error("no later leader is known");
+    const dead = await open();
+    const all = position(formatLine(dead.held));
+    const before = config.positions.subtract(all, position(errant()));
+    const { extra, markers } = lacking(config, before, {
+      base: leader.base,
+      cluster: membership.cluster,
+    });
+    if (isEmpty(extra)) return;
+    const acknowledged = acknowledgedPart(config, known.durable, position(formatLine(extra)));
+    if (acknowledged !== "") throw new Error(`clients saw ${acknowledged} committed`);
+    if (!checksSemiSync()) throw new Error(unchecked);
+    const end = await dead.end(Number(count(extra) + count(markers)));
+    const cut = cutOf(end, extra, markers);
+    if (cut.kind === "nothing") return;
+    if (cut.kind === "refused") throw new Error(cut.because);
+    const readers = (this.#options.store.current.memory.readers ?? []).map(readerName);
+    const directory = await dead.cut(cut, readers);
+    const gtids = formatLine(cut.gtids);
+    const held = config.positions.subtract(before, position(gtids));
+    post({ kind: "tookBack", at: clock.now(), before, held });
+    const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
+    const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
+    this.#note = `rewound ${what}: see xenon mysql rewound${warning}`;
+    const message = `Rewound ${what} (${gtids}), saved in ${directory}${warning}`;
+    log.write("warning", message, {});
+  }
+}
+
+/** The server's transactions and term markers that the later leader lacks. */
+function lacking(
+  config: Config,
+  held: Position,
+  { base, cluster }: { readonly base: KnownLeader["base"]; readonly cluster: string },
+): Readonly<Record<"extra" | "markers", GtidSet>> {
+  const beyond = config.positions.subtract(held, base.position);
+  return {
+    extra: parse(extraTransactions(config, held, { base, cluster })),
+    markers: parse(config.positions.ofOrigin(beyond, cluster)),
+  };
+}
+
+/** An uncertain voter does not count, because its vote needs all others, including this node's. */
+function couldVote(id: string, status: NodeStatus | null): boolean {
+  if (status === null) return true;
+  const uncertain = status.unfit?.reasons.some(({ name }) => name === "transactions_uncertain");
+  if (status.role === "IDLE" || uncertain) return false;
+  return status.mysql.state === "ALIVE" || status.witness === id;
+}

@@ -1,0 +1,109 @@
+/** Derives the MySQL connection settings and accounts from the configuration. */
+import type { Config } from "../../base/config/config_shape.ts";
+import type { Node } from "../../assembly/node.ts";
+import type { PurgeSettings } from "../operations/operations.ts";
+import type { Clock, Log } from "../../base/ports.ts";
+import { followCaFile } from "../../base/credentials/ca_file.ts";
+import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
+import { threadMemory } from "../operations/holds.ts";
+import type { Store } from "../../base/state/store.ts";
+import { ReplicationThreads } from "../../../mysql/replication/threads.ts";
+import type { NodeId } from "../../../raft/types.ts";
+import type { Endpoint } from "../../../mysql/client/client.ts";
+import type { DatabaseSettings } from "../../../mysql/database.ts";
+import type { Transport } from "../../../mysql/client/transport.ts";
+
+export interface DatabaseParts {
+  readonly config: Config;
+  readonly secrets: LoadedSecrets;
+  /** Reads the MySQL password again. Returns true if it has changed. */
+  readonly renewPassword: () => Promise<boolean>;
+  readonly clock: Pick<Clock, "now">;
+  readonly node: () => Pick<Node, "hurry"> | null;
+  readonly logger: Log;
+  readonly store: Store;
+}
+
+/** Settings that a reload can change are getters. */
+export async function databaseSettings(
+  { config, secrets, renewPassword, clock, node, logger, store }: DatabaseParts,
+): Promise<DatabaseSettings> {
+  const { mysql, replication, raft } = config;
+  const transport = followCaFile(await transportOf(config), mysql.transport.caFile);
+  return {
+    endpoint: {
+      user: mysql.admin,
+      // Read at each login, because the password may have changed.
+      get password() {
+        return secrets.mysqlPassword.reveal();
+      },
+      get transport() {
+        return transport();
+      },
+      ...placeOf(config),
+    },
+    renewPassword,
+    isMember: () => store.current.durable.membership !== null,
+    threads: new ReplicationThreads(
+      threadMemory({ id: config.server.id as NodeId, store, log: logger, date: Date.now }),
+    ),
+    replication: {
+      user: replication.user,
+      password: secrets.replicationPassword.reveal(),
+      transport: replication.transport,
+    },
+    get leaderSysvars() {
+      return config.mysql.leaderSysvars;
+    },
+    get followerSysvars() {
+      return config.mysql.followerSysvars;
+    },
+    get connectMs() {
+      return config.rpc.requestMs;
+    },
+    get statementMs() {
+      return config.mysql.statementMs;
+    },
+    get keepUsers() {
+      return config.clients.keepUsers;
+    },
+    fenceMs: raft.fenceMs,
+    get waiting() {
+      return config.raft.rejoin === "manual" ? "released" : "killed";
+    },
+    now: clock.now,
+    warn: (sentence) => logger.write("warning", sentence, {}),
+    // A closed connection may mean that the server is shutting down.
+    lost: () => node()?.hurry(),
+  };
+}
+
+export function purgeSettings({ raft }: Config): PurgeSettings {
+  return {
+    enabled: raft.purgeBinlog,
+    intervalMs: raft.purgeBinlogIntervalMs,
+    retentionMs: raft.purgeBinlogRetentionMs,
+  };
+}
+
+/**
+ * The socket file can be deleted while the server runs, so the TCP addresses serve as a fallback.
+ */
+export function placeOf({ mysql }: Config): Omit<Endpoint, "user" | "password"> {
+  const { host, port, socket } = mysql;
+  if (socket === null) return { host, port };
+  const elsewhere = [{ host, port }, mysql.advertised];
+  return { socketPath: socket, elsewhere };
+}
+
+/** The TLS settings for the agent's connections to its server. */
+export async function transportOf({ mysql }: Config): Promise<Transport> {
+  const { mode, caFile } = mysql.transport;
+  if (caFile === null) return { mode, ca: null };
+  try {
+    return { mode, ca: await Deno.readTextFile(caFile) };
+  } catch (cause) {
+    const why = cause instanceof Deno.errors.NotFound ? "it does not exist" : String(cause);
+    throw new Error(`Cannot use mysql.ssl-ca ${JSON.stringify(caFile)}: ${why}`, { cause });
+  }
+}

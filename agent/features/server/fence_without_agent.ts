@@ -1,0 +1,46 @@
+/**
+ * Fences the local server for `xenon mysql prestop` while its agent is down. A clean shutdown of a
+ * writable primary would confirm commits that no replica has.
+ */
+import { Sessions } from "../../../mysql/client/sessions.ts";
+import { DemoteRequest } from "../../../mysql/operations/demote.ts";
+import { runFence } from "../../../mysql/operations/fence.ts";
+import { isBelow } from "../../../mysql/server/server_process.ts";
+import { isManaged } from "../../../raft/state.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import { loadSource } from "../../base/credentials/secrets.ts";
+import { read } from "../../base/host/files.ts";
+import { Store } from "../../base/state/store.ts";
+import { placeOf, transportOf } from "./database.ts";
+import { openServer, readServerLocation } from "./server.ts";
+
+const deadlineMs = 5_000;
+
+/** `pid` is the main process of the unit that is stopping. Returns a message for the journal. */
+export async function fenceWithoutAgent(config: Config, pid: number): Promise<string> {
+  const readOnly = { read, writeDurably: () => Promise.resolve() };
+  const path = `${config.raft.stateDirectory}/state.json`;
+  const { durable } = (await Store.open(readOnly, path, { member: "" })).current;
+  if (!isManaged(durable) || durable.votedFor !== config.server.id) {
+    return "Nothing to do: this node is not the primary of a cluster";
+  }
+  const server = openServer(config, await readServerLocation(config), null);
+  const identity = await server.identify();
+  if (identity === null || !isBelow(identity.pid, pid)) {
+    return `Nothing to do: process ${pid} is not the server of this agent`;
+  }
+  const endpoint = {
+    user: config.mysql.admin,
+    password: (await loadSource(config.mysql.password, "mysql.passwd-file")).reveal(),
+    transport: await transportOf(config),
+    ...placeOf(config),
+  };
+  await using sessions = new Sessions({ endpoint, connectMs: deadlineMs });
+  const waiting = config.raft.rejoin === "manual" ? "released" : "killed";
+  const fenced = await runFence({ sessions, request: new DemoteRequest(), deadlineMs, waiting });
+  if (fenced.kind !== "mustKill") {
+    return "The agent does not respond; MySQL is read-only and may stop";
+  }
+  server.kill(identity);
+  return `The agent does not respond; killed mysqld ${identity.pid}: ${fenced.because}`;
+}

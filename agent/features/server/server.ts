@@ -1,0 +1,240 @@
+/**
+ * The local MySQL server: locates its program and files, and builds the ports for its process, its
+ * data directory and its offline binary log.
+ */
+import type { Config } from "../../base/config/config_shape.ts";
+import type { Endpoint } from "../../../mysql/client/client.ts";
+import {
+  findUnit,
+  type RunningServer,
+  runningServers,
+} from "../../../mysql/server/running_servers.ts";
+import { livenessOf } from "../../../mysql/server/process_stat.ts";
+import { MysqlServer } from "../../../mysql/server/server.ts";
+import {
+  isBelow,
+  ProcessCheck,
+  readBootId,
+  readPidFile,
+} from "../../../mysql/server/server_process.ts";
+import { askServer, type IdentityQueryParts } from "../../../mysql/server/server_identity.ts";
+import { readPaths } from "../../../mysql/server/server_location.ts";
+import { autoStartWarning, readJournal, readUnit } from "../../../mysql/server/server_service.ts";
+import type { MysqlPorts } from "../../assembly/options.ts";
+import { laterStart, listRewound, openOfflineBinlog } from "../rewind/offline_binlog.ts";
+import { checkForcedShutdown, loggedRecovery } from "../rewind/forced_shutdown.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import { firstNearlyFull, holdsNoData, isFull } from "../../../mysql/server/data_directory.ts";
+import {
+  directoriesOf,
+  type ServerDirectories,
+  type ServerVariables,
+  temporaryTablespace,
+} from "../../../mysql/server/server_variables.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+
+/** The locations of mysqld and its files, and how it is started. */
+export interface ServerLocation {
+  readonly mysqld: string;
+  readonly defaultsFile: string;
+  readonly dataDirectory: string;
+  /** The error log, or the file that receives standard error. */
+  readonly errorLog: string;
+  /** The systemd unit; null if the agent starts mysqld directly. */
+  readonly service: string | null;
+}
+
+/** Paths below the MySQL base directory that distributions use. */
+const programs = ["sbin/mysqld", "libexec/mysqld", "bin/mysqld"];
+/** The configuration's default option file, and Red Hat's. */
+const usualFile = "/etc/mysql/my.cnf";
+const otherFile = "/etc/my.cnf";
+
+/**
+ * Takes each value from the configuration, else from the running server, else from the option
+ * files.
+ */
+export async function readServerLocation({ mysql }: Config): Promise<ServerLocation> {
+  const base = mysql.basedir.replace(/\/$/, "");
+  const found = programs.map((name) => `${base}/${name}`);
+  const running = chooseRunning(mysql);
+  const mysqld = mysql.mysqldPath ?? running?.mysqld ?? found.find(exists) ?? `${base}/sbin/mysqld`;
+  const absent = mysql.defaultsFile === usualFile && !exists(usualFile) && exists(otherFile);
+  const named = mysql.defaultsFile === usualFile ? running?.defaultsFile ?? null : null;
+  const defaultsFile = named ?? (absent ? otherFile : mysql.defaultsFile);
+  const paths = await readPaths({ mysqld, words: [`--defaults-file=${defaultsFile}`] });
+  const packaged = exists("/var/log/mysql") ? "/var/log/mysql/error.log" : null;
+  const { dataDirectory } = paths;
+  return {
+    mysqld,
+    defaultsFile,
+    dataDirectory,
+    errorLog: paths.errorLog ?? packaged ?? `${dataDirectory}/${Deno.hostname()}.err`,
+    service: mysql.service ?? await findUnit({ pid: running?.pid ?? null, dataDirectory }),
+  };
+}
+
+/** The running server with the configured socket or port; null unless exactly one matches. */
+export function chooseRunning(
+  { socket, port }: { readonly socket: string | null; readonly port: number },
+): RunningServer | null {
+  const bare = (path: string) => path.replace(/^\/var\/run\//, "/run/");
+  const found = runningServers().filter(({ paths, port: its }) =>
+    socket === null || paths.socket === null ? its === port : bare(paths.socket) === bare(socket)
+  );
+  return found.length === 1 ? found[0] ?? null : null;
+}
+
+/** Available only in an agent: its MySQL login, and a log for inconsistencies. */
+export interface ServerContact {
+  readonly endpoint: Endpoint;
+  /** Runs one query in an agent session. */
+  readonly ask: IdentityQueryParts["ask"];
+  readonly warn: (sentence: string) => void;
+}
+
+/** Without `contact`, the server is identified without logging in. */
+export function openServer(
+  { mysql }: Config,
+  place: ServerLocation,
+  contact: ServerContact | null,
+): MysqlServer {
+  const { mysqld, defaultsFile, errorLog, service } = place;
+  const { pidFile } = mysql;
+  const common = {
+    pidFile,
+    errorLog,
+    ...(contact === null ? {} : { ask: () => askServer(contact), warn: contact.warn }),
+  };
+  if (service === null) return new MysqlServer({ kind: "direct", mysqld, defaultsFile, ...common });
+  // A unit uses mysqld's default option files, unless another file is configured.
+  const named = defaultsFile === usualFile ? null : defaultsFile;
+  return new MysqlServer({ kind: "service", service, defaultsFile: named, ...common });
+}
+
+/** Whether systemd also starts MySQL automatically, with the fix; null if not. */
+export async function ownStart(
+  { mysql, raft }: Config,
+): Promise<ReturnType<typeof autoStartWarning>> {
+  const { service } = mysql;
+  if (service === null || raft.witness || raft.rejoin === "manual") return null;
+  // The code that needs the unit reports why it cannot be read.
+  const unit = await readUnit({ service }).catch(() => null);
+  return unit === null ? null : autoStartWarning(service, unit);
+}
+
+function exists(path: string): boolean {
+  try {
+    Deno.statSync(path);
+    return true;
+  } catch (error) {
+    // A file that cannot be inspected counts as existing.
+    return !(error instanceof Deno.errors.NotFound);
+  }
+}
+
+/** Reading the directories of a service runs systemctl, which is too costly for every disk check. */
+const directoriesMs = 300_000;
+
+export function serverPort(server: MysqlServer): MysqlPorts["server"] {
+  const checkProcess = new ProcessCheck();
+  let known = { at: -Infinity, directories: [] as readonly string[] };
+  const directoryIf = async (is: (directory: string) => Promise<boolean>) => {
+    const { dataDirectory } = await server.paths();
+    return await is(dataDirectory) ? dataDirectory : null;
+  };
+  return {
+    identify: () => server.identify(),
+    stranger: () => server.stranger,
+    checkProcess: ({ pid, startTime }) => livenessOf(checkProcess.read(pid), startTime),
+    belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
+    bootId: readBootId,
+    start: () => server.start(),
+    kill: (identity) => server.kill(identity),
+    terminate: (identity) => server.terminate(identity),
+    whyItDied: () => server.whyItDied(),
+    emptyDataDirectory: () => directoryIf(holdsNoData),
+    fullDataDirectory: () => directoryIf(isFull),
+    scarceDataDirectory: async () => {
+      if (performance.now() - known.at >= directoriesMs) {
+        known = { at: performance.now(), directories: await server.directories() };
+      }
+      return await firstNearlyFull(known.directories);
+    },
+  };
+}
+
+/** The server is stopped, so the binary log is located from the option files alone. */
+export function offlineBinlog(
+  { raft }: Config,
+  place: ServerLocation,
+  server: MysqlServer,
+): MysqlPorts["openOfflineBinlog"] {
+  return async (killed) => {
+    const files = await rewindFiles(server, place);
+    const refusal = async (binaryLog: string) => {
+      const runs = await server.identify() !== null || server.stranger !== null;
+      if (runs) return "the server was started meanwhile";
+      return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
+    };
+    const { directories } = files;
+    return await openOfflineBinlog({
+      directories,
+      keepIn: raft.stateDirectory,
+      date: localTime,
+      refusal,
+    });
+  };
+}
+
+interface RewindFiles {
+  readonly options: ServerVariables;
+  readonly directories: ServerDirectories;
+}
+
+/** The files that a rewind works on. */
+export async function rewindFiles(
+  server: MysqlServer,
+  place: ServerLocation,
+): Promise<RewindFiles> {
+  const options = await server.variables(place.mysqld);
+  const directories = directoriesOf(options);
+  if (directories === null) throw new Error("the option files name no data directory");
+  return { options, directories };
+}
+
+/** A rewind removes only transactions that are still prepared and that no client saw committed. */
+export async function whyNoRewind(
+  server: MysqlServer,
+  { options, directories, service, binaryLog, killed }: RewindFiles & ServerLocation & {
+    readonly binaryLog: string;
+    readonly killed: boolean;
+  },
+): Promise<string | null> {
+  const run = {
+    killed,
+    errorLog: await server.namedErrorLog(),
+    output: server.errorLog,
+    pid: readPidFile((await server.paths()).pidFile),
+    journal: () => service === null ? Promise.resolve("") : readJournal(service),
+    options,
+  };
+  // File times can mislead after a clock change, and a start can log elsewhere, so both are checked.
+  return await checkForcedShutdown(run) ??
+    await laterStart(binaryLog, temporaryTablespace(options, directories)) ??
+    await loggedRecovery(run);
+}
+
+export function rewoundMethods({ raft }: Config): RpcMethods {
+  return serve({
+    "node.takenBack": async () => ({ taken: await listRewound(raft.stateDirectory) }),
+  });
+}
+
+/** The local time for messages, such as "2026-11-23 15:58:33". */
+export function localTime(): string {
+  const now = new Date();
+  const two = (number: number) => String(number).padStart(2, "0");
+  const day = [now.getFullYear(), two(now.getMonth() + 1), two(now.getDate())].join("-");
+  return `${day} ${[now.getHours(), now.getMinutes(), now.getSeconds()].map(two).join(":")}`;
+}

@@ -1,0 +1,80 @@
+/** How fast a server receives and applies transactions, from the polls of the last seconds. */
+import { count, parse } from "../../../mysql/gtid.ts";
+import type { Millis } from "../../../raft/types.ts";
+
+/** The executed plus retrieved GTID set, and how many of its transactions are not applied. */
+export interface RateSample {
+  readonly held: string;
+  readonly unapplied: number;
+}
+
+/** How many transactions a server had at one moment. */
+interface Sample {
+  readonly at: Millis;
+  readonly held: number;
+  readonly applied: number;
+}
+
+const windowMs = 5_000;
+/** A shorter period gives no reliable rate. */
+const knownMsMin = 1_000;
+/** The upper bound of an estimate, used for a server that makes no progress. */
+export const longestMs = 3_600_000;
+
+export class ApplyRate {
+  #samples: readonly Sample[] = [];
+  /** GTID sets are long, and rarely change on an idle server. */
+  #counted = { text: "", count: 0 };
+
+  seen({ held: text, unapplied }: RateSample, at: Millis): void {
+    if (text !== this.#counted.text) this.#counted = { text, count: Number(count(parse(text))) };
+    const held = this.#counted.count;
+    // A server that has not been polled yet reports nothing, and a rewind or rebuild removes
+    // transactions. Neither change is a rate.
+    const kept = this.#samples.filter((one) =>
+      one.at > at - windowMs && one.held > 0 && one.held <= held
+    );
+    this.#samples = [...kept, { at, held, applied: held - unapplied }];
+  }
+
+  /** The time of the last sample. */
+  get seenAt(): Millis | null {
+    return this.#samples.at(-1)?.at ?? null;
+  }
+
+  /** Whether the server got a transaction in the last seconds. */
+  get isGrowing(): boolean {
+    return this.#samples[0]?.held !== this.#samples.at(-1)?.held;
+  }
+
+  /** The number of transactions in the last sample up to that time. */
+  heldAt(at: Millis): number {
+    return this.#samples.findLast((one) => one.at <= at)?.held ?? 0;
+  }
+
+  /** How long it takes to receive `left` transactions. */
+  receivingMs(left: number): Millis {
+    const [first, last] = [this.#samples[0], this.#samples.at(-1)];
+    if (first === undefined || last === undefined) return 0;
+    return timeFor(left, { done: last.held - first.held, ms: last.at - first.at });
+  }
+
+  /** How long it takes to apply the backlog. Only periods with a backlog show the apply rate. */
+  applyingMs(): Millis {
+    let [done, ms] = [0, 0];
+    for (const [index, next] of this.#samples.entries()) {
+      const before = this.#samples[index - 1];
+      if (before === undefined || before.held === before.applied) continue;
+      done += next.applied - before.applied;
+      ms += next.at - before.at;
+    }
+    const last = this.#samples.at(-1);
+    return last === undefined ? 0 : timeFor(last.held - last.applied, { done, ms });
+  }
+}
+
+/** Zero until the rate is known. */
+function timeFor(left: number, by: { readonly done: number; readonly ms: Millis }): Millis {
+  if (left === 0 || by.ms < knownMsMin) return 0;
+  return by.done <= 0 ? longestMs : Math.min(longestMs, left * by.ms / by.done);
+}

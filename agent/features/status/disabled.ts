@@ -1,0 +1,82 @@
+/** Describes how `raft disable` on this node affects the cluster. */
+import { ackers, counted, memberOf, quorum } from "../../../raft/quorum.ts";
+import { formatDuration } from "../../../raft/reason_messages.ts";
+import type { State } from "../../../raft/state.ts";
+import type { Config, NodeId } from "../../../raft/types.ts";
+import type { Clock, Peers } from "../../base/ports.ts";
+import { leaderOf } from "./snapshot.ts";
+import { wait } from "../../../lib/clock.ts";
+import { callPeer } from "../../transport/rpc/call_peer.ts";
+
+export interface DisabledOptions {
+  readonly config: Config;
+  readonly state: State;
+  readonly peers: Peers;
+  readonly clock: Clock;
+  /** Null means until an operator enables it. */
+  readonly forMs: number | null;
+}
+
+/** Agents respond from memory. */
+const statusMs = 2_000;
+/** Right after a switchover, the replicas are still connecting to the new primary. */
+const roundsMax = 3;
+const pauseMs = 1_000;
+
+/**
+ * Polls the other members again while too few of them acknowledge. Takes at most 8 seconds and
+ * never rejects.
+ */
+export async function disabledMessages(options: DisabledOptions): Promise<readonly string[]> {
+  const { config, state, clock, forMs } = options;
+  const { membership } = state.durable;
+  const mine = memberOf(membership, config.id);
+  const k = membership === null || mine?.kind !== "voter" ? 0 : quorum(membership).k;
+  let left = 0;
+  for (let round = 0; round < roundsMax && left < k; round++) {
+    if (round > 0) await wait(clock, pauseMs);
+    left = await acknowledging(options);
+  }
+  const span = forMs === null ? "" : `for ${formatDuration(forMs)}, or `;
+  const said =
+    `Disabled ${span}until "xenon raft enable": this node neither votes nor acknowledges`;
+  return [said, ...consequences(config, state, left)];
+}
+
+/** How many replicas other than this node report that they acknowledge. */
+async function acknowledging({ config, state, peers }: DisabledOptions): Promise<number> {
+  const { membership } = state.durable;
+  if (membership === null) return 0;
+  const leader = leaderOf(config, state);
+  const others = ackers(membership).filter(({ id }) => id !== config.id && id !== leader);
+  const answers = await Promise.all(others.map(({ id }) => acknowledges(peers, id)));
+  return answers.filter((yes) => yes).length;
+}
+
+/** An unreachable node does not count. */
+async function acknowledges(peers: Peers, id: NodeId): Promise<boolean> {
+  const answer = await callPeer(peers, id, {
+    method: "node.status",
+    params: {},
+    deadlineMs: statusMs,
+  });
+  if ("failed" in answer) return false;
+  const { role, mysql } = answer.ok;
+  return role === "FOLLOWER" && mysql.state === "ALIVE" && mysql.receiverRunning &&
+    mysql.semiSync.replica;
+}
+
+/**
+ * `left` other replicas acknowledge now. An idle member or a witness did not acknowledge before
+ * either.
+ */
+function consequences(config: Config, state: State, left: number): readonly string[] {
+  const { membership } = state.durable;
+  if (membership === null) return [];
+  const { n, q, k } = quorum(membership);
+  const stays = `The cluster still has ${n} voters: an election needs ${q} of the others`;
+  if (k <= left || memberOf(membership, config.id)?.kind !== "voter") return [stays];
+  const needed = counted(k, "acknowledgement");
+  const others = `${counted(left, "other replica")} can acknowledge now`;
+  return [stays, `Writes are blocked: commits need ${needed}, and ${others}`];
+}

@@ -1,0 +1,185 @@
+/**
+ * Predicts the write downtime if the primary failed now: the election, the time for the winner to
+ * apply its relay log, and for other replicas to receive what they lack, at the rates of the last
+ * seconds. While clients write, any replica that keeps up in receiving may be the only one with the
+ * last transaction. It must then win, whatever its backlog or priority, so the slowest one counts.
+ */
+import { acknowledges, isNeverPrimary, unreplicableSet } from "../../../raft/peer_status.ts";
+import { answering } from "../../../raft/describe.ts";
+import { ackers, quorum, toleratedFailures } from "../../../raft/quorum.ts";
+import { acceptsWrites, type Leader, type State } from "../../../raft/state.ts";
+import { staggerMs } from "../../../raft/timing.ts";
+import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../../../raft/types.ts";
+import { ApplyRate, longestMs, type RateSample } from "./apply_rate.ts";
+
+export interface PredictedDowntime {
+  /** After the loss of the primary's host. */
+  readonly ms: number;
+  /** After an exit of its mysqld, which needs no election timeout. */
+  readonly crashMs: number;
+  readonly sentence: string;
+}
+
+/** A reply is as old as the poll before it, so it is compared with what the primary had then. */
+const answerAgeMs = 500;
+/**
+ * From the vote to the first write if nothing is left to apply: the promotion, the term marker and
+ * the virtual IP.
+ */
+export const openingMs = 200;
+/** A backlog shorter than this is not mentioned. */
+const unreportedMs = 500;
+/** The time assumed for a transaction until a replica's rate is known. */
+const transactionMs = 0.5;
+/** An applier that has been on one transaction for this long is blocked, or has a large one. */
+const stalledMs = 1_000;
+
+export class DowntimeEstimator {
+  readonly #paces = new Map<NodeId, ApplyRate>();
+  readonly #own = new ApplyRate();
+
+  /**
+   * Records a sample of the local server and, on the leader, of each replica. Returns how long the
+   * local server needs to apply its relay log.
+   */
+  seen(state: State, own: RateSample, at: Millis): Millis {
+    this.#own.seen(own, at);
+    if (state.role !== "leader") {
+      this.#paces.clear();
+      return Math.round(this.#own.applyingMs());
+    }
+    for (const [id, reply] of Object.entries(state.replies)) {
+      const rate = this.#paces.get(id as NodeId) ?? new ApplyRate();
+      this.#paces.set(id as NodeId, rate);
+      rate.seen(reply, at);
+    }
+    return 0;
+  }
+
+  /** Null if there is no writable primary, or no replica could take over. */
+  now(config: Config, state: State): PredictedDowntime | null {
+    const backlogs = this.#backlogs(config, state);
+    if (backlogs === null) return null;
+    const { best, possible, receiving } = backlogs;
+    const worst = longest([best, ...possible]);
+    // The earliest election timer; they are spread over a quarter of the stagger.
+    const electionMs = config.electionMs + 0.1 * staggerMs(config);
+    // Appliers keep working during the election, but receivers need the new primary.
+    const receivedMs = electionMs + receiving.ms;
+    const totalMs = ({ ms }: Backlog) => Math.round(Math.max(receivedMs, ms) + openingMs);
+    const ms = totalMs(worst);
+    const range = ms > totalMs(best) + unreportedMs ? `${durationOf(totalMs(best))} to ` : "";
+    const cause = worst.ms > receivedMs ? worst : receiving;
+    const detail = ms > electionMs + openingMs + unreportedMs ? `: ${cause.what}` : "";
+    const approximately = range === "" && ms >= longestMs ? "" : "about ";
+    return {
+      ms,
+      crashMs: Math.round(longest([worst, receiving]).ms + openingMs),
+      sentence: `${approximately}${range}${durationOf(ms)}${detail}`,
+    };
+  }
+
+  /**
+   * The backlog that the downtime budget limits. Null in the same cases as `now`. A stalled applier
+   * counts only if no replica is better, because slower commits would not end the stall.
+   */
+  backlog(config: Config, state: State): Backlog | null {
+    const backlogs = this.#backlogs(config, state);
+    if (backlogs === null) return null;
+    const { best, possible, receiving } = backlogs;
+    return longest([receiving, best, ...possible.filter(({ stalled }) => !stalled)]);
+  }
+
+  #backlogs(config: Config, state: State): Backlogs | null {
+    const { membership } = state.durable;
+    if (!acceptsWrites(state) || membership === null) return null;
+    const reachable = answering(config, state);
+    if (toleratedFailures(membership, reachable.length + 1) < 1) return null;
+    const replicas = ackers(membership)
+      .filter(({ id }) => reachable.includes(id) && mayBeElected(config, state, id))
+      .map(({ id }) => ({
+        writable: !isNeverPrimary(state, id),
+        applying: this.#applying(id, state),
+        receiving: this.#receiving(config, id, state),
+      }))
+      .toSorted((one, other) =>
+        byMs(one.receiving, other.receiving) || byMs(one.applying, other.applying)
+      );
+    const best = replicas.find(({ writable }) => writable);
+    if (best === undefined) return null;
+    // Once the writes have ended, replicas that lack nothing are equal, and the best one wins.
+    const possible = replicas.filter(({ receiving }) =>
+      receiving.ms < best.receiving.ms || receiving.left === 0 && this.#own.isGrowing
+    );
+    return {
+      best: best.applying,
+      possible: possible.map(({ applying }) => applying),
+      // The winner has everything; k others must have it too before a write is acknowledged.
+      receiving: replicas[quorum(membership).k]?.receiving ?? idle,
+    };
+  }
+
+  #applying(id: NodeId, state: Leader): ApplyBacklog {
+    const { unapplied: left = 0, unappliedMs, applyingMs = 0 } = state.replies[id] ?? {};
+    // The replica's own estimate is not reset by a change of leader. Older agents send none.
+    const ms = unappliedMs || this.#paces.get(id)?.applyingMs() || left * transactionMs;
+    const purpose = isNeverPrimary(state, id)
+      ? " before it can pass on transactions that only it may have"
+      : "";
+    const what = `${id} has ${left} received transactions to apply${purpose}`;
+    return { ms, left, what, stalled: applyingMs > stalledMs || ms >= longestMs };
+  }
+
+  #receiving({ heartbeatMs }: Config, id: NodeId, state: Leader): Backlog {
+    const rate = this.#paces.get(id);
+    if (rate === undefined || state.replies[id]?.inStep === true) return idle;
+    const seenAt = rate.seenAt ?? 0;
+    const polledAt = seenAt - Math.max(answerAgeMs, 2 * heartbeatMs);
+    const left = Math.max(0, this.#own.heldAt(polledAt) - rate.heldAt(seenAt));
+    const ms = rate.receivingMs(left) || left * transactionMs;
+    return { ms, left, what: `${id} has ${left} transactions to receive` };
+  }
+}
+
+/** The backlog of one server. */
+export interface Backlog {
+  readonly ms: number;
+  /** The number of transactions. */
+  readonly left: number;
+  readonly what: string;
+}
+
+interface ApplyBacklog extends Backlog {
+  readonly stalled: boolean;
+}
+
+interface Backlogs {
+  /** What the best candidate has to apply. */
+  readonly best: ApplyBacklog;
+  /** The same for each replica that may have a transaction that the best one lacks. */
+  readonly possible: readonly ApplyBacklog[];
+  /** What the term marker's last acknowledgement waits for. */
+  readonly receiving: Backlog;
+}
+
+const idle: Backlog = { ms: 0, left: 0, what: "" };
+
+function byMs(left: Backlog, right: Backlog): number {
+  return left.ms - right.ms;
+}
+
+function longest(backlogs: readonly Backlog[]): Backlog {
+  return backlogs.toSorted(byMs).at(-1) ?? idle;
+}
+
+/** A node that is never writable may be elected to pass on its transactions. */
+function mayBeElected(config: Config, state: Leader, id: NodeId): boolean {
+  return (state.replies[id]?.unfit === null || isNeverPrimary(state, id)) &&
+    acknowledges(config, state, id) && unreplicableSet(config, state, id) === EMPTY_POSITION;
+}
+
+function durationOf(ms: number): string {
+  if (ms >= longestMs) return "an hour or more";
+  const seconds = ms / 1_000;
+  return `${seconds < 10 ? seconds.toFixed(1) : Math.round(seconds)} s`;
+}

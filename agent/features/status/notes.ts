@@ -1,0 +1,97 @@
+/** Reminders in every status message of what an operator has disabled, stopped or scheduled. */
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { isHeld } from "../../../raft/held.ts";
+import { acceptsWrites, isManaged, type State } from "../../../raft/state.ts";
+import {
+  describeDelay,
+  describeHolds,
+  isApplierHeld,
+  isReceiverHeld,
+} from "../../../mysql/replication/operator_holds.ts";
+import { quorum } from "../../../raft/quorum.ts";
+import { describeSchedule } from "../operations/scheduled_switchover.ts";
+import type { NodeMemory } from "../../base/state/store.ts";
+
+export interface NotesContext {
+  readonly memory: NodeMemory;
+  readonly state: State;
+  readonly facts: ServerFacts | null;
+  /** Why binary logs cannot be purged; null if nothing blocks it. */
+  readonly purgeHeld: string | null;
+  /** The server is down, and automatic restart is off. */
+  readonly leftDown: boolean;
+}
+
+/** The most urgent first. */
+export function notesOf(
+  { memory, state, facts, purgeHeld, leftDown }: NotesContext,
+): readonly string[] {
+  const notes: string[] = [];
+  const unsafe = looseSemiSync(state, facts);
+  if (unsafe !== null && !memory.semiSyncCheck) notes.push(unsafe);
+  else if (!memory.semiSyncCheck) notes.push(uncheckedNote);
+  if (memory.stopped) notes.push(stoppedNote(facts !== null));
+  else if (leftDown && isManaged(state.durable)) notes.push(leftDownNote);
+  notes.push(...heldNotes(state, facts));
+  if (memory.disabledUntil !== null && state.durable.disabled) {
+    notes.push(`it will be enabled again at ${new Date(memory.disabledUntil).toISOString()}`);
+  }
+  if (memory.switchover !== null && state.role === "leader") {
+    notes.push(
+      `${describeSchedule(memory.switchover)} (cancel it with "xenon cluster switchover --cancel")`,
+    );
+  }
+  if (memory.errant !== "") notes.push(errantNote(memory.errant));
+  if (purgeHeld !== null) notes.push(`binary logs are kept: ${purgeHeld}`);
+  return notes;
+}
+
+/** Why a writable primary confirms commits too early; null if semi-sync is set correctly. */
+export function looseSemiSync(state: State, facts: ServerFacts | null): string | null {
+  const { membership } = state.durable;
+  if (!acceptsWrites(state)) return null;
+  if (membership === null || facts === null) return null;
+  const { k } = quorum(membership);
+  const { enabled, status, waitForCount } = facts.semiSyncSource;
+  if (k === 0 || (enabled && status && waitForCount >= k)) return null;
+  return `WRITES ARE NOT SAFE: semi-sync is ${
+    enabled ? `waiting for ${waitForCount}` : "OFF"
+  } and ` +
+    `must wait for ${k}; repair it with "xenon raft enablechecksemisync"`;
+}
+
+/** A held or delayed replica. Without a leader, it may be the reason why there is none. */
+function heldNotes(state: State, facts: ServerFacts | null): readonly string[] {
+  if (facts === null || state.role !== "follower") return [];
+  const [delay, holds] = [describeDelay(facts), describeHolds(facts)];
+  const notes = [delay, holds].filter((note) => note !== null);
+  if (notes.length === 0 || state.durable.membership === null) return notes;
+  if (state.leader !== null) {
+    const stopped = state.following !== null && facts.replication?.receiver === "stopped";
+    const keeps = stopped && isApplierHeld(facts) && !isReceiverHeld(facts);
+    return keeps
+      ? [...notes, "it keeps its relay log and follows the new primary after that"]
+      : notes;
+  }
+  const release = `xenon mysql release${delay === null ? "" : " --clear-delay"}`;
+  return [
+    // The reason for not campaigning already contains these notes.
+    ...state.why?.name === "not_standing" && isHeld(state.server) ? [] : notes,
+    `if only this replica has the last acknowledged writes, no member is promoted until the ` +
+    `former primary returns or "${release}" is run on this host`,
+  ];
+}
+
+const uncheckedNote = "an operator disabled the semi-sync check on this node";
+
+const leftDownNote = 'automatic restart of MySQL is off: start it with "xenon mysql start"';
+
+function errantNote(errant: string): string {
+  return `the primary lacks the errant transactions ${errant}: see "xenon errant list"`;
+}
+
+function stoppedNote(answers: boolean): string {
+  return answers
+    ? 'MySQL was stopped by an operator and then started outside xenon: run "xenon mysql start" to make it eligible again'
+    : 'an operator stopped MySQL: start it with "xenon mysql start"';
+}

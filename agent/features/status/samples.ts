@@ -1,0 +1,46 @@
+/** The recent replication lag and transaction rate of this node's server, for charts. Kept in memory only. */
+import * as v from "valibot";
+import { count, parse } from "../../../mysql/gtid.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+
+export const sampleEveryMs = 5_000;
+const samplesMax = 30 * 60_000 / sampleEveryMs;
+
+/** A value is null while it is unknown. */
+export const sampleSchema = v.object({
+  /** Milliseconds since 1970. */
+  at: v.number(),
+  lagSeconds: v.nullable(v.number()),
+  /** Committed on a primary, applied on a replica. */
+  transactionsPerSecond: v.nullable(v.number()),
+});
+
+export type Sample = Readonly<v.InferOutput<typeof sampleSchema>>;
+
+export class Samples {
+  #samples: readonly Sample[] = [];
+  #last: { readonly at: number; readonly executed: string; readonly total: number } | null = null;
+
+  /** Oldest first. */
+  list(): readonly Sample[] {
+    return this.#samples;
+  }
+
+  add(at: number, { role, mysql }: Pick<NodeStatus, "role" | "mysql">): void {
+    const { executed, secondsBehind } = mysql;
+    const alive = mysql.state === "ALIVE";
+    const last = this.#last;
+    const total = executed === last?.executed ? last.total : Number(count(parse(executed)));
+    this.#last = alive ? { at, executed, total } : null;
+    // A rewind or a reset of the binary log makes the set smaller.
+    const measurable = alive && last !== null && at > last.at && total >= last.total;
+    const lag = role === "LEADER" ? 0 : secondsBehind === "" ? null : Number(secondsBehind);
+    this.#samples = [...this.#samples.slice(1 - samplesMax), {
+      at,
+      lagSeconds: alive ? lag : null,
+      transactionsPerSecond: measurable
+        ? Math.round(10_000 * (total - last.total) / (at - last.at)) / 10
+        : null,
+    }];
+  }
+}

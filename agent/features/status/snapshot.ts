@@ -1,0 +1,232 @@
+/** Builds the node's status record from the last poll of MySQL and the Raft state. */
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { isOperatorDelay } from "../../../mysql/plans/plan_throttle.ts";
+import { describe, reasonOf } from "../../../raft/describe.ts";
+import { pauseRefusal } from "../../../raft/pause.ts";
+import { memberOf, quorum, quorumOf, voters } from "../../../raft/quorum.ts";
+import { certainAfterRestart } from "../../../raft/restart.ts";
+import type { State } from "../../../raft/state.ts";
+import { chain } from "../../../raft/reason.ts";
+import { campaignRefusal, ineligibleReason } from "../../../raft/eligibility.ts";
+import { peerReasonMessage, serverStateMessage } from "../../../raft/reason_messages.ts";
+import { voterRefusal } from "../../../raft/vote.ts";
+import type { Config, NodeId, Source } from "../../../raft/types.ts";
+import type { PredictedDowntime } from "./downtime.ts";
+import { failureTolerance } from "./tolerance.ts";
+import type { JobView } from "../../base/ports.ts";
+import { shownOrder } from "../operations/scheduled_switchover.ts";
+import type { PublishStatus } from "../../base/schemas/publish.ts";
+import type { NodeMemory } from "../../base/state/store.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
+import type { Cooldown } from "../watch/cooldown.ts";
+import type { NodeStatus, Role } from "../../base/schemas/status.ts";
+
+export interface SnapshotContext {
+  readonly config: Config;
+  readonly state: State;
+  readonly facts: ServerFacts | null;
+  readonly factsAgeMs: number;
+  /** The monotonic time. */
+  readonly now: number;
+  /** `host:port` of the server. */
+  readonly mysqlEndpoint: string;
+  readonly serverRuns: boolean;
+  /** MySQL is restarting, and the host has not rebooted. */
+  readonly serverIsRestarting: boolean;
+  readonly monitor: boolean;
+  /** Appended to the status message. */
+  readonly notes: readonly string[];
+  readonly troubles: readonly Finding[];
+  readonly memory: Pick<
+    NodeMemory,
+    "verification" | "errant" | "stopped" | "switchover" | "readers"
+  >;
+  readonly jobs: JobView;
+  readonly suspect?: NonNullable<NodeStatus["suspect"]> | null;
+  readonly repository?: NonNullable<NodeStatus["repository"]> | null;
+  readonly uptimeSeconds: number;
+  readonly stateUptimeSeconds: number;
+  readonly agentVersion: string;
+  readonly settings: NodeStatus["settings"];
+  readonly away: PredictedDowntime | null;
+  readonly cooldown: Cooldown | null;
+  readonly publish?: PublishStatus | null;
+  readonly counters: Omit<NodeStatus["counters"], "stateUptimeSeconds">;
+}
+
+/** Never queries the server, so a hung server cannot delay a status. */
+export function snapshot(context: SnapshotContext): NodeStatus {
+  const { config, state } = context;
+  const { membership, term } = state.durable;
+  const members = membership?.members ?? [];
+  const sizes = membership === null ? quorumOf(0) : quorum(membership);
+  return {
+    version: 1,
+    id: config.id,
+    cluster: membership?.cluster ?? null,
+    // While a job controls the server, the node does not vote until it has caught up again.
+    role: context.jobs.apart === null ? roleOf(config, state) : "LEARNER",
+    term,
+    epoch: membership?.epoch ?? 0,
+    leader: leaderOf(config, state),
+    voters: membership === null ? [] : voters(membership).map((member) => member.id),
+    idle: members.filter(({ kind }) => kind === "idle" || kind === "learner").map(({ id }) => id),
+    witness: members.find(({ kind }) => kind === "witness")?.id ?? null,
+    members: members.map(({ id }) => id),
+    quorum: sizes,
+    margin: failureTolerance(context),
+    // During a pause there is no automatic failover to predict.
+    away: state.paused ? null : context.away,
+    ...context.publish && { publish: context.publish },
+    ...throttleOf(context.facts),
+    priority: config.priority,
+    zone: config.zone,
+    pause: pauseOf(state, context.now),
+    cooldown: context.cooldown,
+    sentence: [
+      statusMessage(config, state),
+      ...context.notes,
+      ...context.troubles.map(({ sentence }) => sentence),
+    ].join("; "),
+    reasons: [
+      ...chain(reasonOf(config, state) ?? ""),
+      ...context.memory.stopped ? [{ name: "server_stopped" } as const] : [],
+    ],
+    unfit: unfitOf(config, state),
+    switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
+    errant: context.memory.errant,
+    troubles: context.troubles.map(({ name, sentence }) => ({ name, sentence })),
+    ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
+    suspect: context.suspect ?? null,
+    ...context.memory.verification && { verification: context.memory.verification },
+    ...context.repository && { repository: context.repository },
+    mysqld: {
+      running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
+      monitor: context.monitor && context.jobs.apart === null ? "ON" : "OFF",
+      restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
+        voterRefusal(config, state.durable) === null,
+    },
+    backup: {
+      state: context.jobs.word,
+      lastError: context.jobs.lastError,
+      last: context.jobs.lastBackup,
+    },
+    mysql: mysqlOf(context),
+    uptimeSeconds: context.uptimeSeconds,
+    counters: { ...context.counters, stateUptimeSeconds: context.stateUptimeSeconds },
+    // A witness has no server to poll.
+    ageMs: Number.isFinite(context.factsAgeMs) ? Math.max(0, context.factsAgeMs) : 0,
+    agentVersion: context.agentVersion,
+    promotion: state.role === "leader" && state.stage === "promoting" ? "WaitUntilAfterGTID" : "",
+    settings: context.settings,
+  };
+}
+
+/** The role that operators see. */
+export function roleOf(config: Config, state: State): Role {
+  const kind = memberOf(state.durable.membership, config.id)?.kind;
+  if (state.role === "leader") return "LEADER";
+  if (config.witness) return "WITNESS";
+  if (state.durable.disabled || kind === "idle") return "IDLE";
+  if (kind === "learner") return "LEARNER";
+  if (state.role === "follower" && state.invalid !== null) return "INVALID";
+  return state.role === "candidate" ? "CANDIDATE" : "FOLLOWER";
+}
+
+/** Id of the leader as this node knows it; empty while unknown. */
+export function leaderOf(config: Config, state: State): string {
+  if (state.role === "leader") return config.id;
+  return state.role === "follower" ? state.leader?.id ?? "" : "";
+}
+
+/** Where the MySQL of a member can be reached, as far as this node knows. */
+export function sourceOf(config: Config, state: State, id: NodeId): Source | null {
+  if (id === config.id) return config.source;
+  if (state.role === "leader") return state.replies[id]?.source ?? null;
+  return state.role === "follower" && state.leader?.id === id ? state.leader.source : null;
+}
+
+/** The Raft status message, plus the server's state if it is down. */
+export function statusMessage(config: Config, state: State): string {
+  const { health } = state.server;
+  const sentence = describe(config, state);
+  if (config.witness || health === "alive" || health === "blocked") return sentence;
+  return `${sentence}; ${serverStateMessage(state.server)}`;
+}
+
+function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottleMs"> {
+  const micros = facts?.commitDelayMicros ?? 0;
+  return micros === 0 || isOperatorDelay(micros) ? {} : { commitThrottleMs: micros / 1_000 };
+}
+
+function pauseOf(state: State, now: number): NonNullable<NodeStatus["pause"]> | null {
+  const { pause } = state.durable;
+  if (pause === null) return null;
+  const { number, reason, until } = pause;
+  const leftMs = Math.max(0, until - state.dateAhead - now);
+  return { number, leftMs, until: new Date(until).toISOString(), reason };
+}
+
+function unfitOf(config: Config, state: State): NodeStatus["unfit"] {
+  if (state.role === "leader") return null;
+  const found = [
+    campaignRefusal(config, state),
+    ineligibleReason(config, state),
+    pauseRefusal(config, state),
+  ].filter((one) => one !== null);
+  const [first] = found;
+  if (first === undefined) return null;
+  const reasons = found.flatMap(chain);
+  return {
+    sentence: peerReasonMessage(first),
+    reasons: reasons.filter(({ name }, at) => reasons.findIndex((one) => one.name === name) === at),
+  };
+}
+
+function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
+  const { facts, state, mysqlEndpoint } = context;
+  if (facts === null) return { ...emptyMysql, endpoint: mysqlEndpoint };
+  const { replication } = facts;
+  const leading = state.role === "leader";
+  const option = facts.superReadOnly || facts.readOnly ? "READONLY" : "READWRITE";
+  return {
+    state: state.server.health === "dead" || state.server.health === "hung" ? "DEAD" : "ALIVE",
+    option,
+    executed: facts.executed,
+    received: facts.received,
+    // radondb/xenon shows a primary's threads as running; scripts rely on it.
+    receiverRunning: leading || replication?.receiver === "running",
+    applierRunning: leading || replication?.applier === "running",
+    secondsBehind: leading ? "0" : String(replication?.secondsBehind ?? ""),
+    lastError: replication?.receiverError || replication?.applierError || "",
+    sourceLogFile: leading ? facts.binlogEnd?.file ?? "" : replication?.sourceLogFile ?? "",
+    sourceLogPosition: leading
+      ? facts.binlogEnd?.position ?? 0
+      : replication?.readSourceLogPosition ?? 0,
+    endpoint: mysqlEndpoint,
+    serverUuid: facts.serverUuid,
+    version: facts.version.text,
+    semiSync: {
+      source: facts.semiSyncSource.enabled,
+      replica: facts.semiSyncReplica.enabled,
+      k: facts.semiSyncSource.waitForCount,
+      clients: facts.semiSyncSource.clients,
+    },
+  };
+}
+
+const emptyMysql = {
+  state: "DEAD",
+  option: "",
+  executed: "",
+  received: "",
+  receiverRunning: false,
+  applierRunning: false,
+  secondsBehind: "",
+  lastError: "",
+  sourceLogFile: "",
+  sourceLogPosition: 0,
+  serverUuid: "",
+  version: "",
+  semiSync: { source: false, replica: false, k: 0, clients: 0 },
+} as const;

@@ -1,0 +1,193 @@
+import assert from "node:assert/strict";
+import type { Leader } from "../../../raft/state.ts";
+import type { Config } from "../../../raft/types.ts";
+import { failureTolerance } from "./tolerance.ts";
+
+/** A member's heartbeat reply; null if it is unreachable. */
+type Answer = {
+  unfit?: string;
+  unfitName?: string;
+  trouble?: string;
+  from?: string | null;
+  suspect?: true;
+  silent?: true;
+  /** Its port has refused a connection since the reply. */
+  gone?: true;
+  witness?: true;
+  unsettled?: true;
+  epoch?: number;
+} | null;
+
+const config = { id: "a", source: { host: "a", port: 3306 }, heartbeatMs: 50, leaseMs: 700 };
+
+/** The failure tolerance of leader `a` with these other members. */
+function marginWith(
+  others: Readonly<Record<string, Answer>>,
+  { unsettled = false, unmanaged = false } = {},
+) {
+  const members = ["a", ...Object.keys(others)].map((id) => {
+    return { id, member: id, kind: others[id]?.witness ? "witness" : "voter" };
+  });
+  const replies = Object.entries(others).map(([id, answer]) => {
+    const receivingFrom = answer?.from === undefined ? "a:3306" : answer.from;
+    const acknowledges = answer?.silent !== true;
+    return [id, {
+      unfit: answer?.unfit ?? null,
+      unfitName: answer?.unfitName,
+      trouble: answer?.trouble ?? null,
+      suspect: answer?.suspect,
+      receivingFrom,
+      acknowledges,
+      unsettled: answer?.unsettled,
+      epoch: answer?.epoch ?? 1,
+    }];
+  });
+  const state = {
+    role: "leader",
+    stage: "leading",
+    why: null,
+    durable: { term: 1, pause: null, membership: { cluster: "c", epoch: 1, members, unsettled } },
+    server: { health: "alive" },
+    heartbeatAt: 5_050,
+    acks: Object.fromEntries(
+      Object.entries(others).map(([id, answer]) => {
+        return [id, answer === null ? 1_000 : 5_000];
+      }),
+    ),
+    gone: Object.fromEntries(Object.keys(others).map((id) => [id, others[id]?.gone ? 5_020 : 0])),
+    replies: Object.fromEntries(replies),
+  } as unknown as Leader;
+  const troubles = unmanaged ? [{ name: "outsider_acknowledges" } as const] : [];
+  return failureTolerance({ config: config as unknown as Config, state, facts: null, troubles });
+}
+
+const dead = { unfit: "the server is not running", from: null };
+const unfit = { unfit: "it is uncertain" };
+const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
+
+const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
+  "all are healthy": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
+  "one has rejoined and does not replicate yet": [
+    { b: { from: null }, c: {} },
+    0,
+    "2/3 voters healthy; tolerates no further failure",
+  ],
+  "an agent has exited within the lease": [
+    { b: { gone: true }, c: {} },
+    0,
+    "2/3 voters healthy; tolerates no further failure",
+  ],
+  "one is suspect": [
+    { b: { suspect: true }, c: {} },
+    1,
+    "2/3 voters healthy, 1 suspect; tolerates 1 failure",
+  ],
+  "every successor is suspect": [
+    { b: { suspect: true }, c: { suspect: true } },
+    0,
+    "1/3 voters healthy, 2 suspect; no other node is known to have all data",
+  ],
+  "one is unreachable, whatever its last reply was": [
+    { b: {}, c: null },
+    0,
+    "2/3 voters healthy; tolerates no further failure",
+  ],
+  "none is eligible, and one of them acknowledges": [
+    { b: unfit, c: null },
+    0,
+    "1/3 voters healthy; no lossless failover is possible now",
+  ],
+  "a replica has a health warning": [
+    { b: { trouble: "applier_stopped" }, c: {} },
+    0,
+    "2/3 voters healthy; tolerates no further failure",
+  ],
+  "too few of five are eligible": [
+    { b: {}, c: unfit, d: null, e: null },
+    0,
+    "2/5 voters healthy; no lossless failover is possible now",
+  ],
+  "one of two is unreachable": [
+    { b: null },
+    0,
+    "ASYNC: two voters replicate asynchronously; " +
+    "1/2 voters healthy; no lossless failover is possible now",
+  ],
+  "the only replica is dead while it is set to acknowledge": [
+    { b: dead, c: { witness: true, unfit: "a witness holds no data", from: null, silent: true } },
+    0,
+    "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
+  ],
+  "one is dead and the receiver of the other is broken": [
+    { b: dead, c: { from: null } },
+    0,
+    "1/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
+  ],
+  "one replica is never writable, and the other may be": [
+    { b: closed, c: {} },
+    1,
+    "3/3 voters healthy; tolerates 1 failure",
+  ],
+  "no replica may become writable": [
+    { b: closed, c: closed },
+    0,
+    "3/3 voters healthy; no other node may become writable",
+  ],
+  "only one replica of four may become writable": [
+    { b: closed, c: closed, d: closed, e: {} },
+    1,
+    "5/5 voters healthy; tolerates 1 failure",
+  ],
+  "one replicates from another server": [
+    { b: { from: "z:3306" }, c: {}, d: {}, e: null },
+    1,
+    "4/5 voters healthy; tolerates 1 failure",
+  ],
+  "one replicates from another server, and too few are left": [
+    { b: { from: "z:3306" }, c: {}, d: { silent: true }, e: null },
+    0,
+    "4/5 voters healthy; commits need 2 acknowledgements, and 1 replica can acknowledge now",
+  ],
+};
+
+for (const [name, [others, losses, sentence]] of Object.entries(tellings)) {
+  Deno.test(`the failure tolerance if ${name}`, () => {
+    const margin = marginWith(others);
+    assert.deepEqual([margin.losses, margin.sentence], [losses, sentence]);
+  });
+}
+
+Deno.test("the failure tolerance names each voter that it does not count, and why", () => {
+  const others = { b: unfit, c: null, d: { trouble: "applier_stopped" }, e: {} };
+  assert.deepEqual(marginWith(others).reasons, [
+    { name: "server_unfit", node: "b" },
+    { name: "silent", node: "c" },
+    { name: "applier_stopped", node: "d" },
+  ]);
+  assert.deepEqual(marginWith({ b: {} }).reasons, [{ name: "asynchronous", node: null }]);
+  assert.deepEqual(marginWith({}).reasons, [{ name: "one_voter", node: null }]);
+  assert.deepEqual(marginWith({ b: {}, c: {} }).reasons, []);
+  assert.deepEqual(marginWith({ b: closed, c: {} }).reasons, []);
+  const names = marginWith({ b: closed, c: closed }).reasons.map(({ name }) => name);
+  assert.deepEqual(names, ["priority_zero", "priority_zero"]);
+});
+
+Deno.test("the failure tolerance counts the extra vote while any voter has an unsettled list", () => {
+  const expected = {
+    losses: 0,
+    sentence:
+      "3/3 voters healthy; tolerates no further failure (the member list is not settled yet)",
+    reasons: [{ name: "list_unsettled", node: null }],
+  };
+  assert.deepEqual(marginWith({ b: {}, c: {} }, { unsettled: true }), expected);
+  assert.deepEqual(marginWith({ b: { unsettled: true }, c: {} }), expected);
+  assert.deepEqual(marginWith({ b: { epoch: 0 }, c: {} }), expected);
+  assert.equal(marginWith({ b: { unsettled: true }, c: {}, d: {}, e: {} }).losses, 1);
+  const even = marginWith({ b: { unsettled: true }, c: {}, d: {} });
+  assert.deepEqual([even.losses, even.reasons], [1, []]);
+});
+
+Deno.test("no failure is tolerated while an unmanaged replica acknowledges", () => {
+  const { losses, reasons } = marginWith({ b: {}, c: {} }, { unmanaged: true });
+  assert.deepEqual([losses, reasons], [0, [{ name: "outsider_acknowledges", node: null }]]);
+});

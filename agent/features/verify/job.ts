@@ -1,0 +1,270 @@
+/**
+ * The job of `xenon cluster verify`. It compares table after table through the members' agents. After
+ * any failure it looks at the cluster again, and continues from its checkpoint.
+ */
+import { type Clock, waitUnless } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { plural } from "../../../lib/plural.ts";
+import { compareTable, type Comparison } from "../../../mysql/verify/compare_table.ts";
+import { compareNames, type TableName } from "../../../mysql/verify/table.ts";
+import { callAgent, type Cluster } from "../cluster/agents.ts";
+import { type ClusterView, gatherCluster } from "../cluster/gather.ts";
+import type { JobTask } from "../jobs/jobs.ts";
+import type { Json } from "../../base/schemas/envelope.ts";
+import { canContinue, firstCheckpoint, obstacleOf, primaryOf } from "./members.ts";
+import { remoteServer } from "./remote_server.ts";
+import {
+  describeSummary,
+  differenceLabels,
+  isCompared,
+  summarize,
+  type TableChunk,
+  verdictOf,
+  withChunk,
+} from "./report.ts";
+import { BadSelection, TableList } from "./table_list.ts";
+import type { Checkpoint, VerifySummary } from "../../base/schemas/verify.ts";
+
+export interface VerifyOptions {
+  readonly cluster: Cluster;
+  readonly clock: Clock;
+  readonly date: () => number;
+  readonly maxLagMs: number;
+}
+
+export const callMs = 10_000;
+const checkpointEveryMs = 5_000;
+const retryMs = 1_000;
+/** Failures in a row, on a healthy cluster, after which a table is given up. */
+const failuresMax = 5;
+/** How long to wait for a primary, or for a member that has stopped. */
+const outageMs = 120_000;
+/** How long to wait for a lagging replica, and how often to check that it still replicates. */
+const lagMs = 1_800_000;
+const lagCheckMs = 30_000;
+
+class ReplicaLags extends Error {
+  constructor(readonly id: string) {
+    super(`${id} lags`);
+  }
+}
+
+export class VerifyJob {
+  readonly #options: VerifyOptions;
+  readonly #task: JobTask;
+  #checkpoint: Checkpoint;
+  #term = 0;
+  #table: TableName | null = null;
+  #failures = 0;
+  #savedAt = -Infinity;
+  #progressAt: number;
+  readonly #lagReportedAt = new Map<string, number>();
+
+  constructor(options: VerifyOptions, task: JobTask, checkpoint: Checkpoint) {
+    this.#options = options;
+    this.#task = task;
+    this.#checkpoint = checkpoint;
+    this.#progressAt = options.clock.now();
+  }
+
+  /** Resolves with the result, also if the data differs. */
+  async run(): Promise<string> {
+    for (const { id, selected, skipped } of this.#checkpoint.report.members) {
+      if (selected && skipped !== null) this.#task.report(`Skipping ${id}: ${skipped}`);
+    }
+    try {
+      for (let done = false; !done;) {
+        await this.#awaitMembers();
+        done = await this.#compareTables().then(() => true, (error) => this.#recover(error));
+      }
+    } catch (error) {
+      if (error instanceof BadSelection) throw error;
+      await this.#save();
+      if (!this.#task.signal.aborted) await this.#end(false);
+      throw error;
+    }
+    await this.#save();
+    return `Result: ${describeSummary(await this.#end(true))}`;
+  }
+
+  get #replicaIds(): readonly string[] {
+    const { members, primary } = this.#checkpoint.report;
+    return members.filter(isCompared).map(({ id }) => id).filter((id) => id !== primary);
+  }
+
+  /** Waits for a primary and for the compared members, and skips those that stay away. */
+  async #awaitMembers(): Promise<void> {
+    const { cluster, clock } = this.#options;
+    for (const endsAt = clock.now() + outageMs;; await this.#pause()) {
+      const seen = await gatherCluster(cluster, callMs);
+      const nodeOf = (id: string) => seen.nodes.find((node) => node.id === id);
+      const own = nodeOf(cluster.local);
+      // Jobs run one at a time, so this one would delay a rebuild.
+      if (own?.kind === "answered" && own.status.role === "INVALID") {
+        throw new Error('This node has diverged: run "xenon cluster verify" when it has rejoined');
+      }
+      const [primary, late] = [primaryOf(seen), clock.now() >= endsAt];
+      if (primary === null && late) throw new Error('The cluster has no primary: run "xenon why"');
+      if (primary === null) continue;
+      this.#term = primary.term;
+      this.#followPrimary(seen, primary.id);
+      const absent = this.#replicaIds.filter((id) => obstacleOf(nodeOf(id)) !== null);
+      if (absent.length > 0 && !late) continue;
+      for (const id of absent) this.#skip(id, obstacleOf(nodeOf(id)));
+      if (this.#replicaIds.length > 0) return;
+      throw new Error('No replica can be compared with the primary: see "xenon cluster status"');
+    }
+  }
+
+  #followPrimary(seen: ClusterView, primary: string): void {
+    const { report } = this.#checkpoint;
+    if (canContinue(this.#checkpoint, seen)) {
+      this.#checkpoint = { ...this.#checkpoint, report: { ...report, primary } };
+      return;
+    }
+    this.#task.report("Starting again, because the primary has changed or a member was rebuilt");
+    const nodes = report.members.filter(({ selected }) => selected).map(({ id }) => id);
+    const request = { tables: report.selection, nodes };
+    const fresh = firstCheckpoint(seen, request);
+    // A member that is only reconnecting to the new primary is waited for.
+    const expected = report.members.filter(isCompared).map(({ id }) => id);
+    const members = fresh.report.members
+      .map((one) => expected.includes(one.id) ? { ...one, skipped: null } : one);
+    this.#checkpoint = { ...fresh, report: { ...fresh.report, members } };
+  }
+
+  async #compareTables(): Promise<void> {
+    const { cluster, clock, date, maxLagMs } = this.#options;
+    const { report, finished } = this.#checkpoint;
+    this.#table = null;
+    await using sessions = new AsyncDisposableStack();
+    const session = { session: `${cluster.local} ${date()}`, signal: this.#task.signal };
+    const open = (id: string) => sessions.use(remoteServer(cluster, id, session));
+    const [primary, replicas] = [open(report.primary), this.#replicaIds.map(open)];
+    const list = new TableList([...replicas, primary], report.selection);
+    const { all, left } = await list.measure(finished);
+    this.#task.report(
+      `Comparing ${left.tables} of ${plural(all.tables, "table")} between the primary ` +
+        `${primary.id} and ${this.#replicaIds.join(", ")}`,
+    );
+    const comparison: Comparison = {
+      primary: primary.server,
+      replicas,
+      maxLagMs,
+      onLag: (id, waitedMs) => this.#onLag(id, waitedMs),
+      now: () => clock.now(),
+    };
+    const bytesTotal = all.bytes;
+    let bytesDone = bytesTotal - left.bytes;
+    for await (const { bytes, rows, ...table } of list.after(finished)) {
+      this.#table = table;
+      for await (const chunk of compareTable(comparison, table, this.#cursorOf(table))) {
+        await this.#add(table, chunk);
+        const share = Math.min(1, (this.#checkpoint.current?.rows ?? Infinity) / Math.max(1, rows));
+        this.#task.progress({ bytesDone: bytesDone + Math.round(bytes * share), bytesTotal });
+      }
+      bytesDone += bytes;
+      this.#table = null;
+    }
+  }
+
+  #cursorOf(table: TableName) {
+    const { current } = this.#checkpoint;
+    return current !== null && compareNames(current.table, table) === 0 ? current.cursor : null;
+  }
+
+  async #add(table: TableName, chunk: TableChunk): Promise<void> {
+    if (chunk.differences.length > 0) await this.#confirmPrimary();
+    const known = this.#checkpoint.report.differences.length;
+    this.#checkpoint = withChunk(this.#checkpoint, table, chunk);
+    this.#failures = 0;
+    this.#progressAt = this.#options.clock.now();
+    const added = this.#checkpoint.report.differences.slice(known);
+    // Viewers can read a job's output, so it has no key ranges.
+    for (const { table, node, kind } of added) {
+      this.#task.report(`${table} on ${node}: ${differenceLabels[kind]}`);
+    }
+    if (added.length > 0) await this.#record(null, false);
+    if (this.#progressAt - this.#savedAt >= checkpointEveryMs) await this.#save();
+  }
+
+  /** A lock on a former primary blocks no writes, so what it showed proves nothing. */
+  async #confirmPrimary(): Promise<void> {
+    const call = { method: "node.status", params: {}, deadlineMs: callMs } as const;
+    const answer = await callAgent(this.#options.cluster, this.#checkpoint.report.primary, call);
+    const { role, term } = answer.kind === "answered" ? answer.result : { role: "", term: 0 };
+    if (role !== "LEADER" || term !== this.#term) throw new Error("the primary has changed");
+  }
+
+  #onLag(id: string, waitedMs: number): void {
+    const { clock, maxLagMs } = this.#options;
+    if (clock.now() - (this.#lagReportedAt.get(id) ?? -Infinity) >= lagCheckMs) {
+      this.#lagReportedAt.set(id, clock.now());
+      this.#task.report(`Waiting for ${id}, which is more than ${maxLagMs / 1_000} s behind`);
+    }
+    if (waitedMs >= lagCheckMs) throw new ReplicaLags(id);
+  }
+
+  /** Prepares the next attempt, or throws. */
+  async #recover(error: unknown): Promise<false> {
+    this.#task.signal.throwIfAborted();
+    if (error instanceof BadSelection) throw error;
+    if (error instanceof ReplicaLags) {
+      const late = this.#options.clock.now() - this.#progressAt >= lagMs;
+      if (late) this.#skip(error.id, `it did not catch up within ${lagMs / 60_000} minutes`);
+      return false;
+    }
+    this.#task.report(`Interrupted: ${messageOf(error)}`);
+    if (++this.#failures >= failuresMax) {
+      if (this.#table === null) throw error;
+      const differences = this.#replicaIds.map((
+        replica,
+      ) => ({ replica, kind: "unreadable" } as const));
+      const first = this.#cursorOf(this.#table) === null;
+      await this.#add(this.#table, { first, key: [], rows: 0, differences, cursor: null });
+    }
+    await this.#pause();
+    return false;
+  }
+
+  #skip(id: string, skipped: string | null): void {
+    const { report } = this.#checkpoint;
+    const members = report.members.map((one) => one.id === id ? { ...one, skipped } : one);
+    this.#checkpoint = { ...this.#checkpoint, report: { ...report, members } };
+    this.#task.report(`Skipping ${id}: ${skipped}`);
+  }
+
+  async #pause(): Promise<void> {
+    await waitUnless(this.#task.signal, this.#options.clock, retryMs);
+    this.#task.signal.throwIfAborted();
+  }
+
+  async #save(): Promise<void> {
+    this.#savedAt = this.#options.clock.now();
+    const report = { ...this.#checkpoint.report, savedAt: this.#options.date() };
+    await this.#task.remember({ step: "compare", memo: { ...this.#checkpoint, report } as Json });
+  }
+
+  async #end(finished: boolean): Promise<VerifySummary> {
+    const { cluster, date } = this.#options;
+    const job = { node: cluster.local, job: this.#task.number, endedAt: date(), finished };
+    const summary = summarize(this.#checkpoint.report, job);
+    await this.#record(summary, finished);
+    return summary;
+  }
+
+  /** Tells the members their verdicts. One that differs is suspect without waiting for the end. */
+  async #record(summary: VerifySummary | null, finished: boolean): Promise<void> {
+    const { report } = this.#checkpoint;
+    await Promise.all(report.members.map(async (member) => {
+      const { id, serverUuid, suspectSince } = member;
+      const verdict = verdictOf(report, member, finished);
+      if (summary === null && verdict === "unknown") return;
+      const params = { serverUuid, suspectSince, verdict, summary };
+      const call = { method: "verify.record", params, deadlineMs: callMs } as const;
+      const answer = await callAgent(this.#options.cluster, id, call);
+      if (answer.kind === "answered" || verdict === "unknown") return;
+      this.#task.report(`Cannot store the result on ${id}, so verify it again: ${answer.because}`);
+    }));
+  }
+}

@@ -1,0 +1,76 @@
+/** Verification in one agent: its job kind, its schedule and its reports. */
+import * as v from "valibot";
+import { messageOf } from "../../../lib/message_of.ts";
+import { Periodic } from "../../../lib/periodic.ts";
+import { dueRun } from "../../base/config/schedule.ts";
+import { gatherCluster } from "../cluster/gather.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import type { JobKind, Jobs, JobTask } from "../jobs/jobs.ts";
+import type { Log } from "../../base/ports.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import { callMs, VerifyJob, type VerifyOptions } from "./job.ts";
+import { firstCheckpoint } from "./members.ts";
+import { type Checkpoint, checkpointSchema, requestSchema } from "../../base/schemas/verify.ts";
+
+export interface VerifyServiceOptions extends Omit<VerifyOptions, "maxLagMs"> {
+  readonly config: Pick<Config, "verify">;
+  readonly log: Log;
+  readonly jobs: () => Jobs;
+  readonly isPrimary: () => boolean;
+}
+
+const scheduleEveryMs = 5_000;
+
+export class VerifyService {
+  readonly kind: JobKind = { accept: decodeRequest, run: (task) => this.#run(task) };
+  readonly #options: VerifyServiceOptions;
+
+  constructor(options: VerifyServiceOptions) {
+    this.#options = options;
+  }
+
+  methods(): RpcMethods {
+    return serve({ "verify.report": ({ job }) => refusing(() => this.#checkpointOf(job).report) });
+  }
+
+  /** The node that is the primary at the scheduled time starts the job, after any other job. */
+  startSchedule(): Disposable {
+    const { config, clock, date, log, jobs, isPrimary } = this.#options;
+    let handledUntil = date();
+    const run = async () => {
+      const [{ schedule: cron, timeZone }, now] = [config.verify, date()];
+      const due = isPrimary() && dueRun({ cron, timeZone }, handledUntil, now) !== null;
+      const running = due ? jobs().current?.kind : undefined;
+      if (running !== undefined && running !== "verify") return;
+      handledUntil = now;
+      if (due && running === undefined) await jobs().submit("verify", {});
+    };
+    const onError = (error: unknown) =>
+      log.write("warning", `Cannot start the scheduled verification: ${messageOf(error)}`, {});
+    return new Periodic({ clock, run, onError, intervalMs: scheduleEveryMs }).start();
+  }
+
+  async #run(task: JobTask): Promise<string> {
+    const { config, cluster } = this.#options;
+    const request = decodeRequest(task.wish);
+    const continued = task.memo === null ? request.resume : task.number;
+    const checkpoint = continued === null
+      ? firstCheckpoint(await gatherCluster(cluster, callMs), request)
+      : this.#checkpointOf(continued);
+    const maxLagMs = request.maxLagMs ?? config.verify.maxLagMs;
+    return await new VerifyJob({ ...this.#options, maxLagMs }, task, checkpoint).run();
+  }
+
+  #checkpointOf(job: number): Checkpoint {
+    const decoded = v.safeParse(checkpointSchema, this.#options.jobs().checkpoint(job));
+    if (decoded.success) return decoded.output;
+    throw new Error(`Job ${job} has compared nothing: run "xenon cluster verify"`);
+  }
+}
+
+function decodeRequest(request: unknown) {
+  const decoded = v.safeParse(requestSchema, request);
+  if (decoded.success) return decoded.output;
+  throw new RpcError("invalidParams", `Invalid verify request: ${v.summarize(decoded.issues)}`);
+}

@@ -1,0 +1,101 @@
+/**
+ * Whether this server is suspect: it has replicated with a setting that skips changes, a
+ * verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
+ */
+import { messageOf } from "../../../lib/message_of.ts";
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
+import type { Log } from "../../base/ports.ts";
+import { serve } from "../../transport/rpc/serve.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Store } from "../../base/state/store.ts";
+import type { MemberResult, Suspicion } from "../../base/schemas/verify.ts";
+
+export interface SuspicionOptions {
+  readonly store: Store;
+  readonly log: Log;
+  readonly date: () => number;
+  readonly found: (findings: readonly Finding[]) => void;
+}
+
+export class SuspicionTracker {
+  readonly #options: SuspicionOptions;
+  #serverUuid: string | null = null;
+
+  constructor(options: SuspicionOptions) {
+    this.#options = options;
+  }
+
+  /** The record of a replaced server is kept, because a failed rebuild brings that server back. */
+  get current(): Suspicion | null {
+    const { suspicion = null } = this.#options.store.current.memory;
+    return this.#serverUuid === null || this.#serverUuid === suspicion?.serverUuid
+      ? suspicion
+      : null;
+  }
+
+  /** Evaluates one poll. Null means that MySQL did not respond. */
+  observe(facts: ServerFacts | null): void {
+    if (facts !== null) {
+      this.#serverUuid = facts.serverUuid;
+      this.#recordSettings(facts).catch((error) =>
+        this.#options.log.write("error", `Cannot write the state file: ${messageOf(error)}`, {})
+      );
+    }
+    this.#options.found(this.current === null ? [] : [findingOf(this.current)]);
+  }
+
+  methods(): RpcMethods {
+    return serve({ "verify.record": (result) => this.record(result).then(() => ({})) });
+  }
+
+  async record({ serverUuid, suspectSince, verdict, summary }: MemberResult): Promise<void> {
+    const { store, log } = this.#options;
+    if (summary !== null) await store.remember({ verification: summary });
+    if (serverUuid !== (this.#serverUuid ?? serverUuid)) return;
+    const { current } = this;
+    if (verdict === "differs") await this.#change(serverUuid, { differs: true });
+    if (verdict === "verified" && current?.changedAt === suspectSince) {
+      await store.remember({ suspicion: current.skipping ? { ...current, differs: false } : null });
+      if (!current.skipping) log.write("info", "This server is verified and no longer suspect", {});
+    }
+    this.observe(null);
+  }
+
+  /** The server with this UUID has replaced the previous one, and is a copy of a suspect donor. */
+  inherit(serverUuid: string, donor: string): Promise<void> {
+    this.#serverUuid = serverUuid;
+    return this.#change(serverUuid, { donor });
+  }
+
+  async #recordSettings({ serverUuid, replication, skipSettings, filters }: ServerFacts) {
+    const active = replication?.applier === "running"
+      ? [...skipSettings.map(({ name }) => name), ...filters]
+      : [];
+    const known = this.current ?? { settings: [], skipping: false };
+    const settings = [...new Set([...known.settings, ...active])];
+    const skipping = active.length > 0;
+    if (skipping === known.skipping && settings.length === known.settings.length) return;
+    await this.#change(serverUuid, { settings, skipping });
+  }
+
+  #change(serverUuid: string, change: Partial<Suspicion>): Promise<void> {
+    const { store, date } = this.#options;
+    const before = this.current ?? { changedAt: 0, settings: [], skipping: false, differs: false };
+    const changedAt = Math.max(date(), before.changedAt + 1);
+    return store.remember({ suspicion: { ...before, ...change, serverUuid, changedAt } });
+  }
+}
+
+function findingOf({ settings, skipping, differs, donor }: Suspicion): Finding {
+  const cause = differs
+    ? "a verification found differing data"
+    : settings.length === 0 && donor !== undefined
+    ? `it was rebuilt from ${donor}, which was suspect`
+    : `it has replicated with ${settings.join(", ")} and may lack changes`;
+  const fix = differs
+    ? 'see "xenon cluster verify --last", then rebuild it, or repair it and verify again'
+    : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
+  const sentence = `this server is suspect and is promoted last, because ${cause}`;
+  return { name: "data_suspect", sentence, fix, countsAt: Infinity };
+}

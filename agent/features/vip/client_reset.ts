@@ -1,0 +1,152 @@
+/**
+ * Resets the clients of a virtual IP that leaves this host; see `./client_reset_commands.ts`.
+ * Without this they only wait longer, so nothing here may fail or block.
+ */
+import { type ProcessResult, type run, succeeded } from "../../../lib/process.ts";
+import type { VipConfig } from "../../base/config/config_shape.ts";
+import type { Clock, Log } from "../../base/ports.ts";
+import {
+  admitCommand,
+  closingCommand,
+  connectedCommand,
+  hasUnsentData,
+  type Place,
+  type Refusal,
+  refusalMs,
+  refuseCommand,
+  resetCommand,
+} from "./client_reset_commands.ts";
+import type { Command, ListedAddress } from "./vip_commands.ts";
+import { wait } from "../../../lib/clock.ts";
+import { whyFailed } from "./announcer.ts";
+
+export interface ClientResetOptions {
+  readonly vip: VipConfig;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly runCommand: typeof run;
+}
+
+/** nft(8) normally takes a few milliseconds. */
+const commandMs = 500;
+/** An older reject rule is renewed, or it would expire too soon after the address is removed. */
+const freshMs = 1_000;
+/** The poll interval while waiting for connections to close. */
+const connectedEveryMs = 20;
+/** Enough for two TCP retransmissions. */
+const flushMs = 700;
+
+export class ClientReset {
+  readonly #options: ClientResetOptions;
+  #place: Place;
+  /** The reject rule may be active until this time. */
+  #until = -Infinity;
+  #refused: Promise<void> = Promise.resolve();
+  #how: Refusal = "reject";
+  #warned = false;
+  /** True while the last removal of the reject rule has timed out. */
+  #leftOver = false;
+
+  constructor(options: ClientResetOptions) {
+    this.#options = options;
+    this.#place = options.vip;
+  }
+
+  /** Records the interface on which the kernel lists the address. */
+  found({ interface: name, hardware }: ListedAddress): void {
+    const { address } = this.#options.vip;
+    this.#place = { address, interface: name, ...hardware === undefined ? {} : { hardware } };
+  }
+
+  /** The lease was renewed. Repeats a removal of the reject rule that has timed out. */
+  renewed(): void {
+    if (this.#leftOver) void this.#admit();
+  }
+
+  /** Resolves when the reject rule is active or has failed. */
+  refuse(how = this.#how): Promise<void> {
+    const now = this.#options.clock.now();
+    if (how !== this.#how || now + refusalMs - freshMs > this.#until) {
+      this.#how = how;
+      this.#leftOver = false;
+      this.#until = now + refusalMs;
+      this.#refused = this.#refuse();
+    }
+    return this.#refused;
+  }
+
+  /** Waits until the clients have acknowledged all data on the connections that MySQL has closed. */
+  async flush(): Promise<void> {
+    const { clock } = this.#options;
+    const endsAt = clock.now() + flushMs;
+    while (hasUnsentData(await this.#list(closingCommand(this.#place))) && clock.now() < endsAt) {
+      await wait(clock, connectedEveryMs);
+    }
+  }
+
+  /**
+   * Resets existing connections. Must run just before the address is removed, or the resets would
+   * not reach the clients. If the kernel cannot reset connections, waits up to `timeoutMs` for them
+   * to close.
+   */
+  async dismiss(timeoutMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const endsAt = clock.now() + timeoutMs;
+    await this.refuse();
+    if (await this.#listsAny(resetCommand(this.#place))) return;
+    while (clock.now() < endsAt && await this.#listsAny(connectedCommand(this.#place))) {
+      await wait(clock, connectedEveryMs);
+    }
+  }
+
+  /** Removes the reject rule, because the address stays or is about to return. */
+  async admit(): Promise<void> {
+    if (this.#leftOver || this.#options.clock.now() < this.#until) await this.#admit();
+  }
+
+  /**
+   * At startup, removes a reject rule left by the previous process, and warns if nft is missing.
+   */
+  async begin(): Promise<void> {
+    const result = await this.#admit();
+    if (result.ended.how === "notStarted") this.#warnOnce(result);
+  }
+
+  async #listsAny(command: Command): Promise<boolean> {
+    return await this.#list(command) !== "";
+  }
+
+  async #list(command: Command): Promise<string> {
+    const result = await this.#options.runCommand(command, { deadlineMs: commandMs, termMs: 0 });
+    return result.stdoutTail.trim();
+  }
+
+  async #admit(): Promise<ProcessResult> {
+    this.#until = -Infinity;
+    this.#how = "reject";
+    this.#leftOver = false;
+    await this.#refused;
+    const result = await this.#options.runCommand(admitCommand(this.#place), {
+      deadlineMs: commandMs,
+      termMs: 0,
+    });
+    // A rule that was added meanwhile must stay.
+    this.#leftOver = result.ended.how === "timeout" && this.#until === -Infinity;
+    return result;
+  }
+
+  async #refuse(): Promise<void> {
+    const { runCommand } = this.#options;
+    const { command, stdin = "" } = refuseCommand(this.#place, this.#how);
+    const result = await runCommand(command, { stdin, deadlineMs: commandMs, termMs: 0 });
+    if (!succeeded(result)) this.#warnOnce(result);
+  }
+
+  #warnOnce(result: ProcessResult): void {
+    if (this.#warned) return;
+    this.#warned = true;
+    const message = "Clients that connect while the virtual IP moves will wait a second longer: " +
+      whyFailed(result);
+    this.#options.log.write("warning", message, {});
+  }
+}

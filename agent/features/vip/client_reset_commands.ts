@@ -1,0 +1,102 @@
+/**
+ * Commands that reject clients of a virtual IP that has just left this host. Dropped packets would
+ * cost a second or more, because TCP retransmits only then, and a client waiting for the server's
+ * greeting would wait forever. Rejected clients can retry at once until the address is on its new
+ * host.
+ *
+ * Uses nft(8) from nftables, which is optional, and ss(8) from iproute2. The reject rule expires in
+ * the kernel.
+ */
+import type { VipConfig } from "../../base/config/config_shape.ts";
+import type { Command, Instruction } from "./vip_commands.ts";
+
+/** Longer than an election plus the time for neighbors to learn the new location. */
+export const refusalMs = 5_000;
+
+/** After connection tracking, so that a local firewall recognizes the reset as a reply. */
+const hookPriority = -150;
+
+/** The address and its interface, as the kernel lists them. */
+export interface Place extends Pick<VipConfig, "address" | "interface"> {
+  /** The interface's MAC address, if it has one and it is known. */
+  readonly hardware?: string;
+}
+
+/**
+ * "hold" drops the first packet of a new connection. The client's kernel repeats it after a second,
+ * and then reaches the new primary without the application seeing an error.
+ */
+export type Refusal = "reject" | "hold";
+
+/**
+ * Rejects new connections, and all TCP packets once the address is removed. Forwarded traffic is
+ * not affected: container traffic arrives on other interfaces, and bridged guests have other MAC
+ * addresses.
+ */
+export function refuseCommand(
+  { address, interface: name, hardware }: Place,
+  how: Refusal = "reject",
+): Instruction {
+  const [type, family] = address.includes(":") ? ["ipv6_addr", "ip6"] : ["ipv4_addr", "ip"];
+  // A label such as eth0:1 is not part of the packet's interface name.
+  const device = `iifname "${name.replace(/:.*$/, "")}"`;
+  const here = hardware === undefined ? device : `${device} ether daddr ${hardware}`;
+  const ours = `${here} ${family} daddr @gone`;
+  const refuse = "reject with tcp reset";
+  const table = tableOf(address);
+  const stdin = `table ${table}
+delete table ${table}
+table ${table} {
+  set gone { type ${type}; flags timeout; elements = { ${address} timeout ${refusalMs / 1000}s }; }
+  chain refuse {
+    type filter hook prerouting priority ${hookPriority}; policy accept;
+    ${ours} tcp flags & (fin | syn | rst | ack) == syn ${how === "hold" ? "drop" : refuse}
+    ${ours} fib daddr type != local meta l4proto tcp ${refuse}
+  }
+}
+`;
+  return { command: ["nft", "-f", "-"], stdin };
+}
+
+/**
+ * Resets and lists the existing connections; clients of a frozen server would otherwise keep
+ * waiting. A kernel without CONFIG_INET_DIAG_DESTROY silently resets none.
+ */
+export function resetCommand(place: Place): Command {
+  return socketsCommand(place, ["--kill"]);
+}
+
+/** Lists the established connections. */
+export function connectedCommand(place: Place): Command {
+  return socketsCommand(place, ["state", "established"]);
+}
+
+/** Lists the connections that a client may still consider open. */
+export function unclosedCommand(place: Place): Command {
+  return socketsCommand(place, ["state", "established", "state", "fin-wait-1"]);
+}
+
+/** Lists the connections that this host has closed, and whose client has not acknowledged that. */
+export function closingCommand(place: Place): Command {
+  return socketsCommand(place, ["state", "fin-wait-1", "state", "closing"]);
+}
+
+/** Reads the output of `closingCommand`: state, Recv-Q, Send-Q. The FIN counts as one byte. */
+export function hasUnsentData(listing: string): boolean {
+  return listing.split("\n").some((line) => Number(line.trim().split(/\s+/)[2]) > 1);
+}
+
+function socketsCommand({ address }: Place, args: Command): Command {
+  const source = address.includes(":") ? `[${address}]` : address;
+  return ["ss", "--no-header", "--numeric", "--tcp", ...args, "src", source];
+}
+
+/** Removes the reject rule. Fails if there is none. */
+export function admitCommand({ address }: Place): Command {
+  return ["nft", "delete", "table", ...tableOf(address).split(" ")];
+}
+
+/** One table per address, because a host may serve several clusters. */
+function tableOf(address: string): string {
+  return `inet xenon_moved_${address.replaceAll(":", "_")}`;
+}

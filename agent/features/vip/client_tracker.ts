@@ -1,0 +1,150 @@
+/**
+ * Makes clients notice that the virtual IP has moved, when its former holder could not reset them.
+ *
+ * The holder shares its list of connections with the other members, and the next holder tickles
+ * them (see `./tickle.ts`). A host that has lost the address tickles its own connections too,
+ * because the shared list lacks the newest ones. An outdated list does no harm.
+ */
+import { wait } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { type run, succeeded } from "../../../lib/process.ts";
+import type { VipConfig } from "../../base/config/config_shape.ts";
+import type { Clock, Log } from "../../base/ports.ts";
+import { unclosedCommand } from "./client_reset_commands.ts";
+import { type ClientConnection, connectionsMax, parseConnections } from "./connections.ts";
+import { sendTickles } from "./tickle.ts";
+
+export interface ClientTrackerOptions {
+  readonly vip: VipConfig;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly runCommand: typeof run;
+  readonly holds: () => boolean;
+  /** Sends the list to the other members in the background. */
+  readonly share: (connections: ClientConnection[]) => void;
+  /** Replaced in tests. */
+  readonly tickle?: typeof sendTickles;
+}
+
+/** Linux answers at most one tickle per connection in 500 ms. */
+const intervalMs = 550;
+/** Clients must receive the announcement first, or they would answer to the former holder. */
+const firstRoundMs = 100;
+/** An unchanged list is sent again after this time, for agents that have restarted. */
+const reshareMs = 2_000;
+/** How long tickles are repeated once the address has a holder, and while none is known. */
+const withHolderMs = 5_000;
+const withoutHolderMs = 300_000;
+/** A batch fits into a socket's send buffer, and is too short to delay a heartbeat. */
+const batchSize = 100;
+const listMs = 1_000;
+
+export class ClientTracker implements Disposable {
+  readonly #options: ClientTrackerOptions;
+  #tracking = false;
+  #disposed = false;
+  /** The latest list from another holder. */
+  #received: readonly ClientConnection[] = [];
+  #shared = { text: "", at: -Infinity };
+  /** The connections to tickle until `#pendingUntil`. */
+  readonly #pending = new Map<string, ClientConnection>();
+  #pendingUntil = -Infinity;
+  #cancelRound = () => {};
+  #warned = false;
+
+  constructor(options: ClientTrackerOptions) {
+    this.#options = options;
+  }
+
+  /** Starts listing this host's connections, because it has the address or expects it back. */
+  start(): void {
+    this.#tracking = true;
+    this.#schedule(firstRoundMs);
+  }
+
+  /** Stops listing. Pending tickles continue. */
+  stop(): void {
+    this.#tracking = false;
+  }
+
+  receive(connections: readonly ClientConnection[]): void {
+    this.#received = connections;
+    this.#holderKnown();
+  }
+
+  /** Starts tickling the connections that remain on this host. Returns whether there are any. */
+  async tickleRemaining(): Promise<boolean> {
+    const connections = await this.#list() ?? [];
+    this.#addPending(connections);
+    this.#schedule(firstRoundMs);
+    return connections.length > 0;
+  }
+
+  [Symbol.dispose](): void {
+    this.#disposed = true;
+    this.#cancelRound();
+  }
+
+  #schedule(afterMs: number): void {
+    this.#cancelRound();
+    if (this.#disposed || (!this.#tracking && this.#pending.size === 0)) return;
+    this.#cancelRound = this.#options.clock.after(afterMs, () => void this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const { holds } = this.#options;
+    if (holds()) {
+      this.#addPending(this.#received);
+      this.#received = [];
+      this.#holderKnown();
+    }
+    await this.#ticklePending();
+    const connections = this.#tracking ? await this.#list() : null;
+    if (connections !== null && this.#tracking) {
+      if (holds()) this.#share(connections);
+      else this.#addPending(connections);
+    }
+    this.#schedule(intervalMs);
+  }
+
+  #share(connections: ClientConnection[]): void {
+    const [text, at] = [connections.join(), this.#options.clock.now()];
+    if (text === this.#shared.text && at - this.#shared.at < reshareMs) return;
+    this.#shared = { text, at };
+    this.#options.share(connections);
+  }
+
+  #addPending(connections: readonly ClientConnection[]): void {
+    if (connections.length === 0) return;
+    if (this.#pending.size > connectionsMax) this.#pending.clear();
+    for (const connection of connections) this.#pending.set(connection.join(), connection);
+    this.#pendingUntil = this.#options.clock.now() + withoutHolderMs;
+  }
+
+  #holderKnown(): void {
+    this.#pendingUntil = Math.min(this.#pendingUntil, this.#options.clock.now() + withHolderMs);
+  }
+
+  async #ticklePending(): Promise<void> {
+    const { vip, clock, log, tickle = sendTickles } = this.#options;
+    if (clock.now() >= this.#pendingUntil) this.#pending.clear();
+    const unsent = [...this.#pending.values()];
+    try {
+      while (unsent.length > 0 && !this.#disposed) {
+        tickle(vip.address, unsent.splice(0, batchSize));
+        await wait(clock, 0);
+      }
+    } catch (error) {
+      const message = `Clients of a former primary may wait for their timeout: ${messageOf(error)}`;
+      if (!this.#warned) log.write("warning", message, {});
+      this.#warned = true;
+    }
+  }
+
+  /** Null if ss(8) fails. */
+  async #list(): Promise<ClientConnection[] | null> {
+    const { vip, runCommand } = this.#options;
+    const result = await runCommand(unclosedCommand(vip), { deadlineMs: listMs, termMs: 0 });
+    return succeeded(result) ? parseConnections(result.stdoutTail) : null;
+  }
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { VipTestHost } from "../../../tests/fakes/vip_host.ts";
+import { type ClientConnection, parseConnections } from "./connections.ts";
+
+/** The fake kernel's only connection. */
+const connection: ClientConnection = ["192.0.2.77", 50_000, 3306];
+
+async function ticklesWithin(host: VipTestHost, ms: number): Promise<ClientConnection[]> {
+  host.tickled.length = 0;
+  await host.lead(ms);
+  return host.tickled;
+}
+
+Deno.test("the holder shares its connections when they change, and tickles none", async () => {
+  const host = new VipTestHost();
+  await host.taken();
+  await host.lead(1_000);
+  host.kernel.connectedUntil = Infinity;
+  await host.lead(1_500);
+  assert.deepEqual(host.shared, [[], [connection]]);
+  await host.lead(1_500);
+  assert.equal(host.shared.length, 3, "an unchanged list is repeated");
+  assert.deepEqual(host.tickled, []);
+});
+
+Deno.test("a new holder tickles its predecessor's connections for a few seconds", async () => {
+  const host = new VipTestHost();
+  host.address.tracker.receive([connection]);
+  assert.deepEqual(await ticklesWithin(host, 60_000), []);
+  await host.taken();
+  assert.deepEqual(await ticklesWithin(host, 1_000), [connection, connection]);
+  await host.lead(5_000);
+  assert.deepEqual(await ticklesWithin(host, 5_000), []);
+});
+
+Deno.test("after its address has expired, a deposed leader tickles until it knows a holder", async () => {
+  const host = new VipTestHost();
+  await host.taken();
+  host.kernel.connectedUntil = Infinity;
+  host.clock.freeze(5_000);
+  await host.address.drop();
+  assert.equal(host.kernel.count("--kill"), 1);
+  await host.lead(60_000);
+  host.address.tracker.receive([]);
+  assert.deepEqual(await ticklesWithin(host, 1_100), [connection, connection]);
+  await host.lead(5_000);
+  assert.equal(host.clock.waiting, 0);
+});
+
+Deno.test("an agent that starts as a follower tickles the clients of its previous process", async () => {
+  const host = new VipTestHost();
+  host.kernel.connectedUntil = Infinity;
+  await host.address.removeAtBoot();
+  assert.deepEqual(await ticklesWithin(host, 500), [connection]);
+  await host.address[Symbol.asyncDispose]();
+  assert.equal(host.clock.waiting, 0);
+});
+
+Deno.test("IPv4, IPv4-mapped and IPv6 connections are parsed", () => {
+  const listing = `ESTAB 0 0 192.0.2.9:3306 192.0.2.1:1
+FIN-WAIT-1 0 1 [::ffff:192.0.2.9]:33060 [::ffff:192.0.2.2]:2
+ESTAB 0 0 [fd00::9]:3306 [fd00::3]:3
+ESTAB 0 0 192.0.2.9:3306 192.0.2.9:4
+`;
+  assert.deepEqual(parseConnections(listing), [
+    ["192.0.2.1", 1, 3306],
+    ["192.0.2.2", 2, 33_060],
+    ["fd00::3", 3, 3306],
+  ]);
+});

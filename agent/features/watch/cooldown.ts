@@ -1,0 +1,48 @@
+/**
+ * Prevents flapping. The load or shared storage that made one primary too slow affects the next one
+ * too, and each failover leaves a colder cache. After the second such failover, the timeout for a
+ * slow server is therefore raised for a while. A dead, stopped or partitioned primary is still
+ * replaced at once. Pure.
+ */
+import { formatDuration } from "../../../raft/reason_messages.ts";
+import type { Durable } from "../../../raft/types.ts";
+import type { Part } from "../../base/schemas/history.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { pollTimeoutMsMax } from "./poll_failure.ts";
+
+export type Cooldown = NonNullable<NodeStatus["cooldown"]>;
+
+/**
+ * The cooldown in force, or null. It is derived from the history, so it survives failovers and
+ * agent restarts.
+ */
+export function cooldownOf(
+  parts: readonly Part[],
+  { membership, pause }: Pick<Durable, "membership" | "pause">,
+  { date, forMs }: { readonly date: number; readonly forMs: number },
+): Cooldown | null {
+  // `cluster resume` is a pause that ends at once, and acknowledges all earlier failovers.
+  const seenAt = pause?.until ?? -Infinity;
+  const [last, before] = parts
+    .filter((part) => part.cluster === membership?.cluster && wasTooSlow(part))
+    .map(({ at }) => Date.parse(at))
+    .filter((at) => at > seenAt && at <= date + aheadMsMax)
+    .sort((left, right) => right - left);
+  if (last === undefined || before === undefined || last - before >= forMs) return null;
+  const leftMs = last + forMs - date;
+  if (leftMs <= 0) return null;
+  const sentence = `cooldown for another ${formatDuration(leftMs)} after two failovers ` +
+    `caused by a slow MySQL: the primary may be unresponsive for ${
+      formatDuration(pollTimeoutMsMax)
+    } ` +
+    '("xenon cluster resume" ends the cooldown)';
+  const until = new Date(last + forMs).toISOString();
+  return { leftMs, until, patienceMs: pollTimeoutMsMax, sentence };
+}
+
+/** The times come from other hosts. A clock further ahead than this would prolong the cooldown. */
+const aheadMsMax = 60_000;
+
+function wasTooSlow(part: Part): boolean {
+  return part.kind === "lost" && part.reasons[0]?.slow === true;
+}

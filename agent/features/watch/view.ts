@@ -1,0 +1,237 @@
+/** Reduces a poll of the server to the `ServerView` that the Raft core needs. Pure. */
+import { isLaterLog } from "../../../mysql/binary_log/name.ts";
+import { applierHasFailed, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
+import { count, type GtidSet } from "../../../mysql/gtid.ts";
+import { relayLogFile, relayLogLost } from "../../../mysql/binary_log/relay_log.ts";
+import type { Setting } from "../../../mysql/sql/sysvars.ts";
+import { whyIneligible } from "../../../mysql/eligibility.ts";
+import type { Reason } from "../../../raft/reason.ts";
+import { reasonMessage } from "../../../raft/reason_messages.ts";
+import {
+  type Incarnation,
+  LOG_END_MS,
+  type Position,
+  type RelayLog,
+  type ServerView,
+} from "../../../raft/types.ts";
+import type { ServerIdentity } from "../../base/ports.ts";
+import { gtidPositions, position } from "../../base/schemas/positions.ts";
+import type { Unhealthy } from "./poll_failure.ts";
+
+/** The Raft core's identifier for a mysqld process. */
+export function incarnationOf(identity: ServerIdentity | null): Incarnation | null {
+  if (identity === null) return null;
+  return { boot: identity.bootId, process: `${identity.pid}/${identity.startTime}` };
+}
+
+/** What the agent knows in addition to the poll. */
+export interface ViewContext {
+  readonly incarnation: Incarnation | null;
+  /** GTIDs that originated here while this server was not the primary. */
+  readonly errant: string;
+  readonly inStep: boolean;
+  /** The receiver is running, but its source is unreachable. */
+  readonly sourceLost: boolean;
+  /** Commits have been waiting for acknowledgements without any progress. */
+  readonly blocked: boolean;
+  /** When the poll began. */
+  readonly at: number;
+  /** The agent's own reason why the node is ineligible, or null. */
+  readonly unfit: Reason | null;
+  /** The previous view. */
+  readonly before: Pick<ServerView, "applying">;
+}
+
+/** The view of a server that responded. */
+export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
+  const { replication } = facts;
+  const reasons = whyIneligible(facts, "stand");
+  const left = unapplied(facts);
+  return {
+    health: context.blocked ? "blocked" : "alive",
+    incarnation: context.incarnation,
+    held: heldOf(facts, context.errant),
+    errant: context.errant !== "",
+    origin: facts.serverUuid,
+    purged: position(facts.purged),
+    open: !facts.superReadOnly,
+    writable: acceptsWrites(facts),
+    unfit: reasons.length === 0
+      ? context.unfit
+      : [...reasons, ...(context.unfit === null ? [] : [reasonMessage(context.unfit)])].join("; "),
+    receivingFrom: replication?.receiver === "running" && !context.sourceLost
+      ? `${replication.sourceHost}:${replication.sourcePort}`
+      : null,
+    logEnd: facts.binlogEnd === null ? null : `${facts.binlogEnd.file}:${facts.binlogEnd.position}`,
+    logEndAt: context.at,
+    inStep: context.inStep,
+    unapplied: Number(count(left)),
+    applying: applyingNow(left, context),
+    trouble: null,
+    received: position(facts.received),
+    relayLog: relayLogOf(facts),
+    relayLogLost: relayLogLost(facts),
+    startForgot: facts.durability.relayLogRecovery
+      ? "relay_log_recovery=ON discards received transactions"
+      : null,
+    processRestartForgets: processForgets(facts),
+    hostRestartForgets: processForgets(facts) ?? hostForgets(facts),
+  };
+}
+
+function relayLogOf(facts: ServerFacts): RelayLog | null {
+  const file = relayLogFile(facts);
+  return file === null ? null : { name: facts.relayLogBase, file };
+}
+
+/**
+ * Tracks the first unapplied transaction, because a parallel applier can finish later ones while it
+ * is stuck.
+ */
+function applyingNow(left: GtidSet, { before, at }: ViewContext): ServerView["applying"] {
+  const [first] = left.sources;
+  if (first === undefined) return null;
+  const transaction = `${first[0]}:${first[1][0]?.first}`;
+  return before.applying?.transaction === transaction
+    ? before.applying
+    : { transaction, since: at };
+}
+
+/** Whether clients can log in and write. */
+export function acceptsWrites(
+  { superReadOnly, readOnly, offlineMode }: Pick<
+    ServerFacts,
+    "superReadOnly" | "readOnly" | "offlineMode"
+  >,
+): boolean {
+  return !superReadOnly && !readOnly && !offlineMode;
+}
+
+/** Executed and received transactions, without known errant ones. */
+export function heldOf(facts: ServerFacts, errant: string): Position {
+  const all = gtidPositions.union(position(facts.executed), position(facts.received));
+  return errant === "" ? all : gtidPositions.subtract(all, position(errant));
+}
+
+/** The view of a server that did not respond or is not running. */
+export function unreachableView(
+  before: ServerView,
+  health: Unhealthy,
+  because: string,
+): ServerView {
+  return {
+    ...before,
+    health: health === "slow" ? "hung" : health,
+    slow: health === "slow",
+    open: false,
+    writable: false,
+    unfit: because,
+    receivingFrom: null,
+    logEnd: null,
+    inStep: false,
+    unapplied: 0,
+    applying: null,
+    trouble: null,
+  };
+}
+
+function processForgets(facts: ServerFacts): string | null {
+  if (facts.durability.flushLogAtTrxCommit !== 0) return null;
+  return "innodb_flush_log_at_trx_commit=0 loses applied transactions";
+}
+
+function hostForgets(facts: ServerFacts): string | null {
+  const { syncRelayLog, syncBinlog, flushLogAtTrxCommit } = facts.durability;
+  if (syncRelayLog !== 1) return `sync_relay_log=${syncRelayLog} loses received transactions`;
+  // Applied transactions are purged from the relay log, so they may then be in no file.
+  if (syncBinlog !== 1) return `sync_binlog=${syncBinlog} loses applied transactions`;
+  if (flushLogAtTrxCommit !== 1) {
+    return `innodb_flush_log_at_trx_commit=${flushLogAtTrxCommit} loses applied transactions`;
+  }
+  return null;
+}
+
+/** Why a host crash would lose transactions on a replica with these settings, or null. */
+export function settingsForget(settings: readonly Setting[]): string | null {
+  const loose = settings.find(({ name, value }) =>
+    name === "sync_relay_log" && value !== "1" ||
+    name === "sync_binlog" && value !== "1" && value !== "DEFAULT"
+  );
+  return loose === undefined ? null : `slave-sysvars has ${loose.name}=${loose.value}`;
+}
+
+/** The replica settings take effect when replication starts, before a poll can show them. */
+export function withSettings(view: ServerView, host: string | null): ServerView {
+  return { ...view, hostRestartForgets: view.hostRestartForgets ?? host };
+}
+
+/** State kept between polls to detect blocked commits. */
+export interface WaitMemory {
+  readonly since: number | null;
+  readonly executed: string;
+}
+
+/** Every commit waits briefly. Commits count as blocked only if none completes for this long. */
+export const blockedMs = 1_000;
+
+/** Whether semi-sync has blocked all commits for a second. */
+export function watchWaiting(
+  memory: WaitMemory,
+  facts: ServerFacts,
+  at: number,
+): { readonly memory: WaitMemory; readonly blocked: boolean } {
+  const { executed, semiSyncSource } = facts;
+  if (semiSyncSource.waitSessions === 0) {
+    return { memory: { since: null, executed }, blocked: false };
+  }
+  const since = memory.since === null || memory.executed !== executed ? at : memory.since;
+  return { memory: { since, executed }, blocked: at - since >= blockedMs };
+}
+
+/** State kept between polls to decide whether the replica has caught up. */
+export interface StepMemory {
+  /** Since when the receiver has been running continuously against one source. */
+  readonly runningSince: number | null;
+  readonly source: string;
+}
+
+/** The end of the primary's binary log, and when this node heard of it. */
+export interface LeaderEnd {
+  readonly logEnd: string | null;
+  readonly heardAt: number;
+}
+
+/**
+ * A replica has caught up if its applier works and its receiver has reached an end of the primary's
+ * binary log that was read after the receiver connected. The primary's executed GTID set cannot be
+ * used, because it omits waiting commits.
+ */
+export function watchStep(
+  memory: StepMemory,
+  facts: ServerFacts,
+  seen: { readonly at: number; readonly end: LeaderEnd | null },
+): { readonly memory: StepMemory; readonly inStep: boolean } {
+  const { replication } = facts;
+  if (
+    replication === null || replication.receiver !== "running" || applierHasFailed(replication)
+  ) {
+    return { memory: { runningSince: null, source: "" }, inStep: false };
+  }
+  const source = `${replication.sourceHost}:${replication.sourcePort}`;
+  const since = memory.source === source ? memory.runningSince ?? seen.at : seen.at;
+  const next: StepMemory = { runningSince: since, source };
+  const { end } = seen;
+  if (end === null || end.logEnd === null || end.heardAt < since + LOG_END_MS) {
+    return { memory: next, inStep: false };
+  }
+  const read = [replication.sourceLogFile, replication.readSourceLogPosition] as const;
+  return { memory: next, inStep: reaches(read, end.logEnd) };
+}
+
+/** Whether a binary log position is at or after `end`. */
+export function reaches(read: readonly [string, number], end: string): boolean {
+  const colon = end.lastIndexOf(":");
+  const [file, offset] = [end.slice(0, colon), Number(end.slice(colon + 1))];
+  if (read[0] === file) return read[1] >= offset;
+  return isLaterLog(read[0], file);
+}

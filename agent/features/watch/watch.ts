@@ -1,0 +1,420 @@
+/**
+ * Monitors the local MySQL: checks its process, polls it several times a second, and restarts it
+ * after a crash. It reports views to the Raft core and makes no failover decisions.
+ */
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import {
+  noRestarts,
+  noteAnswer,
+  noteStart,
+  type RestartHistory,
+  restartWaitMs,
+  usualStartMsMax,
+} from "../../../mysql/server/restart.ts";
+import type { Reason } from "../../../raft/reason.ts";
+import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { type ServerView, UNSEEN_SERVER } from "../../../raft/types.ts";
+import { BinlogProgress } from "./binlog_progress.ts";
+import {
+  classifyPollFailure,
+  type FailedPoll,
+  loginDeadlock,
+  pollTimeoutMsMax,
+  type SuccessfulPoll,
+  type Unhealthy,
+} from "./poll_failure.ts";
+import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
+import type { ServerIdentity } from "../../base/ports.ts";
+import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
+import { ServerRun } from "./server_run.ts";
+import { SourceReach } from "./source_reach.ts";
+import {
+  incarnationOf,
+  type StepMemory,
+  unreachableView,
+  viewOf,
+  type WaitMemory,
+  watchStep,
+  watchWaiting,
+} from "./view.ts";
+import type { WatchOptions } from "./watch_options.ts";
+
+/** A longer interval between two process checks means that the agent itself did not run. */
+const suspendedMs = 500;
+/**
+ * Delays the restart of a crashed server, so that it does not compete with the failover for CPU.
+ */
+const restartAfterMs = 500;
+/** How long replicas may take to log in before waiting commits count as blocked. */
+const enteringMsMax = 60_000;
+/** How often to check that a running server's data files still exist. */
+const dataEveryMs = 1_000;
+/** A killed server's sockets can stay open for over 100 ms, but /proc shows its death at once. */
+const processCheckEveryMs = 20;
+/** No failover waits for the death of a replica. */
+const replicaCheckEveryMs = 200;
+/** How often to search for mysqld while it is not running. */
+const searchEveryMs = 100;
+
+/** `stop` ends all of its tasks. */
+export class Watch {
+  readonly run = new ServerRun();
+  readonly #options: WatchOptions;
+  #identity: ServerIdentity | null = null;
+  /** Describes a foreign server found in place of this one. It is not polled. */
+  #foreignServer: string | null = null;
+  #view: ServerView = UNSEEN_SERVER;
+  #facts: ServerFacts | null = null;
+  #factsAt = -Infinity;
+  readonly #reach: SourceReach;
+  #step: StepMemory = { runningSince: null, source: "" };
+  #log = new BinlogProgress();
+  #waiting: WaitMemory = { since: null, executed: "" };
+  /** Incremented when the server is changed, so that earlier polls are discarded. */
+  #generation = 0;
+  #stoppedSince: number | null = null;
+  #slowestPollMs = 0;
+  /** When the agent was last known to run, and when it last continued after a suspension. */
+  #runningAt = Infinity;
+  #continuedAt = -Infinity;
+  #restarts: RestartHistory = noRestarts;
+  #restartAt = -Infinity;
+  #stopped = false;
+  #unfit = { because: null as Reason | null, until: -Infinity };
+  /** The agent has started the server, which has not responded yet. */
+  #starting = false;
+  /** Who started the server; null until it is found or started. */
+  #startedBy: "agent" | "other" | null = null;
+  /** A pending operator request to start the server, even if monitoring is off. */
+  #startRequest: PromiseWithResolvers<void> | null = null;
+  #searchedAt = -Infinity;
+  readonly #tasks: Readonly<Record<"find" | "poll" | "data" | "process", Periodic>>;
+
+  constructor(options: WatchOptions) {
+    this.#options = options;
+    this.#reach = new SourceReach(options);
+    const onError = (error: unknown) =>
+      options.log.write("error", `Cannot monitor the server: ${messageOf(error)}`, {});
+    const task = (run: PeriodicOptions["run"], intervalMs: PeriodicOptions["intervalMs"]) =>
+      new Periodic({ clock: options.clock, run, intervalMs, onError });
+    this.#tasks = {
+      find: task(() => this.#findProcess(), null),
+      poll: task(() => this.#poll(), options.pollEveryMs),
+      data: task(() => this.#checkData(), dataEveryMs),
+      process: task(
+        () => this.#checkProcess(),
+        () => options.following() ? replicaCheckEveryMs : processCheckEveryMs,
+      ),
+    };
+  }
+
+  get facts(): ServerFacts | null {
+    return this.#facts;
+  }
+
+  get identity(): ServerIdentity | null {
+    return this.#identity;
+  }
+
+  /** Whether the agent is starting the server and expects it to be up soon. */
+  get starting(): boolean {
+    const tookMs = this.#options.clock.now() - (this.#restarts.startedAt ?? -Infinity);
+    return this.#starting && this.#view.health === "dead" && tookMs < usualStartMsMax;
+  }
+
+  /** Whether the server is left to the process that started it, even after a crash. */
+  get observesOnly(): boolean {
+    return this.#startedBy === "other" && !this.#options.managed();
+  }
+
+  /** Monotonic time of the last successful poll. */
+  get factsAt(): number {
+    return this.#factsAt;
+  }
+
+  /** Like `factsAt`, but -Infinity while the server is not responding. */
+  get answeredAt(): number {
+    return this.#facts === null ? -Infinity : this.#factsAt;
+  }
+
+  /** A short description of the server's health. */
+  get condition(): string {
+    const { health, unfit } = this.#view;
+    return unfit === null ? health : `${health}: ${reasonMessage(unfit)}`;
+  }
+
+  start(): void {
+    this.#factsAt = this.#options.clock.now();
+    for (const task of Object.values(this.#tasks)) task.start();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#startRequest?.reject(new Error("Cannot start the server: the agent is stopping"));
+    for (const task of Object.values(this.#tasks)) task.stop();
+  }
+
+  /**
+   * Starts the server now unless it is running. Rejects with the reason if it cannot be started.
+   */
+  startNow(): Promise<void> {
+    if (this.#identity !== null) return Promise.resolve();
+    this.#startRequest ??= Promise.withResolvers<void>();
+    this.#tasks.find.runNow();
+    return this.#startRequest.promise;
+  }
+
+  /** Makes the node ineligible for a while, for example after a failed promotion. */
+  unfitFor(ms: number, because: Reason): void {
+    this.#unfit = { because, until: this.#options.clock.now() + ms };
+  }
+
+  /** The agent has changed the server, so polls in progress are discarded. */
+  changed(): void {
+    this.#generation++;
+  }
+
+  /** Polls now. */
+  hurry(): void {
+    this.#tasks.poll.runNow();
+  }
+
+  #checkProcess(): void {
+    if (this.#stopped) return;
+    const identity = this.#identity;
+    const { clock, server, stoppedMs } = this.#options;
+    this.#noticeSuspension();
+    if (identity === null) {
+      if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
+      return;
+    }
+    const life = server.checkProcess(identity);
+    if (life === "dead") return this.#died();
+    if (life !== "stopped") {
+      this.#stoppedSince = null;
+      return;
+    }
+    this.#stoppedSince ??= clock.now();
+    if (clock.now() - this.#stoppedSince >= stoppedMs() && this.#view.health !== "hung") {
+      this.#reportUnavailable("hung", "the server process is stopped (SIGSTOP)");
+    }
+  }
+
+  /**
+   * Time in which the agent was suspended says nothing about the server, so its timeouts start again.
+   * This happens once between two responses, so that a hung server on an overloaded host is detected.
+   */
+  #noticeSuspension(): void {
+    const now = this.#options.clock.now();
+    const suspended = now - this.#runningAt > suspendedMs;
+    this.#runningAt = now;
+    if (!suspended || this.#continuedAt > this.#factsAt) return;
+    this.#continuedAt = now;
+    this.#stoppedSince = null;
+    this.#log = new BinlogProgress();
+    this.changed();
+  }
+
+  #died(): void {
+    this.#identity = null;
+    this.run.ended();
+    this.#restartAt = this.#options.clock.now() + restartAfterMs;
+    this.#stoppedSince = null;
+    this.changed();
+    this.#reportUnavailable("dead", this.#startFailed() ?? gone);
+  }
+
+  /** Logs a failed start once. Null if no start was in progress. */
+  #startFailed(): string | null {
+    if (!this.#starting) return null;
+    this.#starting = false;
+    const logTail = this.#options.server.whyItDied().replaceAll("\n", " | ");
+    this.#options.log.write("warning", `The server exited during startup; ${logTail}`, {});
+    return "it exited during startup: see its error log";
+  }
+
+  /**
+   * A server whose files were deleted keeps running from memory, and would lose what it
+   * acknowledges.
+   */
+  async #checkData(): Promise<void> {
+    const { server, log, apart, managed } = this.#options;
+    const identity = this.#identity;
+    if (identity === null || !this.run.answered || apart() !== null || !managed()) return;
+    const directory = await server.emptyDataDirectory();
+    if (directory === null || identity !== this.#identity || apart() !== null) return;
+    const why = `its data directory ${JSON.stringify(directory)} has been emptied`;
+    log.write("error", `Killing the server because ${why}: it must not acknowledge anything`, {});
+    server.kill(identity);
+  }
+
+  #reportUnavailable(health: Unhealthy, because: string): void {
+    this.#view = unreachableView(this.#view, health, because);
+    this.#facts = null;
+    this.#log = new BinlogProgress();
+    this.#options.report(this.#view, null);
+  }
+
+  /** Finds the process, or starts it if it should be running. */
+  async #findProcess(): Promise<void> {
+    const request = this.#startRequest;
+    // Prevent another search from being scheduled meanwhile.
+    this.#searchedAt = Infinity;
+    try {
+      await this.#findOrStart(request !== null);
+    } catch (error) {
+      if (request === null) throw error;
+      request.reject(error);
+    } finally {
+      this.#searchedAt = this.#options.clock.now();
+    }
+    if (request === null) return;
+    request.resolve();
+    this.#startRequest = null;
+  }
+
+  async #findOrStart(requested: boolean): Promise<void> {
+    if (this.#identity !== null) return;
+    const { clock, server, log, monitor } = this.#options;
+    this.#identity = await server.identify();
+    this.#foreignServer = this.#identity === null ? server.stranger?.() ?? null : null;
+    if (this.#identity !== null || this.#foreignServer !== null) this.#startedBy ??= "other";
+    const waits = this.#identity === null ? null : await noSpace(server);
+    if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
+    if (this.#identity !== null) return;
+    const directory = await server.emptyDataDirectory();
+    const failed = this.#startFailed();
+    if (failed !== null || this.#view.health !== "dead") {
+      this.#reportUnavailable("dead", failed ?? "the server is not running");
+    }
+    const apart = this.#options.apart();
+    if (apart !== null) {
+      if (requested) throw new Error(`Cannot start the server: ${apart}`);
+      return;
+    }
+    if (this.#foreignServer !== null) return this.#notStarted(this.#foreignServer, requested);
+    if (directory !== null) return this.#notStarted(noData(directory), requested);
+    if (requested) {
+      this.#restarts = noRestarts;
+    } else {
+      if (clock.now() < this.#restartAt || !monitor() || this.observesOnly) return;
+      if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#reportBackoff();
+    }
+    const blocker = await this.#options.startBlocker(requested);
+    if (blocker !== null) return this.#notStarted(blocker, false);
+    const full = await noSpace(server);
+    if (full !== null) return this.#notStarted(full, requested);
+    this.#restarts = noteStart(this.#restarts, clock.now());
+    const why = requested ? "an operator requested it" : "it is not running";
+    log.write("warning", `Starting the server because ${why}`, {});
+    this.#starting = true;
+    this.#startedBy = "agent";
+    try {
+      await server.start();
+      this.#reportUnavailable("dead", "it is starting and does not accept connections yet");
+    } catch (error) {
+      this.#starting = false;
+      this.#reportUnavailable("dead", noProcess(error));
+      throw error;
+    }
+  }
+
+  /** Reports the restart backoff, unless a more specific reason is already shown. */
+  #reportBackoff(): void {
+    if (this.#view.unfit === gone) this.#reportUnavailable("dead", keepsDying);
+  }
+
+  #notStarted(because: string, requested: boolean): void {
+    if (this.#view.unfit !== because) this.#reportUnavailable("dead", because);
+    if (requested) throw new Error(because);
+  }
+
+  async #poll(): Promise<void> {
+    const { clock, database, hungMs, stillMs, apart } = this.#options;
+    if (this.#leftToJob(apart() ?? this.#foreignServer)) return;
+    const generation = this.#generation;
+    const begun = clock.now();
+    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestPollMs));
+    const look = await database.poll(patienceMs);
+    this.#noticeSuspension();
+    if (this.#stopped || generation !== this.#generation || apart() !== null) return;
+    if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
+    if (look.deadlocked) return this.#fail("hung", loginDeadlock);
+    const log = this.#log;
+    const limits = { begun, now: clock.now(), patienceMs, stillMs: stillMs() };
+    const { stuck, news, waitedMs } = log.see(look.facts, limits);
+    if (stuck) this.#fail("slow", "its binary log is stalled: check its disk");
+    if (news !== null) this.#options.log.write("warning", news, {});
+    this.#log = log;
+    if (stuck) return;
+    // A slow poll raises the timeout, which then decays gradually.
+    this.#slowestPollMs = Math.max(look.stalled ? 0 : waitedMs, this.#slowestPollMs * 0.98);
+    this.#seen(look, begun);
+  }
+
+  /** While a job controls the server, the Raft core sees it as down. */
+  #leftToJob(apart: string | null): boolean {
+    if (apart === null) return false;
+    if (this.#view.health !== "dead" || this.#view.unfit !== apart) {
+      this.#reportUnavailable("dead", apart);
+    }
+    // Start afresh afterwards, so that a refused connection is not mistaken for a shutdown.
+    this.run.forget();
+    this.#factsAt = this.#options.clock.now();
+    return true;
+  }
+
+  #seen({ facts, replicasEnter = false }: SuccessfulPoll, at: number): void {
+    const { clock, errant, following, leaderEnd, report } = this.#options;
+    this.#factsAt = clock.now();
+    this.#facts = facts;
+    if (this.#identity !== null) this.run.answers();
+    this.#starting = false;
+    this.#restarts = noteAnswer(this.#restarts, this.#factsAt);
+    const seen = { at: this.#factsAt, end: leaderEnd() };
+    const { memory, inStep } = watchStep(this.#step, facts, seen);
+    this.#step = memory;
+    const waiting = watchWaiting(this.#waiting, facts, this.#factsAt);
+    this.#waiting = waiting.memory;
+    const waitedMs = this.#factsAt - (waiting.memory.since ?? this.#factsAt);
+    this.#view = viewOf(facts, {
+      at,
+      incarnation: incarnationOf(this.#identity),
+      errant: errant(facts, following()),
+      inStep,
+      sourceLost: this.#reach.lost(facts, leaderEnd()),
+      // Another primary would wait for the same logins.
+      blocked: waiting.blocked && !(replicasEnter && waitedMs < enteringMsMax),
+      before: this.#view,
+      unfit: this.#options.unwanted() ??
+        (this.#factsAt < this.#unfit.until ? this.#unfit.because : null),
+    });
+    report(this.#view, facts);
+  }
+
+  #pollFailed(look: FailedPoll, patienceMs: number): void {
+    if (this.#identity === null) return;
+    // A killed process may close its sockets before the next process check.
+    if (this.#options.server.checkProcess(this.#identity) === "dead") return this.#died();
+    if (look.reason === "refused") this.run.refuses();
+    const silentMs = this.#options.clock.now() - Math.max(this.#factsAt, this.#continuedAt);
+    const failure = classifyPollFailure(look, {
+      answered: this.run.answered,
+      silentMs,
+      patienceMs,
+    });
+    const { health } = this.#view;
+    if (failure === null || (health === "dead" && look.reason !== "denied")) return;
+    // A hung server sends no greeting either.
+    if (health === "hung" && look.reason === "entering") return;
+    this.#fail(failure.health, failure.because);
+  }
+
+  /** Reports each failure once. */
+  #fail(health: Unhealthy, because: string): void {
+    if (this.#view.health === "hung" && health !== "unknown") return;
+    if (this.#view.health === health && this.#view.unfit === because) return;
+    this.#reportUnavailable(health, because);
+  }
+}

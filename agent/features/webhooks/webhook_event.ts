@@ -1,0 +1,141 @@
+/**
+ * Derives webhook events from the history. Each node reports the elections that it won, and that no
+ * leader succeeded it. Receivers read the keys, so they must not change. Pure.
+ */
+import { type Cause, type Change, changesOf, describeCause, seconds } from "../history/changes.ts";
+import type { Lost, Part, Won } from "../../base/schemas/history.ts";
+
+export interface WebhookEvent {
+  /** The same for every retry. */
+  readonly id: string;
+  readonly type: "leader_changed" | "leader_missing" | "test";
+  /** A one-line summary. */
+  readonly text: string;
+  /** The sending node. */
+  readonly node: string;
+  readonly cluster: string;
+  readonly term: number;
+  /** ISO 8601, by that node's clock. */
+  readonly at: string;
+  /** Null if there is no leader. */
+  readonly leader: string | null;
+  readonly before: string | null;
+  readonly cause: Pick<Cause, "name" | "sentence">;
+  readonly writesAway: Change["writesAway"];
+}
+
+/** An event and when it is due, in Unix milliseconds. */
+export interface Planned {
+  readonly event: WebhookEvent;
+  readonly dueMs: number;
+}
+
+export interface Known {
+  readonly self: string;
+  readonly parts: readonly Part[];
+  /** Since when this node has known no writable primary, or null. */
+  readonly leaderlessSinceMs: number | null;
+}
+
+/** How long to wait for the former leader's measurement of the write downtime. */
+const recordWaitMs = 5_000;
+/** A successful election ends within this time. */
+const missingMs = 30_000;
+
+/** Oldest first. */
+export function plannedEvents(known: Known): readonly Planned[] {
+  const { self, parts } = known;
+  const own = parts.filter(({ node }) => node === self);
+  const events = own.flatMap((part) => {
+    const planned = part.kind === "won" && part.openMs !== null
+      ? changed(known, part, part.openMs)
+      : missing(known, part);
+    return planned === null ? [] : [planned];
+  });
+  return events.sort((left, right) => left.dueMs - right.dueMs);
+}
+
+function changed({ parts }: Known, won: Won, openMs: number): Planned | null {
+  const { cluster, term, at, node: leader } = won;
+  const change = outageOf(parts, won);
+  if (change === undefined) return null;
+  const { before, cause, writesAway } = change;
+  const isComplete = before === null || writesAway?.atMost === false;
+  const downtime = writesAway === null
+    ? ""
+    : `; write downtime: ${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
+  return {
+    dueMs: Date.parse(at) + openMs + (isComplete ? 0 : recordWaitMs),
+    event: {
+      id: `${cluster}-${term}`,
+      type: "leader_changed",
+      text: `${leader} is now the primary: ${cause.sentence}${downtime}`,
+      node: leader,
+      cluster,
+      term,
+      at,
+      leader,
+      before,
+      cause: { name: cause.name, sentence: cause.sentence },
+      writesAway,
+    },
+  };
+}
+
+/** The change that began the outage, skipping interim leaders that were never writable. */
+function outageOf(parts: readonly Part[], won: Won): Change | undefined {
+  const { cluster, node, term, before } = won;
+  const of = (part: Part) =>
+    part.cluster === cluster && part.node === before?.id && part.term === before.term;
+  const former = parts.find((part) => part.kind === "won" && of(part));
+  const opened = parts.some((part) => part.kind === "lost" && part.opened && of(part));
+  if (former?.kind === "won" && former.openMs === null && !opened && former.term < term) {
+    return outageOf(parts, former);
+  }
+  return changesOf(parts, cluster).find((one) => one.term === term && one.leader === node);
+}
+
+/**
+ * The event for a missing primary, sent by the last leader or by an elected node that stays
+ * read-only.
+ */
+function missing({ self, parts, leaderlessSinceMs }: Known, last: Part): Planned | null {
+  const { cluster, term, at } = last;
+  const isOver = parts.some((part) => part.cluster === cluster && part.term > term);
+  const report = last.kind === "lost" ? whyLost(last) : whyReadOnly(parts, last);
+  if (leaderlessSinceMs === null || isOver || report === null) return null;
+  const { what, before, cause: { name, sentence } } = report;
+  return {
+    dueMs: Math.max(leaderlessSinceMs, Date.parse(at)) + missingMs,
+    event: {
+      id: `${cluster}-${term}-missing`,
+      type: "leader_missing",
+      text: `${self} ${what}: ${sentence}`,
+      node: self,
+      cluster,
+      term,
+      at,
+      leader: null,
+      before,
+      cause: { name, sentence },
+      writesAway: null,
+    },
+  };
+}
+
+function whyLost(lost: Lost) {
+  if (lost.awayMs !== null) return null;
+  const what = "is no longer the leader, and no other leader is known";
+  return { what, before: lost.node, cause: describeCause(lost) };
+}
+
+function whyReadOnly(parts: readonly Part[], won: Won) {
+  const { cluster, term } = won;
+  const hasEnded = parts.some((part) =>
+    part.kind === "lost" && part.cluster === cluster && part.term === term
+  );
+  const outage = outageOf(parts, won);
+  if (hasEnded || outage === undefined) return null;
+  const what = "was elected but is read-only, so there is no writable primary";
+  return { what, before: outage.before, cause: outage.cause };
+}

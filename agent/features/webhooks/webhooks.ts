@@ -1,0 +1,233 @@
+/**
+ * Posts events to each configured URL independently. Only deliveries are recorded; pending events
+ * are derived from the history, so none is lost in an agent restart and no queue can grow.
+ */
+import { createHash } from "node:crypto";
+import type { Part } from "../../base/schemas/history.ts";
+import type { Clock, Files, Log } from "../../base/ports.ts";
+import { DeliveredEvents } from "./delivered.ts";
+import { plannedEvents, type WebhookEvent } from "./webhook_event.ts";
+
+/** Returns null on success, otherwise the reason, which contains no secret. */
+export type Post = (
+  url: string,
+  event: WebhookEvent,
+  signal: AbortSignal,
+) => Promise<string | null>;
+
+export interface WebhooksOptions {
+  readonly self: string;
+  readonly urls: () => readonly string[];
+  readonly parts: () => readonly Part[];
+  readonly clock: Clock;
+  /** Unix time in milliseconds. */
+  readonly date: () => number;
+  readonly files: Files;
+  readonly path: string;
+  readonly log: Log;
+  readonly post: Post;
+}
+
+/** Delays posts, because a promotion has more urgent disk and network work. */
+const checkAfterMs = 1_000;
+const firstWaitMs = 1_000;
+const waitMsMax = 300_000;
+/** Older events are dropped; they remain in the history. */
+const ageMsMax = 86_400_000;
+
+/** The URL's origin, for logs and replies. Its path and query may contain a secret. */
+export function shownUrl(url: string): string {
+  return URL.parse(url)?.origin ?? "a URL that cannot be read";
+}
+
+/** Identifies a URL in a file without revealing it. */
+function keyOf(url: string): string {
+  return createHash("sha256").update(url).digest("hex").slice(0, 16);
+}
+
+export class Webhooks {
+  readonly #options: WebhooksOptions;
+  readonly #delivered: DeliveredEvents;
+  readonly #receivers = new Map<string, Receiver>();
+  readonly #stopping = new AbortController();
+  #leaderlessSinceMs: number | null;
+  #soon: (() => void) | null = null;
+
+  private constructor(options: WebhooksOptions, delivered: DeliveredEvents) {
+    this.#options = options;
+    this.#delivered = delivered;
+    this.#leaderlessSinceMs = options.date();
+  }
+
+  /** Never rejects. */
+  static async open(options: WebhooksOptions): Promise<Webhooks> {
+    const webhooks = new Webhooks(options, await DeliveredEvents.open(options));
+    webhooks.look();
+    return webhooks;
+  }
+
+  /**
+   * Reports whether a writable primary is known. Called after every Raft event, so it must be
+   * cheap.
+   */
+  led(known: boolean): void {
+    if (known === (this.#leaderlessSinceMs === null)) return;
+    this.#leaderlessSinceMs = known ? null : this.#options.date();
+    this.look();
+  }
+
+  /** Schedules a check for new events. */
+  look(): void {
+    this.#soon ??= this.#options.clock.after(checkAfterMs, () => {
+      this.#soon = null;
+      const urls = this.#options.urls();
+      void this.#delivered.know(urls.map(keyOf)).then(() => {
+        for (const url of urls) this.#receiver(url).hurry();
+      });
+    });
+  }
+
+  /** Posts a test event to every URL now. */
+  async test(): Promise<readonly { readonly url: string; readonly because: string | null }[]> {
+    const { self, date, post, urls } = this.#options;
+    const now = date();
+    const event: WebhookEvent = {
+      id: `test-${self}-${Math.round(now)}`,
+      type: "test",
+      text: `${self} is testing its webhooks; nothing has happened`,
+      node: self,
+      cluster: "",
+      term: 0,
+      at: new Date(now).toISOString(),
+      leader: null,
+      before: null,
+      cause: { name: "asked", sentence: "an operator requested a test" },
+      writesAway: null,
+    };
+    return await Promise.all(
+      urls().map(async (url) => {
+        return { url: shownUrl(url), because: await post(url, event, this.#stopping.signal) };
+      }),
+    );
+  }
+
+  stop(): void {
+    this.#soon?.();
+    this.#stopping.abort(new Error("the agent is stopping"));
+    for (const receiver of this.#receivers.values()) receiver.stop();
+  }
+
+  #receiver(url: string): Receiver {
+    const known = this.#receivers.get(url);
+    if (known !== undefined) return known;
+    const { date, urls } = this.#options;
+    const key = keyOf(url);
+    const receiver = new Receiver({
+      ...this.#options,
+      signal: this.#stopping.signal,
+      url,
+      planned: () => {
+        if (!urls().includes(url)) return [];
+        const parts = this.#options.parts();
+        const all = plannedEvents({
+          ...this.#options,
+          parts,
+          leaderlessSinceMs: this.#leaderlessSinceMs,
+        });
+        return all.filter(({ event, dueMs }) =>
+          date() - dueMs < ageMsMax && this.#delivered.lacks(key, event)
+        );
+      },
+      took: (event) => this.#delivered.add(key, event),
+    });
+    this.#receivers.set(url, receiver);
+    return receiver;
+  }
+}
+
+interface ReceiverOptions extends Pick<WebhooksOptions, "clock" | "date" | "log" | "post"> {
+  readonly url: string;
+  readonly signal: AbortSignal;
+  /** Its undelivered events, oldest first. */
+  readonly planned: () => ReturnType<typeof plannedEvents>;
+  readonly took: (event: WebhookEvent) => Promise<void>;
+}
+
+/** Delivers events to one URL in sequence, with exponential backoff. */
+class Receiver {
+  readonly #options: ReceiverOptions;
+  /** Attempts per event, so that one that always fails does not block the others. */
+  readonly #tries = new Map<string, number>();
+  #failures = 0;
+  #lastError: string | null = null;
+  #busy = false;
+  /** A new event arrived during an attempt. */
+  #hurried = false;
+  #cancel = () => {};
+
+  constructor(options: ReceiverOptions) {
+    this.#options = options;
+  }
+
+  /** Attempts delivery now. */
+  hurry(): void {
+    this.#hurried = this.#busy;
+    if (this.#busy || this.#options.signal.aborted) return;
+    this.#cancel();
+    this.#busy = true;
+    void this.#work().then((waitMs) => {
+      this.#busy = false;
+      if (waitMs === null || this.#options.signal.aborted) return;
+      this.#cancel = this.#options.clock.after(this.#hurried ? firstWaitMs : waitMs, () => {
+        this.hurry();
+      });
+    });
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  /** Posts the due events. Returns the delay until the next attempt, or null if none is pending. */
+  async #work(): Promise<number | null> {
+    const { planned, date, post, took, url, signal } = this.#options;
+    while (!signal.aborted) {
+      const left = planned();
+      const due = left.filter(({ dueMs }) => dueMs <= date());
+      const [next] = due.toSorted((one, other) => this.#triesOf(one) - this.#triesOf(other));
+      if (next === undefined) return left[0] === undefined ? null : left[0].dueMs - date();
+      const { event } = next;
+      this.#tries.set(event.id, this.#triesOf(next) + 1);
+      const because = await post(url, event, signal);
+      if (because !== null) {
+        const waitsMs = left.map(({ dueMs }) => dueMs - date()).filter((ms) => ms > 0);
+        return Math.min(this.#failed(because), ...waitsMs);
+      }
+      this.#tries.delete(event.id);
+      this.#succeeded();
+      await took(event);
+    }
+    return null;
+  }
+
+  #triesOf({ event }: { readonly event: WebhookEvent }): number {
+    return this.#tries.get(event.id) ?? 0;
+  }
+
+  #failed(because: string): number {
+    const { log, url, signal } = this.#options;
+    if (this.#lastError !== because && !signal.aborted) {
+      const sentence = `Cannot post to ${shownUrl(url)}: ${because}; retrying for up to a day`;
+      log.write("warning", sentence, {});
+    }
+    this.#lastError = because;
+    return Math.min(waitMsMax, firstWaitMs * 2 ** this.#failures++);
+  }
+
+  #succeeded(): void {
+    const { log, url } = this.#options;
+    if (this.#lastError !== null) log.write("info", `${shownUrl(url)} accepts posts again`, {});
+    this.#lastError = null;
+    this.#failures = 0;
+  }
+}

@@ -1,0 +1,93 @@
+/** The RPC client for other programs. It throws on failure, and decodes `node.status`. */
+import { Secret } from "../../base/config/secret.ts";
+import { otherSecretsIn } from "../../base/credentials/secret_ring.ts";
+import { decodeNodeStatus, type NodeStatus } from "../../base/schemas/status.ts";
+import { type CallFailure, createPeers } from "./peers.ts";
+
+const usualMs = 1_500;
+
+export interface ClientOptions {
+  /** The contents of `rpc.secret-file`. Null if the agents have none, and serve only local callers. */
+  readonly secret: string | null;
+  /** PEM texts, for agents with `tls.mode = "require"`. */
+  readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
+  /** Default timeout of a call; 1500 if absent. */
+  readonly deadlineMs?: number;
+}
+
+export interface CallLimits {
+  readonly deadlineMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface CallOptions extends CallLimits {
+  readonly params?: Readonly<Record<string, unknown>>;
+  /** The params contain a password, and are encrypted with the secret. */
+  readonly confidential?: boolean;
+}
+
+/** Agents are named by their `server.endpoint`, `host:port`. Disposing of it closes idle connections. */
+export interface Client extends Disposable {
+  /** A node's role, the state of its MySQL server, and the member list. */
+  status(agent: string, limits?: CallLimits): Promise<NodeStatus>;
+  /**
+   * Calls any method and returns its raw result. Rejects with a `CallError` by the deadline at the
+   * latest. A call that timed out may still have been executed.
+   */
+  call(agent: string, method: string, options?: CallOptions): Promise<unknown>;
+}
+
+/** A failed call. */
+export class CallError extends Error {
+  override readonly name = "CallError";
+  /** `kind` distinguishes an unreachable agent, a timeout and a refusal. */
+  readonly failure: CallFailure;
+
+  constructor(failure: CallFailure) {
+    super(failure.because);
+    this.failure = failure;
+  }
+}
+
+/**
+ * A client for all agents of one cluster. It connects on first use.
+ *
+ * ```ts
+ * import { CallError, createClient } from "xenon";
+ *
+ * const agent = Deno.env.get("XENON_AGENT") ?? "127.0.0.1:8801";
+ * using client = createClient({ secret: Deno.env.get("XENON_SECRET") ?? null });
+ * try {
+ *   await client.call(agent, "raft.tryToLeader", { deadlineMs: 30_000 });
+ * } catch (error) {
+ *   if (!(error instanceof CallError)) throw error;
+ *   console.log(`${agent} does not take over (${error.failure.kind}): ${error.message}`);
+ * }
+ * ```
+ */
+export function createClient({ secret, tls, deadlineMs = usualMs }: ClientOptions): Client {
+  const line = secret?.split(/\r\n?|\n/)[0];
+  const credentials = tls === undefined ? null : { ...tls, required: true };
+  const peers = createPeers({
+    self: null,
+    secret: line === undefined ? null : new Secret(line),
+    otherSecrets: () => otherSecretsIn(secret ?? ""),
+    tls: () => credentials,
+  });
+  const call: Client["call"] = async (agent, method, options = {}) => {
+    const { params = {}, confidential = false, ...limits } = options;
+    const question = { method, params, confidential };
+    const result = await peers.call(agent, question, { deadlineMs, ...limits });
+    if ("failed" in result) throw new CallError(result.failed);
+    return result.ok;
+  };
+  return {
+    call,
+    async status(agent, limits) {
+      const decoded = decodeNodeStatus(await call(agent, "node.status", limits));
+      if (decoded.kind === "decoded") return decoded.status;
+      throw new CallError({ kind: "decode", because: decoded.because });
+    },
+    [Symbol.dispose]: () => peers.close(),
+  };
+}

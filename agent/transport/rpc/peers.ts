@@ -1,0 +1,342 @@
+/**
+ * Calls agents. Every call ends by its deadline and returns a value, because an unreachable peer is
+ * a normal event and not an exception.
+ */
+import { readBody } from "../http/body.ts";
+import { BODY_BYTES_MAX } from "../http/route.ts";
+import { type Endpoint, isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
+import type { Secret } from "../../base/config/secret.ts";
+import { sameSignature } from "../../base/credentials/hashes.ts";
+import {
+  createPeerClocks,
+  HEADER_BOOT,
+  HEADER_LENGTH_MAC,
+  HEADER_MAC,
+  HEADER_NONCE,
+  HEADER_TIME,
+  type PeerClocks,
+  signAnswer,
+  signLength,
+  signRequest,
+  type Stamp,
+} from "./signing.ts";
+import {
+  decodeAnswer,
+  encodeCall,
+  RPC_ANSWER_BYTES_MAX,
+  RPC_CALL_BYTES_MAX,
+  type RpcErrorName,
+} from "../../base/schemas/rpc.ts";
+import {
+  type Answer,
+  type ClientTls,
+  createHttpTransport,
+  HandshakeError,
+  NotHttpError,
+  type Transport,
+} from "../http/transport.ts";
+import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
+import { after } from "../../../lib/real_clock.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+
+export type CallFailure =
+  /** The host refused the connection, so the agent is not running. */
+  | { readonly kind: "refused"; readonly because: string }
+  | { readonly kind: "timeout"; readonly because: string }
+  /** There is no route, or the connection broke. */
+  | { readonly kind: "unreachable"; readonly because: string }
+  /** Authentication failed: the secrets differ, or a certificate or address is not accepted. */
+  | { readonly kind: "denied"; readonly because: string }
+  /** The method returned an error. */
+  | {
+    readonly kind: "rpc";
+    readonly name: RpcErrorName;
+    readonly because: string;
+    readonly reasons?: readonly string[];
+  }
+  | { readonly kind: "decode"; readonly because: string }
+  | { readonly kind: "canceled"; readonly because: string };
+
+export type CallResult = { readonly ok: unknown } | { readonly failed: CallFailure };
+
+export interface RpcQuestion {
+  readonly method: string;
+  readonly params: unknown;
+  /** The params contain a password, and are encrypted if there is a secret. */
+  readonly confidential?: boolean;
+}
+
+export interface CallOptions {
+  readonly deadlineMs: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface Peers {
+  /** Calls a method at `endpoint` (`host:port`). Never rejects. */
+  call(endpoint: string, question: RpcQuestion, options: CallOptions): Promise<CallResult>;
+  close(): void;
+}
+
+export interface PeersOptions {
+  /** The caller's node id; null for the command line. */
+  readonly self: string | null;
+  /** Read at each use. */
+  readonly secret: Secret | null;
+  /** Also accepted in answers while the secret is being rotated. */
+  readonly otherSecrets?: () => readonly Secret[];
+  readonly tls?: ClientTls;
+  /** The operator's name, for the audit log of the receiver. */
+  readonly user?: string;
+  /** The caller's cluster, sent with every call. */
+  readonly clusterId?: () => string | null;
+  readonly nowMs?: () => number;
+  /** Where to connect for a node whose advertised address may not work from this host. */
+  readonly via?: ReadonlyMap<string, Endpoint>;
+  /** Replaces real connections in tests. */
+  readonly transport?: Transport;
+}
+
+interface Caller {
+  readonly options: PeersOptions;
+  readonly send: Transport;
+  readonly nowMs: () => number;
+  readonly clocks: PeerClocks;
+  nextId: number;
+}
+
+interface Attempt {
+  readonly endpoint: string;
+  readonly url: URL;
+  readonly id: number;
+  readonly body: Uint8Array;
+  /** Seals and signs this call, even if the secret is rotated meanwhile. */
+  readonly secret: Secret | null;
+  readonly signal: AbortSignal;
+}
+
+/** `proven` is true if the signature is valid, or if no secret is configured. */
+interface Received {
+  readonly status: number;
+  readonly text: string;
+  readonly proven: boolean;
+}
+
+export function createPeers(options: PeersOptions): Peers {
+  const http = options.transport === undefined ? createHttpTransport(options) : null;
+  const caller: Caller = {
+    options,
+    send: options.transport ?? http?.send ?? fail,
+    nowMs: options.nowMs ?? (() => performance.now()),
+    clocks: createPeerClocks(),
+    nextId: 1,
+  };
+  return {
+    call: (endpoint, question, callOptions) =>
+      callWithin(caller, { endpoint, ...question }, callOptions),
+    close: () => http?.close(),
+  };
+}
+
+function fail(): never {
+  throw new TypeError("Cannot call peers without a transport");
+}
+
+/** The deadline holds even if the transport ignores its signal. */
+async function callWithin(
+  caller: Caller,
+  question: RpcQuestion & { readonly endpoint: string },
+  { deadlineMs, signal }: CallOptions,
+): Promise<CallResult> {
+  const { endpoint } = question;
+  if (signal?.aborted === true) return canceled(endpoint);
+  const end = Promise.withResolvers<CallResult>();
+  const stop = new AbortController();
+  function abandon(result: CallResult): void {
+    end.resolve(result);
+    // Closes the connection, on which the answer could still arrive.
+    stop.abort();
+  }
+  const cancel = () => abandon(canceled(endpoint));
+  signal?.addEventListener("abort", cancel, { once: true });
+  const because = `Node ${endpoint} did not answer within ${Math.round(deadlineMs)} ms`;
+  const cancelTimer = after(deadlineMs, () => abandon(failed("timeout", because)));
+  try {
+    const result = await Promise.race([ask(caller, question, stop.signal), end.promise]);
+    // Closes the connection of an answer that was not read to its end.
+    if ("failed" in result && result.failed.kind === "decode") stop.abort();
+    return result;
+  } finally {
+    cancelTimer();
+    signal?.removeEventListener("abort", cancel);
+  }
+}
+
+async function ask(
+  caller: Caller,
+  question: RpcQuestion & { readonly endpoint: string },
+  signal: AbortSignal,
+): Promise<CallResult> {
+  const { endpoint, method } = question;
+  const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
+  if (url === null) {
+    return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
+  }
+  const { self, clusterId, secret, user } = caller.options;
+  if (question.confidential === true && secret === null && leavesHost(endpoint, self)) {
+    const because = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
+    return failed("denied", because);
+  }
+  const id = caller.nextId++;
+  const sent = sendable(question, secret);
+  const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null };
+  const body = new TextEncoder().encode(
+    encodeCall({ ...call, ...user === undefined ? {} : { user } }),
+  );
+  if (body.length > RPC_CALL_BYTES_MAX) {
+    const because =
+      `The call of ${method} has ${body.length} bytes; the limit is ${RPC_CALL_BYTES_MAX}`;
+    return failed("decode", because);
+  }
+  try {
+    return await callWithChallenge(caller, { endpoint, url, id, body, secret, signal });
+  } catch (error) {
+    return connectionFailure(endpoint, error);
+  }
+}
+
+/** True if the call leaves this host. A command sends passwords only to the local agent. */
+function leavesHost(endpoint: string, self: string | null): boolean {
+  const host = parseEndpoint(endpoint)?.host ?? "";
+  return self !== null && host !== parseEndpoint(self)?.host && !isLoopback(host);
+}
+
+/** Without a secret nothing is encrypted; such a call stays on this host. */
+function sendable(
+  { method, params, confidential }: RpcQuestion,
+  secret: Secret | null,
+): { readonly params: unknown; readonly sealed: boolean } {
+  if (confidential !== true || secret === null) return { params, sealed: false };
+  const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
+  return { params: seal(JSON.stringify(params), { secret, method }, nonce), sealed: true };
+}
+
+/** Repeats the call once if the receiver answers with a challenge. */
+async function callWithChallenge(caller: Caller, attempt: Attempt): Promise<CallResult> {
+  const first = await exchange(caller, attempt);
+  const signed = attempt.secret !== null;
+  const challenged = signed && first !== null && first.status === 401 && first.proven;
+  const last = challenged ? await exchange(caller, attempt) : first;
+  return last === null
+    ? failed("decode", `Node ${attempt.endpoint} sent an answer that is too large or broke off`)
+    : resultOf(attempt, last);
+}
+
+async function exchange(caller: Caller, attempt: Attempt): Promise<Received | null> {
+  const { endpoint, url, body, secret, signal } = attempt;
+  const stamp: Stamp = { nonce: newNonce(), ...caller.clocks.stampFor(endpoint, caller.nowMs()) };
+  const headers: Record<string, string> = { "content-type": "application/json" };
+  if (secret !== null) {
+    headers[HEADER_NONCE] = stamp.nonce;
+    headers[HEADER_BOOT] = stamp.boot;
+    headers[HEADER_TIME] = String(stamp.timeMs);
+    const request = { ...stamp, method: "POST", path: "/rpc", body };
+    headers[HEADER_MAC] = signRequest(secret, request);
+    if (body.length > BODY_BYTES_MAX) {
+      headers[HEADER_LENGTH_MAC] = signLength(secret, stamp, body.length);
+    }
+  }
+  const via = caller.options.via?.get(endpoint);
+  const init = { method: "POST", headers, body, signal, ...via && { via } };
+  const response = await caller.send(url, init);
+  const read = await readBody(response, { bytesMax: RPC_ANSWER_BYTES_MAX, signal });
+  if (read.kind !== "read") return null;
+  const proven = secret === null || verifyAnswer(caller, { endpoint, secret, stamp }, {
+    response,
+    body: read.bytes,
+  });
+  return { status: response.status, text: new TextDecoder().decode(read.bytes), proven };
+}
+
+/** Verifies an answer's signature, and only then records the receiver's time. */
+function verifyAnswer(
+  caller: Caller,
+  { endpoint, secret, stamp }: {
+    readonly endpoint: string;
+    readonly secret: Secret;
+    readonly stamp: Stamp;
+  },
+  { response, body }: { readonly response: Answer; readonly body: Uint8Array },
+): boolean {
+  const boot = response.headers.get(HEADER_BOOT) ?? "";
+  const timeMs = Number(response.headers.get(HEADER_TIME) ?? "NaN");
+  const answer = { nonce: stamp.nonce, status: response.status, boot, timeMs, body };
+  const mac = response.headers.get(HEADER_MAC) ?? "";
+  if (!Number.isSafeInteger(timeMs)) return false;
+  for (const accepted of [secret, ...caller.options.otherSecrets?.() ?? []]) {
+    const expected = signAnswer(accepted, answer);
+    if (!sameSignature(mac, expected)) continue;
+    caller.clocks.learn(endpoint, { boot, timeMs }, caller.nowMs());
+    return true;
+  }
+  return false;
+}
+
+function resultOf({ endpoint, id }: Attempt, received: Received): CallResult {
+  const { status, text, proven } = received;
+  if (!proven) {
+    const because = `Node ${endpoint} did not prove that it knows the cluster secret: its ` +
+      `rpc.secret-file differs or is not set, or another program uses the port`;
+    return failed("denied", because);
+  }
+  if (status === 401 || status === 403) return failed("denied", reasonIn(text, endpoint, status));
+  const decoded = decodeAnswer(text, id);
+  if (decoded.kind === "result") return { ok: decoded.result };
+  if (decoded.kind === "error") return { failed: { ...decoded, kind: "rpc" } };
+  const because = status === 200 ? decoded.because : reasonIn(text, endpoint, status);
+  return failed("decode", `Cannot read the answer of node ${endpoint}: ${because}`);
+}
+
+/** Extracts the message of a refusal. Any other content is not shown to the operator. */
+function reasonIn(text: string, endpoint: string, status: number): string {
+  const reasonCharactersMax = 500;
+  try {
+    const { because } = JSON.parse(text) as { readonly because?: unknown };
+    if (typeof because === "string") return because.slice(0, reasonCharactersMax);
+  } catch {
+    // Another program answered.
+  }
+  return `${endpoint} answered with HTTP status ${status}`;
+}
+
+function connectionFailure(endpoint: string, error: unknown): CallResult {
+  const code = error instanceof Error && "code" in error ? String(error.code) : "";
+  if (code === "ECONNREFUSED") {
+    return failed("refused", `Node ${endpoint} refused the connection: no agent runs there`);
+  }
+  if (error instanceof HandshakeError) {
+    const because = error.message.includes("wrong version number")
+      ? `Node ${endpoint} does not use TLS, but this host requires it: compare tls.mode on both`
+      : `The TLS handshake with node ${endpoint} failed (${error.message}): check that both hosts ` +
+        "have valid certificates from the same CA";
+    return failed("denied", because);
+  }
+  if (error instanceof NotHttpError) {
+    const because = `Node ${endpoint} does not speak HTTP: another program uses the port`;
+    return failed("unreachable", because);
+  }
+  const because = messageOf(error);
+  return failed("unreachable", `Cannot reach node ${endpoint}: ${because}`);
+}
+
+function canceled(endpoint: string): CallResult {
+  return failed("canceled", `Call to node ${endpoint} was canceled`);
+}
+
+function failed(kind: Exclude<CallFailure["kind"], "rpc">, because: string): CallResult {
+  return { failed: { kind, because } };
+}
+
+/** Random, because a clock or a counter could repeat after a restart. */
+function newNonce(): string {
+  return crypto.randomUUID().replaceAll("-", "");
+}

@@ -1,0 +1,111 @@
+/** Sends Raft messages to other nodes and posts their replies as events. */
+import type { Event } from "../../../raft/event.ts";
+import type { Message } from "../../../raft/message.ts";
+import type { Config, Millis, NodeId } from "../../../raft/types.ts";
+import type { Clock, Log, PeerAnswer, Peers } from "../../base/ports.ts";
+import type { Store } from "../../base/state/store.ts";
+import { abbreviate, BaselineCache, digestIn, offer, restore } from "./heartbeat_delta.ts";
+import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
+
+export interface RaftSenderOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly log: Log;
+  /** Timeout for the reply to a heartbeat. */
+  readonly requestMs: () => Millis;
+  readonly post: (event: Event) => void;
+}
+
+/** Unanswered heartbeats for each peer, so that they do not pile up for a dead host. */
+const heartbeatsMax = 4;
+const reportedMax = 1_000;
+/** Raft handles an unreachable peer and reports it in the status, so these are not logged. */
+const unreachable = new Set(["refused", "timeout", "unreachable", "canceled"]);
+/** RPC errors of a peer that is temporarily busy. */
+const transient = new Set(["refused", "timeout", "busy"]);
+
+type Failure = Extract<PeerAnswer, { readonly failed: unknown }>["failed"];
+type UnreadableAnswer = { readonly kind: "answer"; readonly because: string };
+
+export class RaftSender {
+  readonly #options: RaftSenderOptions;
+  readonly #unanswered = new Map<NodeId, number>();
+  /** The failure that was last logged for each peer and kind of message. */
+  readonly #reported = new Map<string, string>();
+  readonly #baselines = new BaselineCache();
+  /** The digest of the baseline that each follower has confirmed. */
+  readonly #confirmed = new Map<NodeId, unknown>();
+
+  constructor(options: RaftSenderOptions) {
+    this.#options = options;
+  }
+
+  async send(to: NodeId, message: Message): Promise<void> {
+    const { post, clock } = this.#options;
+    const isHeartbeat = message.kind === "heartbeat";
+    const unanswered = this.#unanswered.get(to) ?? 0;
+    if (isHeartbeat && unanswered >= heartbeatsMax) return;
+    if (isHeartbeat) this.#unanswered.set(to, unanswered + 1);
+    const answer = await this.#exchange(to, message);
+    if (isHeartbeat) this.#unanswered.set(to, (this.#unanswered.get(to) ?? 1) - 1);
+    if ("failed" in answer) {
+      if (answer.failed.kind === "refused") post({ kind: "peerGone", at: clock.now(), peer: to });
+      if (!isExpected(answer.failed)) this.#report(to, message, answer.failed);
+      return;
+    }
+    const decoded = decodeEnvelope(answer.ok);
+    if (decoded.kind === "refused") {
+      return this.#report(to, message, { kind: "answer", because: decoded.because });
+    }
+    this.#reported.delete(`${to} ${message.kind}`);
+    post({ kind: "received", at: clock.now(), envelope: decoded.envelope, request: null });
+  }
+
+  async #exchange(to: NodeId, message: Message): Promise<PeerAnswer> {
+    const { peers, config, store } = this.#options;
+    const { membership, member } = store.current.durable;
+    const cluster = membership?.cluster ?? null;
+    const envelope = encodeEnvelope({ cluster, from: config.id, member, to, message });
+    const call = (params: unknown) =>
+      peers.call(to, { method: "raft.message", params }, { deadlineMs: this.#timeoutMs(message) });
+    const baseline = message.kind === "heartbeat"
+      ? this.#baselines.use(message.base.position)
+      : null;
+    if (baseline === null) return await call(envelope);
+    let answer = this.#confirmed.get(to) === baseline.digest
+      ? await call(abbreviate(envelope, baseline))
+      : null;
+    // A follower that has restarted no longer has the baseline.
+    if (answer === null || ("failed" in answer && answer.failed.name === "invalidParams")) {
+      this.#confirmed.delete(to);
+      answer = await call(offer(envelope, baseline));
+    }
+    if ("failed" in answer) return answer;
+    this.#confirmed.set(to, digestIn(answer.ok));
+    return { ok: restore(answer.ok, baseline) };
+  }
+
+  /** Logs each kind of failure once, until the same kind of message gets through again. */
+  #report(to: NodeId, { kind }: Message, failure: Failure | UnreadableAnswer): void {
+    const key = `${to} ${kind}`;
+    const failed = "name" in failure ? `${failure.kind} ${String(failure.name)}` : failure.kind;
+    if (this.#reported.get(key) === failed) return;
+    if (this.#reported.size >= reportedMax) this.#reported.clear();
+    this.#reported.set(key, failed);
+    this.#options.log.write("warning", `Cannot send "${kind}" to ${to}: ${failure.because}`, {});
+  }
+
+  #timeoutMs(message: Message): Millis {
+    const { config, requestMs } = this.#options;
+    if (message.kind === "heartbeat" || message.kind === "preVote") return requestMs();
+    // A refusal can follow the drain, so this waits as long as the operator's request does.
+    return message.kind === "takeover" ? 2 * config.transferMs : config.electionMs;
+  }
+}
+
+function isExpected(failure: Failure): boolean {
+  if (unreachable.has(failure.kind)) return true;
+  return failure.kind === "rpc" && "name" in failure && transient.has(String(failure.name));
+}

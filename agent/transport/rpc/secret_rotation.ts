@@ -1,0 +1,81 @@
+/** An agent's part in `xenon secret rotate`. secret_ring.ts explains the steps. */
+import { Secret } from "../../base/config/secret.ts";
+import type { Log } from "../../base/ports.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+import {
+  accepts,
+  afterStep,
+  formatRing,
+  type SecretRing,
+} from "../../base/credentials/secret_ring.ts";
+
+/** Each interrupted rotation leaves one more, and each costs time when a signature is wrong. */
+const othersMax = 12;
+
+export interface SecretRotationOptions {
+  readonly ring: SecretRing | null;
+  /** Replaces the secret file durably. */
+  readonly write: (text: string) => Promise<void>;
+  /** True while a job runs; a rebuild uses a MySQL password that is derived from the secret. */
+  readonly busy: () => boolean;
+  readonly log: Log;
+}
+
+export class SecretRotation {
+  readonly #options: SecretRotationOptions;
+  #ring: SecretRing | null;
+  /** Only the latest rotation may continue, so that two cannot drop each other's secrets. */
+  #latest: string | null = null;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(options: SecretRotationOptions) {
+    this.#options = options;
+    this.#ring = options.ring;
+  }
+
+  /** Null if no secret is configured. */
+  get ring(): SecretRing | null {
+    return this.#ring;
+  }
+
+  /** Writes the file before it uses the result, so a restart never goes back a step. */
+  step(params: Params<"secret.step">): Promise<void> {
+    const done = this.#queue.then(() => this.#step(params));
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+
+  /** Applies a file that an operator has edited, unless that would lock out the other members. */
+  reload(written: SecretRing | null): void {
+    const { log } = this.#options;
+    const ring = this.#ring;
+    if (ring === null || written === null || formatRing(ring) === formatRing(written)) return;
+    if (accepts(written, ring.current) && accepts(ring, written.current)) {
+      this.#ring = written;
+      return log.write("info", "Applied the changed rpc.secret-file", {});
+    }
+    const message =
+      "The secret in rpc.secret-file was replaced. A restart would cut this node off " +
+      'from the others: restore the file, then run "xenon secret rotate"';
+    log.write("warning", message, {});
+  }
+
+  async #step({ step, secret }: Params<"secret.step">): Promise<void> {
+    const { write, busy, log } = this.#options;
+    const ring = this.#ring;
+    if (ring === null) throw new Error("this node has no rpc.secret-file");
+    if (step === "check") {
+      if (busy()) throw new Error('a job is running: wait until "xenon jobs list" shows none');
+      if (ring.others.length < othersMax) return;
+      throw new Error("rpc.secret-file has too many also-accept lines: remove the unused ones");
+    }
+    if (step === "accept") this.#latest = secret;
+    if (this.#latest !== secret) {
+      throw new Error("another rotation has started, or the agent has restarted");
+    }
+    const next = afterStep(ring, step, new Secret(secret));
+    await write(formatRing(next));
+    this.#ring = next;
+    log.write("info", `Cluster secret rotation: step "${step}" is done`, {});
+  }
+}

@@ -1,0 +1,150 @@
+/** Connects a running agent's certificates and cluster secret with its files, reloads and RPC methods. */
+import type { Clock } from "../../../lib/clock.ts";
+import { Periodic } from "../../../lib/periodic.ts";
+import { readConfigText } from "../../base/config/config.ts";
+import { editSetting } from "../../base/config/config_edit.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import type { Secret } from "../../base/config/secret.ts";
+import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
+import { replaceInPlace } from "../../../lib/atomic_file.ts";
+import type { ClientTls } from "../http/transport.ts";
+import type { Log } from "../../base/ports.ts";
+import { readExactly } from "../../features/reload/set_setting.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+import { createPeers, type Peers, type PeersOptions } from "../rpc/peers.ts";
+import type { SecretRing } from "../../base/credentials/secret_ring.ts";
+import { SecretRotation } from "../rpc/secret_rotation.ts";
+import { refusing, serve } from "../rpc/serve.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { AgentTls } from "./agent_tls.ts";
+
+const refreshMs = 10_000;
+
+export interface SecurityOptions {
+  /** The configuration file. */
+  readonly path: string;
+  readonly config: Config;
+  readonly loaded: LoadedSecrets;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Null until the node has been built. */
+  readonly node: () => { status(): NodeStatus } | null;
+}
+
+export class Security implements Disposable {
+  readonly tls: AgentTls;
+  readonly #options: SecurityOptions;
+  readonly #rotation: SecretRotation;
+  readonly #refresh: Periodic;
+
+  private constructor(options: SecurityOptions, tls: AgentTls) {
+    const { config, loaded, clock, log, node } = options;
+    this.#options = options;
+    this.tls = tls;
+    this.#rotation = new SecretRotation({
+      ring: ringOf(loaded),
+      write: (text) => replaceInPlace(config.rpc.secretFile ?? "", text),
+      busy: () => (node()?.status().backup.state ?? "NONE") !== "NONE",
+      log,
+    });
+    this.#refresh = new Periodic({ clock, run: () => tls.refresh(), intervalMs: refreshMs });
+    this.#refresh.start(refreshMs);
+  }
+
+  /** Rejects if TLS is on and its files cannot be used. */
+  static async open(options: SecurityOptions): Promise<Security> {
+    const security: Security = new Security(
+      options,
+      await AgentTls.open({
+        ...options,
+        members: () => options.node()?.status().members ?? [],
+        connect: (files) => security.createPeers({ tls: () => files }),
+      }),
+    );
+    return security;
+  }
+
+  get secret(): Secret | null {
+    return this.#rotation.ring?.current ?? null;
+  }
+
+  readonly otherSecrets = (): readonly Secret[] => this.#rotation.ring?.others ?? [];
+
+  /** The loaded secrets, with getters for those that change while the agent runs. */
+  follow(mysqlPassword: () => Secret): LoadedSecrets {
+    const rotation = this.#rotation;
+    return {
+      ...this.#options.loaded,
+      get mysqlPassword() {
+        return mysqlPassword();
+      },
+      get rpcSecret() {
+        return rotation.ring?.current ?? null;
+      },
+      get otherRpcSecrets() {
+        return rotation.ring?.others ?? [];
+      },
+    };
+  }
+
+  /** A client that follows changes of the secret and the certificates. */
+  createPeers(options: Pick<PeersOptions, "clusterId" | "nowMs"> & { tls?: ClientTls }): Peers {
+    const rotation = this.#rotation;
+    return createPeers({
+      self: this.#options.config.server.id,
+      tls: this.tls.files,
+      ...options,
+      otherSecrets: this.otherSecrets,
+      get secret() {
+        return rotation.ring?.current ?? null;
+      },
+    });
+  }
+
+  /** Rejects if the TLS settings cannot be used. Otherwise the result applies the new files. */
+  async prepareReload(written: Config, loaded: () => Promise<LoadedSecrets>): Promise<() => void> {
+    const applyTls = await this.tls.prepare(written.tls);
+    const before = this.#rotation.ring;
+    const ring = ringOf(await loaded());
+    return () => {
+      applyTls();
+      const sameFile = written.rpc.secretFile === this.#options.config.rpc.secretFile;
+      // A rotation step may have rewritten the file since it was read.
+      if (sameFile && this.#rotation.ring === before) this.#rotation.reload(ring);
+    };
+  }
+
+  methods(reload: () => Promise<unknown>): RpcMethods {
+    return serve({
+      "tls.hello": (_params, { peerName }) => ({ verified: typeof peerName === "string" }),
+      "tls.status": () => this.tls.status(),
+      "tls.setMode": (params) => refusing(() => this.#setMode(params, reload)),
+      "secret.step": (params) => refusing(() => this.#rotation.step(params)),
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#refresh.stop();
+  }
+
+  async #setMode({ mode, write }: Params<"tls.setMode">, reload: () => Promise<unknown>) {
+    const { path, config } = this.#options;
+    const text = await readExactly(path);
+    const edited = editSetting(text, { section: "tls", name: "mode", value: mode });
+    if ("refused" in edited) throw new Error(`${path}: ${edited.refused}`);
+    const read = readConfigText(edited.text);
+    if (read.kind === "wrong") throw new Error(`${path} has errors: run xenon config check`);
+    await this.tls.prepare(read.config.tls);
+    if (!write) return;
+    if (edited.text !== text) await replaceInPlace(path, edited.text);
+    await reload();
+    if (config.tls.mode === mode) return;
+    await replaceInPlace(path, text);
+    throw new Error(`${path} cannot be reloaded: run xenon config reload on that host to see why`);
+  }
+}
+
+function ringOf({ rpcSecret, otherRpcSecrets = [] }: LoadedSecrets): SecretRing | null {
+  return rpcSecret === null ? null : { current: rpcSecret, others: otherRpcSecrets };
+}
