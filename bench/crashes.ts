@@ -4,7 +4,7 @@
  * in the primary's status, and the longest with the crashes in which no replica lagged.
  *
  *     deno run -A bench/crashes.ts [--crashes 20] [--seconds 15] [--writers 8] [--budget 0]
- *       [--timeline]
+ *       [--timeline] [--mysqld-option replica_parallel_workers=64]...
  */
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
@@ -36,6 +36,7 @@ async function main(args: readonly string[]): Promise<void> {
       writers: { type: "string", default: "8" },
       budget: { type: "string", default: "0" },
       timeline: { type: "boolean", default: false },
+      "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
   const world = createWorld("bench");
@@ -43,6 +44,7 @@ async function main(args: readonly string[]): Promise<void> {
   await using cluster = loopbackCluster({
     mysqld,
     cacheDirectory: templateDirectory(world),
+    serverLines: values["mysqld-option"],
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     edit: (config) => config.replace("[raft]\n", `$&downtime-budget = ${values.budget}\n`),
     report: print,

@@ -5,6 +5,8 @@
  *
  *     deno run -A bench/throughput.ts [--runs 3] [--seconds 10] [--threads 16] [--megabytes 100]
  *       [--mysqld-option sync_relay_log=1]...
+ *
+ * `--megabytes 0` measures only the throughput.
  */
 import { parseArgs } from "node:util";
 import { FixedLocator } from "../lab/locator.ts";
@@ -67,16 +69,14 @@ async function main(args: readonly string[]): Promise<void> {
     const load = [`--threads=${values.threads}`, `--time=${values.seconds}`, "run"];
     return Number(/transactions:.*\(([\d.]+) per sec/.exec(await sysbench(system, load))?.[1]);
   });
-  const stalls = await compare(
-    systems,
-    runs,
-    (one) => stallMs(one, ledger, Number(values.megabytes)),
-  );
+  const rows = [[`sysbench, ${values.threads} threads, transactions/s`, ...rates]];
+  const megabytes = Number(values.megabytes);
+  if (megabytes > 0) {
+    const stalls = await compare(systems, runs, (system) => stallMs(system, ledger, megabytes));
+    rows.push([`Stall for a transaction of ${megabytes} MB, ms`, ...stalls]);
+  }
   print(await conditions(mysqld, `${runs} runs`));
-  print(table(["Median (maximum)", ...systems.map(({ name }) => name), "Ratio"], [
-    [`sysbench, ${values.threads} threads, transactions/s`, ...rates],
-    [`Stall for a transaction of ${values.megabytes} MB, ms`, ...stalls],
-  ]));
+  print(table(["Median (maximum)", ...systems.map(({ name }) => name), "Ratio"], rows));
 }
 
 async function xenonSystem(cluster: Cluster): Promise<System> {
