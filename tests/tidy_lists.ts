@@ -87,7 +87,6 @@ export const impureFiles: readonly string[] = [
   "backup/archive/archiver.ts",
   "backup/archive/find.ts",
   "backup/archive/log_cutter.ts",
-  "backup/archive/log_file.ts",
   "backup/archive/maintenance.ts",
   "backup/archive/merge.ts",
   "backup/archive/pieces.ts",

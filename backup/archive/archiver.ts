@@ -36,7 +36,7 @@ import {
   settingsAt,
 } from "../server_settings.ts";
 import { chooseHistory } from "./choose_history.ts";
-import { LogFile } from "./log_file.ts";
+import { openLog } from "../../mysql/binary_log/files.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
 import { newSegmentName } from "./pieces.ts";
 import { StatementIndex } from "./statement_index.ts";
@@ -292,7 +292,7 @@ export class Archiver {
       parts,
     };
     if (segment.pieces.length === 0) this.#statements = new StatementIndex();
-    using file = new LogFile(cut.path);
+    using file = openLog(cut.path);
     await this.#statements.addLog(file, cut.start, cut.end);
     const pieces = [...segment.pieces, piece];
     const { recipients } = this.#repository;
@@ -320,7 +320,7 @@ export class Archiver {
 function afterUnreadable(log: LocalLog): LocalLog | null {
   const previous = log.paths.map((path) => {
     try {
-      using file = new LogFile(path);
+      using file = openLog(path);
       return file.previous;
     } catch {
       // The caller has this error already.

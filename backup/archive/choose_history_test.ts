@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { parse } from "../../mysql/gtid.ts";
-import { backup, catalog, otherUuid, segment, upTo } from "../repository/fake_catalog.ts";
+import { backup, catalog, otherUuid, segment, upTo } from "../../tests/fakes/catalog.ts";
 import { chooseHistory } from "./choose_history.ts";
 
 const stored = catalog({ backups: [backup(3)], segments: [segment(2, 9)] });

@@ -3,7 +3,7 @@ import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/g
 import { isReadable, keysNeeded, type Segment, totalBytes } from "../repository/catalog.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { gtidOf, holds } from "./log_file.ts";
+import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
 import { type OpenPiece, openPieces, piecesOf } from "./pieces.ts";
 import { indexedStatements } from "./statement_index.ts";
 import { type Statement, statementsOf, summarize, touchesTable } from "./statements.ts";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { formatLine, parse, subtract } from "../../mysql/gtid.ts";
 import { fakeBinaryLog } from "../../tests/fakes/binary_log.ts";
-import { upTo, uuid } from "../repository/fake_catalog.ts";
+import { upTo, uuid } from "../../tests/fakes/catalog.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
-import { LogFile } from "./log_file.ts";
+import { openLog } from "../../mysql/binary_log/files.ts";
 
 /** Three files with the transactions 1-4, 5-8 and 9-12. A number is also the commit time. */
 function writeLogs() {
@@ -29,7 +29,7 @@ function writeLogs() {
 
 async function numbersIn(cut: Cut, path: string): Promise<readonly number[]> {
   await Deno.writeFile(path, ReadableStream.from(contentOf(cut)));
-  using file = new LogFile(path);
+  using file = openLog(path);
   return [...file.transactions()].map(({ number }) => Number(number));
 }
 

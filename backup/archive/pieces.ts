@@ -14,7 +14,7 @@ import { CatalogReader, directoryOf, readCatalog } from "../repository/catalog_r
 import { DamagedObject, keys, padded, type Piece, segmentSchema } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { mapAhead } from "../repository/streams.ts";
-import { LogFile } from "./log_file.ts";
+import { LogFile } from "../../mysql/binary_log/log_file.ts";
 
 export interface StoredPiece extends Encrypted, Omit<Piece, "gtids"> {
   readonly key: string;
@@ -176,7 +176,7 @@ export async function* downloadPieces(
       return { piece, path };
     });
     for await (const { piece, path, content } of downloads) {
-      using file = new LogFile(path, content);
+      using file = new LogFile(path, content ?? Deno.openSync(path));
       if (content === undefined) await Deno.remove(path);
       yield { piece, file };
     }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { upTo, uuid } from "../repository/fake_catalog.ts";
+import { upTo, uuid } from "../../tests/fakes/catalog.ts";
 import { releasable } from "./purge_hold.ts";
 
 const logs = [0, 10, 20, 30].map((last) => ({ name: `${last}`, bytes: 100, previous: upTo(last) }));

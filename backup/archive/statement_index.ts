@@ -4,7 +4,7 @@ import { deflateRawSync, inflateRawSync } from "node:zlib";
 import * as v from "valibot";
 import type { Segment } from "../repository/catalog.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { LogFile } from "./log_file.ts";
+import type { LogFile } from "../../mysql/binary_log/log_file.ts";
 import { type Statement, statementsOf } from "./statements.ts";
 
 /** With binlog_rows_query_log_events, nearly every statement differs. Such a segment gets no index. */

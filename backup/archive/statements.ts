@@ -1,9 +1,16 @@
 /** Extracts the statements and changed tables of a transaction, for searching and for showing it. */
 import { Buffer } from "node:buffer";
 import { zstdDecompressSync } from "node:zlib";
-import { eventType, headerBytes, readHeader } from "../../mysql/binary_log/events.ts";
+import {
+  eventType,
+  headerBytes,
+  readHeader,
+  readQuery,
+  viewOf,
+  withoutPasswords,
+} from "../../mysql/binary_log/events.ts";
 import { decompress } from "../repository/streams.ts";
-import type { LogFile, Transaction } from "./log_file.ts";
+import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
 
 export interface Statement {
   /** The SQL text, or a summary such as "DELETE rows in shop.orders" for row events. */
@@ -14,9 +21,8 @@ export interface Statement {
   readonly database: string;
 }
 
-const tableMap = 19;
-/** The original SQL, which the server logs with binlog_rows_query_log_events = ON. */
-const rowsQuery = 29;
+/** The server logs these with password hashes. */
+const accountStatement = /^\s*(CREATE USER|ALTER USER|GRANT)\b.*\bIDENTIFIED\b/is;
 const rowVerbs: Readonly<Record<number, string>> = {
   23: "INSERT",
   24: "UPDATE",
@@ -70,20 +76,19 @@ class Collector {
     if (verb !== undefined) {
       const { database = "", table = "" } = this.#tables.get(tableId(body)) ?? {};
       this.#keep({ text: `${verb} rows in ${database}.${table}`, table, database });
-    } else if (type === tableMap) {
+    } else if (type === eventType.tableMap) {
       const databaseEnd = 9 + body[8]!;
       const database = utf8.decode(body.subarray(9, databaseEnd));
       const name = body.subarray(databaseEnd + 2, databaseEnd + 2 + body[databaseEnd + 1]!);
       this.#tables.set(tableId(body), { database, table: utf8.decode(name) });
-    } else if (type === rowsQuery) {
+    } else if (type === eventType.rowsQuery) {
       this.#keep({ text: utf8.decode(body.subarray(1)), table: null, database: "" });
     } else if (type === eventType.query) {
-      const databaseStart = 13 + body[11]! + 256 * body[12]!;
-      const databaseEnd = databaseStart + body[8]!;
-      const text = utf8.decode(body.subarray(databaseEnd + 1));
+      const { text, database } = readQuery(body);
       if (text === "BEGIN" || text === "COMMIT") return;
-      const database = utf8.decode(body.subarray(databaseStart, databaseEnd));
-      this.#keep({ text: withoutPasswords(text), table: null, database });
+      // No hash may reach the index. Other statements stay searchable in full.
+      const indexed = accountStatement.test(text) ? withoutPasswords(text) : text;
+      this.#keep({ text: indexed, table: null, database });
     }
   }
 
@@ -95,7 +100,7 @@ class Collector {
       pending = Buffer.concat([pending, chunk.subarray(skip)]);
       skip = Math.max(0, skip - chunk.length);
       while (pending.length >= headerBytes) {
-        const { type, bytes } = readHeader(pending);
+        const { type, bytes } = readHeader(viewOf(pending));
         const needed = Math.min(bytes, textBytesMax);
         if (pending.length < needed) break;
         this.add(type, pending.subarray(headerBytes, needed));
@@ -136,16 +141,9 @@ function tableId(body: Uint8Array): string {
   return body.subarray(0, 6).join();
 }
 
-/** The server logs account statements with password hashes. */
-function withoutPasswords(text: string): string {
-  return /\bIDENTIFIED\b/i.test(text) && /^\s*(CREATE USER|ALTER USER|GRANT)\b/i.test(text)
-    ? text.replace(/\bIDENTIFIED\b.*/is, "IDENTIFIED ...")
-    : text;
-}
-
 /** One line that is safe to print in a terminal. */
 export function summarize(statements: readonly Statement[], lengthMax = 200): string {
-  const text = statements.map((statement) => statement.text).join("; ")
+  const text = statements.map((statement) => withoutPasswords(statement.text)).join("; ")
     .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ").trim() || "(empty transaction)";
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 3)}...` : text;
 }

@@ -13,7 +13,7 @@ import {
 } from "../../mysql/gtid.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { whyNotRestorable } from "../local/manifest.ts";
-import { GtidCollector, gtidOf, holds, type Transaction } from "../archive/log_file.ts";
+import { GtidCollector, gtidOf, holds, type Transaction } from "../../mysql/binary_log/log_file.ts";
 import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
 import { statementsOf, summarize } from "../archive/statements.ts";
 import {

@@ -5,7 +5,7 @@ import { fakeBinaryLog } from "../../tests/fakes/binary_log.ts";
 import { Archiver } from "../archive/archiver.ts";
 import { noDamage } from "../repository/catalog.ts";
 import { readCatalog } from "../repository/catalog_reader.ts";
-import { backup, day, upTo, uuid } from "../repository/fake_catalog.ts";
+import { backup, day, upTo, uuid } from "../../tests/fakes/catalog.ts";
 import { type Drill, keys } from "../repository/records.ts";
 import { Repository } from "../repository/repository.ts";
 import { type PlanRequest, planRestore } from "./plan.ts";

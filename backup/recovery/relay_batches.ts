@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
 import { eventType, headerBytes, magic } from "../../mysql/binary_log/events.ts";
 import { compare, emptySet, type GtidSet, union } from "../../mysql/gtid.ts";
-import { GtidCollector, holds, type LogFile } from "../archive/log_file.ts";
+import { GtidCollector, holds, type LogFile } from "../../mysql/binary_log/log_file.ts";
 import type { StoredPiece } from "../archive/pieces.ts";
 import { DamagedObject } from "../repository/records.ts";
 

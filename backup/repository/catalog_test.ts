@@ -1,7 +1,16 @@
 import assert from "node:assert/strict";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import { type Catalog, chainFrom, gapsOf, lineageOf, rangesOf } from "./catalog.ts";
-import { backup, catalog, day, history, otherUuid, segment, upTo, uuid } from "./fake_catalog.ts";
+import {
+  backup,
+  catalog,
+  day,
+  history,
+  otherUuid,
+  segment,
+  upTo,
+  uuid,
+} from "../../tests/fakes/catalog.ts";
 
 function ranges(all: Catalog, number = 1): readonly string[] {
   return rangesOf(lineageOf(all, all.histories[number - 1]!)).map(({ from, to }) =>

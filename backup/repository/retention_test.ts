@@ -2,7 +2,15 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { parse } from "../../mysql/gtid.ts";
 import { type Catalog, lineageOf, rangesOf } from "./catalog.ts";
-import { backup, catalog, day, history, otherUuid, segment, upTo } from "./fake_catalog.ts";
+import {
+  backup,
+  catalog,
+  day,
+  history,
+  otherUuid,
+  segment,
+  upTo,
+} from "../../tests/fakes/catalog.ts";
 import { expiredIn, replacedIn } from "./retention.ts";
 
 function expired(

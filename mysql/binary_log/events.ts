@@ -1,6 +1,5 @@
 /**
- * Parses the binary log events that a rewind needs to decide whether a transaction can be rolled
- * back. Layout:
+ * Decodes binary log events, except for row data. Layout:
  * https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_replication_binlog_event.html
  */
 
@@ -17,6 +16,9 @@ export const eventType = {
   rotate: 4,
   formatDescription: 15,
   xid: 16,
+  tableMap: 19,
+  /** The original SQL, which the server logs with binlog_rows_query_log_events = ON. */
+  rowsQuery: 29,
   gtid: 33,
   anonymousGtid: 34,
   previousGtids: 35,
@@ -37,17 +39,26 @@ export interface Gtid {
   readonly number: bigint;
 }
 
+export interface GtidEvent extends Gtid {
+  /** The commit on the original primary, in milliseconds since 1970. MySQL 5.7 records whole seconds. */
+  readonly at: number;
+}
+
 /** A logged statement, or the BEGIN or COMMIT around row events. */
 export interface QueryEvent {
-  /** The beginning of its text. */
   readonly text: string;
+  /** The default database. */
+  readonly database: string;
   /** It has a DDL XID, so it is atomic DDL that InnoDB can roll back. */
   readonly undoable: boolean;
 }
 
-export function readHeader(bytes: Uint8Array): EventHeader {
-  const view = viewOf(bytes);
-  return { type: view.getUint8(4), bytes: view.getUint32(9, true) };
+export function readHeader(view: DataView, offset = 0): EventHeader {
+  return { type: view.getUint8(offset + 4), bytes: view.getUint32(offset + 9, true) };
+}
+
+export function isGtidEvent(type: number): boolean {
+  return type === eventType.gtid || type === eventType.taggedGtid;
 }
 
 const versionBytes = 50;
@@ -58,16 +69,58 @@ export function serverVersionOf(body: Uint8Array): string {
 }
 
 const utf8 = new TextDecoder();
+const truncated = "Cannot read a truncated binary log event";
 
-/** Parses a Gtid event. `body` starts after the header. */
-export function readGtid(body: Uint8Array): Gtid {
-  return { source: uuidOf(body.subarray(1, 17)), number: viewOf(body).getBigUint64(17, true) };
+/** Offsets in a Gtid event. The commit times follow the logical clock. */
+const gtidLayout = { uuid: headerBytes + 1, number: headerBytes + 17, times: headerBytes + 42 };
+const timeBytes = 7;
+
+/** A file has millions of Gtid events, so they are decoded in place, and a repeated UUID is formatted once. */
+export class GtidDecoder {
+  /** The last UUID as four 32-bit words, and as text. */
+  readonly #words = new Uint32Array(4);
+  #uuid = uuidOf(new Uint8Array(16));
+
+  /** Decodes the tagged or untagged event whose header is at `offset`. */
+  read(view: DataView, offset: number): GtidEvent {
+    const { type, bytes } = readHeader(view, offset);
+    if (type === eventType.taggedGtid) {
+      return readTaggedGtid(bytesOf(view, offset + headerBytes, bytes - headerBytes));
+    }
+    if (bytes < gtidLayout.number + 8) throw new SyntaxError(truncated);
+    const hasTimes = bytes >= gtidLayout.times + timeBytes;
+    const micros = hasTimes ? commitMicros(view, offset + gtidLayout.times) : 0;
+    return {
+      source: this.#uuidAt(view, offset + gtidLayout.uuid),
+      number: view.getBigUint64(offset + gtidLayout.number, true),
+      at: micros / 1_000 || view.getUint32(offset, true) * 1_000,
+    };
+  }
+
+  #uuidAt(view: DataView, offset: number): string {
+    let changed = false;
+    for (let index = 0; index < 4; index++) {
+      const word = view.getUint32(offset + 4 * index, true);
+      changed ||= word !== this.#words[index];
+      this.#words[index] = word;
+    }
+    if (changed) this.#uuid = uuidOf(bytesOf(view, offset, 16));
+    return this.#uuid;
+  }
 }
 
-const fields = { flags: 0n, uuid: 1n, number: 2n, tag: 3n } as const;
+/** The top bit of the immediate commit time announces a different original one. */
+function commitMicros(view: DataView, immediate: number): number {
+  const hasOriginal = view.getUint8(immediate + timeBytes - 1) >= 0x80;
+  const offset = hasOriginal ? immediate + timeBytes : immediate;
+  const highBytes = view.getUint32(offset + 3, true) >>> 8;
+  return highBytes * 2 ** 32 + view.getUint32(offset, true);
+}
 
-/** Parses a tagged Gtid event, which has numbered fields of variable-length integers. */
-export function readTaggedGtid(body: Uint8Array): Gtid {
+const fields = { flags: 0n, uuid: 1n, number: 2n, tag: 3n, immediateTime: 6n, originalTime: 7n };
+
+/** A tagged Gtid event has numbered fields of variable-length integers. */
+function readTaggedGtid(body: Uint8Array): GtidEvent {
   const reader = new ByteReader(body);
   // Version, length, and the last field that a reader must know.
   for (let skipped = 0; skipped < 3; skipped++) reader.number();
@@ -80,7 +133,13 @@ export function readTaggedGtid(body: Uint8Array): Gtid {
   const number = reader.number() >> 1n;
   reader.expect(fields.tag);
   const tag = reader.text();
-  return { source: tag === "" ? uuid : `${uuid}:${tag}`, number };
+  let micros = 0n;
+  // The original commit time is present only if it differs from the immediate one.
+  for (let field = reader.number(); field <= fields.originalTime; field = reader.number()) {
+    const value = reader.number();
+    if (field >= fields.immediateTime) micros = value;
+  }
+  return { source: tag === "" ? uuid : `${uuid}:${tag}`, number, at: Number(micros) / 1_000 };
 }
 
 /** Parses a Previous_gtids event: the GTID set of all earlier files. */
@@ -126,16 +185,22 @@ const ddlXidCode = 17;
 /** This count means that the changed databases were too many to list. */
 const tooManyDatabases = 254;
 const queryFixedBytes = 13;
-const textMax = 64;
 
-/** Needs only the start of `body`: the status variables and the first words of the statement. */
+/** `body` starts after the header. If it is truncated, so is the text. */
 export function readQuery(body: Uint8Array): QueryEvent {
   const view = viewOf(body);
-  const databaseBytes = view.getUint8(8);
   const statusEnd = queryFixedBytes + view.getUint16(11, true);
-  const begin = statusEnd + databaseBytes + 1;
-  const text = utf8.decode(body.subarray(begin, begin + textMax));
-  return { text, undoable: hasDdlXid(body.subarray(queryFixedBytes, statusEnd)) };
+  const databaseEnd = statusEnd + view.getUint8(8);
+  return {
+    text: utf8.decode(body.subarray(databaseEnd + 1)),
+    database: utf8.decode(body.subarray(statusEnd, databaseEnd)),
+    undoable: hasDdlXid(body.subarray(queryFixedBytes, statusEnd)),
+  };
+}
+
+/** Cuts a logged statement where a password or its hash may follow. */
+export function withoutPasswords(sql: string): string {
+  return sql.replace(/\b(IDENTIFIED|PASSWORD)\b[^]*/i, "$1 <hidden>");
 }
 
 /** Also false after an unknown variable, because an unverified transaction must not be rewound. */
@@ -168,7 +233,11 @@ function uuidOf(bytes: Uint8Array): string {
   return `${a}-${b}-${c}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 
-function viewOf(bytes: Uint8Array): DataView {
+function bytesOf(view: DataView, offset: number, length: number): Uint8Array {
+  return new Uint8Array(view.buffer, view.byteOffset + offset, length);
+}
+
+export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
@@ -206,7 +275,7 @@ class ByteReader {
 
   bytes(count: number): Uint8Array {
     const end = this.#at + count;
-    if (end > this.#bytes.length) throw new SyntaxError("Cannot read a truncated binary log event");
+    if (end > this.#bytes.length) throw new SyntaxError(truncated);
     const read = this.#bytes.subarray(this.#at, end);
     this.#at = end;
     return read;

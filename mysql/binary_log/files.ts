@@ -1,5 +1,9 @@
 /** Inspects the binary log files directly, which works even if the server does not respond. */
-import { isLaterLog } from "./name.ts";
+import { isLaterLog, LogFile } from "./log_file.ts";
+
+export function openLog(path: string): LogFile {
+  return new LogFile(path, Deno.openSync(path));
+}
 
 /**
  * The name and size of the newest file. performance_schema also counts the writes, but its

@@ -7,14 +7,8 @@
  * truncating the log undoes them.
  */
 
-import {
-  type EventHeader,
-  eventType,
-  type Gtid,
-  readGtid,
-  readQuery,
-  readTaggedGtid,
-} from "./events.ts";
+import { eventType, type Gtid, isGtidEvent, type QueryEvent, readQuery } from "./events.ts";
+import { bodyBytesMax, GtidCollector, type LogFile } from "./log_file.ts";
 import { plural } from "../../lib/plural.ts";
 import {
   contains,
@@ -33,7 +27,7 @@ export interface LoggedTransaction {
   /** Its offset in the file. */
   readonly at: number;
   /** Why crash recovery would not roll it back; null if it would. */
-  readonly firm: string | null;
+  readonly blocker: string | null;
 }
 
 /** The tail of a file. */
@@ -50,41 +44,67 @@ const inside: ReadonlySet<number> = new Set(
 );
 const unfinished = "it is not complete";
 
-/** Reads the tail event by event, starting at a transaction boundary. */
-export class TailReader {
-  readonly last: { gtid: Gtid; at: number; firm: string | null }[] = [];
-  /** The number of events since the last GTID event. */
-  #events = 0;
+/** Each waiting commit holds a connection, so there cannot be more than this. */
+const tailMax = 20_000;
 
-  /** `body` may be truncated to a few kilobytes. */
-  read(header: EventHeader, body: Uint8Array, at: number): void {
-    switch (header.type) {
-      case eventType.stop:
-      case eventType.rotate:
-        return;
-      case eventType.gtid:
-        return this.#begin(readGtid(body), at);
-      case eventType.taggedGtid:
-        return this.#begin(readTaggedGtid(body), at);
-    }
-    const transaction = this.last.at(-1);
-    if (transaction === undefined) return;
-    // An empty transaction, such as the agent commits.
-    const empty = this.#events++ === 1 && header.type === eventType.query &&
-      commit.test(readQuery(body).text);
-    transaction.firm = empty ? null : firmAfter(transaction.firm, header, body);
-  }
-
-  #begin(gtid: Gtid, at: number): void {
-    this.last.push({ gtid, at, firm: unfinished });
-    this.#events = 0;
-  }
+export interface LogSummary {
+  /** The GTID set of this file and all earlier ones. */
+  readonly gtids: GtidSet;
+  /** The offsets of its last transactions, in order. */
+  readonly starts: readonly number[];
+  readonly closed: boolean;
 }
 
-/** Updates `firm` for one more event. */
-function firmAfter(firm: string | null, header: EventHeader, body: Uint8Array): string | null {
-  if (firm !== null && firm !== unfinished) return firm;
-  switch (header.type) {
+/**
+ * A file can have twenty million events, and a crashed primary restarts only after this scan, so
+ * only Gtid events are decoded. A crash may leave a partial last event, which the server removes.
+ */
+export async function summarizeLog(file: LogFile): Promise<LogSummary> {
+  const collector = new GtidCollector();
+  const starts: number[] = [];
+  let closed = !file.inUse;
+  await file.scan(file.header.length, (event) => {
+    closed ||= closesLog(event.type);
+    if (!isGtidEvent(event.type)) return;
+    collector.add(file.gtid(event));
+    if (starts.push(event.start) === 2 * tailMax) starts.splice(0, tailMax);
+  });
+  return { gtids: union(file.previous, collector.set), starts: starts.slice(-tailMax), closed };
+}
+
+/** Classifies the last `transactions` transactions, or as many as exist. */
+export async function readTail(
+  file: LogFile,
+  { starts, closed }: LogSummary,
+  transactions: number,
+): Promise<LogEnd> {
+  const last: { gtid: Gtid; at: number; blocker: string | null }[] = [];
+  let eventsSinceGtid = 0;
+  await file.scan(starts[Math.max(0, starts.length - transactions)] ?? file.size, (event) => {
+    const { type, start } = event;
+    const transaction = last.at(-1);
+    if (isGtidEvent(type)) {
+      last.push({ gtid: file.gtid(event), at: start, blocker: unfinished });
+      eventsSinceGtid = 0;
+    } else if (transaction !== undefined && !closesLog(type)) {
+      const body = file.body(event, bodyBytesMax);
+      // An empty transaction, such as the agent commits.
+      const empty = eventsSinceGtid++ === 1 && type === eventType.query &&
+        commit.test(readQuery(body).text);
+      transaction.blocker = empty ? null : blockerAfter(transaction.blocker, type, body);
+    }
+  });
+  return { last, closed };
+}
+
+function closesLog(type: number): boolean {
+  return type === eventType.stop || type === eventType.rotate;
+}
+
+/** Updates `blocker` for one more event. */
+function blockerAfter(blocker: string | null, type: number, body: Uint8Array): string | null {
+  if (blocker !== null && blocker !== unfinished) return blocker;
+  switch (type) {
     case eventType.xid:
     case eventType.payload:
       return null;
@@ -93,14 +113,14 @@ function firmAfter(firm: string | null, header: EventHeader, body: Uint8Array): 
     case eventType.query:
       return afterQuery(readQuery(body));
   }
-  return inside.has(header.type) ? firm : `it has an event of the unknown type ${header.type}`;
+  return inside.has(type) ? blocker : `it has an event of the unknown type ${type}`;
 }
 
 /** Not anchored at the end, because the event's checksum follows a short statement. */
 const frame = /^(BEGIN|XA START |XA END |SAVEPOINT |ROLLBACK TO )/;
 const commit = /^COMMIT/;
 
-function afterQuery({ text, undoable }: ReturnType<typeof readQuery>): string | null {
+function afterQuery({ text, undoable }: QueryEvent): string | null {
   if (undoable) return null;
   if (frame.test(text)) return unfinished;
   if (/^XA /.test(text)) return "it ends an XA transaction";
@@ -143,11 +163,11 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
   }
   const tail = backwards.toReversed();
   // Crash recovery removes a partial last transaction anyway.
-  const firm = tail.find((one, index) =>
-    one.firm !== null && !(one.firm === unfinished && index === tail.length - 1)
+  const blocked = tail.find((one, index) =>
+    one.blocker !== null && !(one.blocker === unfinished && index === tail.length - 1)
   );
-  if (firm !== undefined) {
-    return refused(`${formatLine(setOf(firm.gtid))} cannot be undone: ${firm.firm}`);
+  if (blocked !== undefined) {
+    return refused(`${formatLine(setOf(blocked.gtid))} cannot be undone: ${blocked.blocker}`);
   }
   const gtids = tail.map(({ gtid }) => setOf(gtid)).reduce(union);
   return { kind: "cut", at: tail[0]?.at ?? 0, gtids };

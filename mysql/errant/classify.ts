@@ -1,4 +1,5 @@
 /** Classifies an errant transaction by its events in SHOW BINLOG EVENTS. */
+import { withoutPasswords } from "../binary_log/events.ts";
 
 /** One row of SHOW BINLOG EVENTS. */
 export interface LogEvent {
@@ -54,7 +55,6 @@ const tableDefinition = new RegExp(
 /** These may change other tables than the first one that they name. */
 const otherTables = /\b(?:RENAME|EXCHANGE)\b/i;
 const tableChange = /^(?:INSERT|UPDATE|DELETE|REPLACE|LOAD|SELECT|WITH|RENAME\s+TABLE|XA)\b/i;
-const credentials = /\b(IDENTIFIED|PASSWORD)\b[^]*/i;
 const rowVerbs: Readonly<Record<string, string>> = {
   Write_rows: "INSERT",
   Update_rows: "UPDATE",
@@ -143,7 +143,7 @@ export class TransactionSummary {
   #note(statement: string): void {
     const statementsMax = 8;
     if (this.#statements.size >= statementsMax) return;
-    this.#statements.add(shortened(statement.replace(credentials, "$1 <hidden>")));
+    this.#statements.add(shortened(withoutPasswords(statement)));
   }
 }
 

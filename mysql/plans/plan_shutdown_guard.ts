@@ -1,5 +1,5 @@
 /** When a primary needs the sessions of `operations/shutdown_guard.ts`, and where they start. */
-import { isLaterLog } from "../binary_log/name.ts";
+import { isLaterLog } from "../binary_log/log_file.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { intersect, isEmpty, parse } from "../gtid.ts";
 import { semiSyncTimeoutMs } from "./primary_settings.ts";

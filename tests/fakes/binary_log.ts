@@ -1,7 +1,7 @@
 /** Builds binary log files for tests, with only the events that xenon parses. */
-import { eventType, headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
-import { LogScan } from "../../mysql/binary_log/scan.ts";
-import { type LogEnd, TailReader } from "../../mysql/binary_log/tail.ts";
+import { eventType, headerBytes, magic } from "../../mysql/binary_log/events.ts";
+import { LogFile } from "../../mysql/binary_log/log_file.ts";
+import { type LogEnd, readTail, summarizeLog } from "../../mysql/binary_log/tail.ts";
 
 export interface FakeTransaction {
   /** `uuid:number`. */
@@ -52,16 +52,9 @@ export function fakeBinaryLog(
 }
 
 /** The tail of such a file, as the agent reads it. */
-export function endOfLog(bytes: Uint8Array, transactions = Infinity): LogEnd {
-  const scan = new LogScan();
-  while (scan.read(bytes.subarray(scan.at), bytes.length));
-  const reader = new TailReader();
-  for (let at = scan.beginOf(transactions); at < scan.at;) {
-    const header = readHeader(bytes.subarray(at));
-    reader.read(header, bytes.subarray(at + headerBytes, at + header.bytes), at);
-    at += header.bytes;
-  }
-  return { last: reader.last, closed: scan.closed };
+export async function endOfLog(bytes: Uint8Array, transactions = Infinity): Promise<LogEnd> {
+  const file = new LogFile("binlog.000001", bytes);
+  return await readTail(file, await summarizeLog(file), transactions);
 }
 
 function eventsOf({ gtid, ends, at, events = [] }: FakeTransaction): readonly Uint8Array[] {

@@ -3,9 +3,6 @@
  * any step: it first saves the transactions, then removes the server_uuid, and truncates last.
  */
 import { makeDirectory, syncDirectory } from "../../../backup/files/directory.ts";
-import { headerBytes, magic, readHeader } from "../../../mysql/binary_log/events.ts";
-import { LogScan } from "../../../mysql/binary_log/scan.ts";
-import { type LogEnd, TailReader } from "../../../mysql/binary_log/tail.ts";
 import { count, formatLine, type GtidSet } from "../../../mysql/gtid.ts";
 import type { ServerDirectories } from "../../../mysql/server/server_variables.ts";
 import { has } from "../../../mysql/capabilities.ts";
@@ -13,12 +10,12 @@ import { parseVersion } from "../../../mysql/version.ts";
 import type { OfflineBinlog } from "./rewind.ts";
 import { readRewindRecord, type RewindRecord } from "../../base/schemas/rewind.ts";
 import { isWritable } from "../../base/host/writable.ts";
+import { basename } from "node:path";
+import { openLog } from "../../../mysql/binary_log/files.ts";
+import { readTail, summarizeLog } from "../../../mysql/binary_log/tail.ts";
 
 const directoryName = "taken-back";
 const recordName = "record.json";
-const chunkBytes = 4 * 1024 * 1024;
-/** Enough of an event's body to classify it. */
-const bodyBytesMax = 64 * 1024;
 
 export interface OfflineBinlogOptions {
   readonly directories: ServerDirectories;
@@ -54,20 +51,24 @@ export async function openOfflineBinlog(
   { directories, keepIn, date, refusal }: OfflineBinlogOptions,
 ): Promise<OfflineBinlog> {
   const path = await newestFile(directories);
-  const scan = await scanFile(path);
-  const { headEnd } = scan;
+  using file = openLog(path);
+  refuseOld(file.serverVersion);
+  const summary = await summarizeLog(file);
   const mayCut = async () => {
     const refused = await refusal(path);
     if (refused !== null) throw new Error(refused);
   };
   return {
-    held: scan.held(),
-    end: (transactions) => readEnd(path, { scan, transactions }),
+    held: summary.gtids,
+    end: async (transactions) => {
+      using reopened = openLog(path);
+      return await readTail(reopened, summary, transactions);
+    },
     cut: async (cut, readers = []) => {
       await mayCut();
       const directory = await makeDirectory(`${keepIn}/${directoryName}`);
       try {
-        await keepEnd({ path, directory, headEnd, at: cut.at });
+        await keepEnd({ path, directory }, cut.at);
         await describeKept({ path, directory, gtids: cut.gtids, date: date(), readers });
         await copyUuid(directories.data, directory);
         await syncDirectory(directory, { deep: true });
@@ -120,42 +121,7 @@ async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
   if (last === "") throw new Error(`${JSON.stringify(binaryLog.index)} names no file`);
   if (last.startsWith("/")) return last;
   // MySQL looks for a relative entry in the directory of log_bin, so that logs can be moved there.
-  return `${binaryLog.folder}/${nameOf(last)}`;
-}
-
-async function scanFile(path: string): Promise<LogScan> {
-  using file = await Deno.open(path);
-  const { size } = await file.stat();
-  const buffer = new Uint8Array(chunkBytes);
-  const begin = await readAt(file, 0, buffer);
-  if (magic.some((byte, index) => begin[index] !== byte)) {
-    throw new Error(`${JSON.stringify(path)} is encrypted or is not a binary log`);
-  }
-  const scan = new LogScan();
-  while (scan.read(await readAt(file, scan.at, buffer), size));
-  refuseOld(scan.version);
-  return scan;
-}
-
-async function readEnd(
-  path: string,
-  { scan, transactions }: { readonly scan: LogScan; readonly transactions: number },
-): Promise<LogEnd> {
-  using file = await Deno.open(path);
-  const buffer = new Uint8Array(chunkBytes);
-  const reader = new TailReader();
-  let [chunk, from]: [Uint8Array, number] = [buffer.subarray(0, 0), 0];
-  for (let at = scan.beginOf(transactions); at < scan.at;) {
-    // A new chunk contains enough of the next event, or the end of the file.
-    if (Math.min(at + headerBytes + bodyBytesMax, scan.at) > from + chunk.length) {
-      [chunk, from] = [await readAt(file, at, buffer), at];
-    }
-    const header = readHeader(chunk.subarray(at - from));
-    const body = chunk.subarray(at - from + headerBytes, at - from + header.bytes);
-    reader.read(header, body.subarray(0, bodyBytesMax), at);
-    at += header.bytes;
-  }
-  return { last: reader.last, closed: scan.closed };
+  return `${binaryLog.folder}/${basename(last)}`;
 }
 
 /** Before 8.0.17 there is no way to verify after the start that a transaction was rolled back. */
@@ -163,22 +129,6 @@ function refuseOld(text: string): void {
   const read = parseVersion(text);
   if (read.ok && has(read.version, "GTIDs in the undo log")) return;
   throw new Error(`the binary log is from MySQL ${text}, and a rewind needs 8.0.17 or later`);
-}
-
-/** Fills `buffer` from offset `at`, and returns the filled part. */
-async function readAt(
-  file: Deno.FsFile,
-  at: number,
-  buffer: Uint8Array = new Uint8Array(chunkBytes),
-): Promise<Uint8Array> {
-  await file.seek(at, Deno.SeekMode.Start);
-  let length = 0;
-  while (length < buffer.length) {
-    const count = await file.read(buffer.subarray(length));
-    if (count === null) break;
-    length += count;
-  }
-  return buffer.subarray(0, length);
 }
 
 interface Kept {
@@ -189,23 +139,15 @@ interface Kept {
 }
 
 /** Copies the file header that mysqlbinlog needs, and everything from `at` on. */
-async function keepEnd(
-  { path, directory, headEnd, at }: Kept & { readonly headEnd: number; readonly at: number },
-): Promise<void> {
-  using from = await Deno.open(path);
-  using kept = await Deno.open(`${directory}/${nameOf(path)}`, {
+async function keepEnd({ path, directory }: Kept, at: number): Promise<void> {
+  using from = openLog(path);
+  using kept = await Deno.open(`${directory}/${basename(path)}`, {
     write: true,
     createNew: true,
     mode: 0o600,
   });
-  const head = await readAt(from, 0);
-  await writeAll(kept, head.subarray(0, headEnd));
-  for (let next = at;;) {
-    const bytes = await readAt(from, next);
-    if (bytes.length === 0) return;
-    await writeAll(kept, bytes);
-    next += bytes.length;
-  }
+  await writeAll(kept, from.header);
+  for (const bytes of from.copy(at, from.size)) await writeAll(kept, bytes);
 }
 
 async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
@@ -224,20 +166,16 @@ async function describeKept(
     at: date,
     gtids: formatLine(gtids),
     transactions: Number(count(gtids)),
-    file: `${directory}/${nameOf(path)}`,
+    file: `${directory}/${basename(path)}`,
     ...readers.length === 0 ? {} : { readers },
   };
   const texts = {
-    README: readme(nameOf(path), record.gtids),
+    README: readme(basename(path), record.gtids),
     [recordName]: JSON.stringify(record),
   };
   for (const [file, text] of Object.entries(texts)) {
     await Deno.writeTextFile(`${directory}/${file}`, text, { mode: 0o600 });
   }
-}
-
-function nameOf(path: string): string {
-  return path.slice(path.lastIndexOf("/") + 1);
 }
 
 const uuidFile = "auto.cnf";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { cutOf } from "../../../mysql/binary_log/tail.ts";
-import { fakeBinaryLog } from "../../../tests/fakes/binary_log.ts";
+import { fakeBinaryLog, insertEvents } from "../../../tests/fakes/binary_log.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import {
@@ -9,6 +9,7 @@ import {
   type OfflineBinlogOptions,
   openOfflineBinlog,
 } from "./offline_binlog.ts";
+import { Buffer } from "node:buffer";
 
 const uuid = "11111111-1111-1111-1111-111111111111";
 const transactions = [1, 2, 3].map((number) =>
@@ -95,6 +96,27 @@ Deno.test("a torn end, an encrypted log and an old server's log are distinguishe
     openOfflineBinlog(old.options),
     /8\.0\.16, and a rewind needs 8\.0\.17 or later/,
   );
+});
+
+Deno.test("a log of several read buffers is scanned and saved completely", async () => {
+  const events = insertEvents("shop", "orders", 70_000);
+  const header = fakeBinaryLog({ transactions: [] });
+  const bare = (number: number) =>
+    fakeBinaryLog({ transactions: [{ gtid: `${uuid}:${number}`, ends: "innodb" }] })
+      .subarray(header.length);
+  const xidBytes = 31;
+  const large = [1, 2, 3].map(bare).map((one) =>
+    Buffer.concat([
+      one.subarray(0, -xidBytes),
+      ...Array(50).fill(events).flat(),
+      one.subarray(-xidBytes),
+    ])
+  );
+  using place = new Place(Buffer.concat([header, ...large]));
+  const kept = await cutTail(place.options, `${uuid}:2-3`);
+  const saved = Deno.readFileSync(`${kept}/${file}`).subarray(header.length);
+  assert.ok(Buffer.concat(large.slice(1)).equals(saved));
+  assert.equal(Deno.statSync(`${place.data}/${file}`).size, header.length + large[0]!.length);
 });
 
 Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {

@@ -167,7 +167,7 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
       state = stateOf({});
       return Promise.resolve({
         held: parse(`${own}:1-8`),
-        end: (asked) => Promise.resolve(endOfLog(log, asked)),
+        end: (asked) => endOfLog(log, asked),
         cut: ({ gtids }) => {
           cuts.push(formatLine(gtids));
           return Promise.resolve("/meta/taken-back");

@@ -1,5 +1,5 @@
 /** Reduces a poll of the server to the `ServerView` that the Raft core needs. Pure. */
-import { isLaterLog } from "../../../mysql/binary_log/name.ts";
+import { isLaterLog } from "../../../mysql/binary_log/log_file.ts";
 import { applierHasFailed, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
 import { count, type GtidSet } from "../../../mysql/gtid.ts";
 import { relayLogFile, relayLogLost } from "../../../mysql/binary_log/relay_log.ts";

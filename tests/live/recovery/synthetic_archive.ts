@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { findTransactions, type Search } from "../../../backup/archive/find.ts";
-import { holds } from "../../../backup/archive/log_file.ts";
+import { holds } from "../../../mysql/binary_log/log_file.ts";
 import { maintain, type MaintenanceOptions } from "../../../backup/archive/maintenance.ts";
 import { openPieces, piecesOf } from "../../../backup/archive/pieces.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";

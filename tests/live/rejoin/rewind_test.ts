@@ -350,8 +350,8 @@ Deno.test("the end of a binary log is parsed as its server reports it", async ()
   const events = await root.query(`SHOW BINLOG EVENTS IN '${name}'`, quick);
   const begins = events.filter((event) => String(event["Info"]).includes("GTID_NEXT"));
   assert.deepEqual(last.map(({ at }) => at), begins.map((event) => Number(event["Pos"])));
-  const firm = last.map(({ firm }) => firm === null ? "undone" : "firm");
-  assert.deepEqual(firm, ["undone", "undone", "undone", "firm", "firm", "undone"]);
+  const outcomes = last.map(({ blocker }) => blocker === null ? "undone" : "kept");
+  assert.deepEqual(outcomes, ["undone", "undone", "undone", "kept", "kept", "undone"]);
 });
 
 async function settingsOf(root: Connection) {

@@ -3,15 +3,16 @@ import { Buffer } from "node:buffer";
 import { zstdCompressSync } from "node:zlib";
 import { formatLine } from "../../mysql/gtid.ts";
 import { fakeBinaryLog, insertEvents, payloadEvent, query } from "../../tests/fakes/binary_log.ts";
-import { otherUuid, uuid } from "../repository/fake_catalog.ts";
-import { GtidCollector, gtidOf, LogFile } from "./log_file.ts";
+import { uuid } from "../../tests/fakes/catalog.ts";
+import { openLog } from "../../mysql/binary_log/files.ts";
+import { gtidOf, LogFile } from "../../mysql/binary_log/log_file.ts";
 import { statementsOf, summarize, touchesTable } from "./statements.ts";
 
 function open(content: Uint8Array): LogFile {
   const path = Deno.makeTempFileSync();
   try {
     Deno.writeFileSync(path, content);
-    return new LogFile(path);
+    return openLog(path);
   } finally {
     Deno.removeSync(path);
   }
@@ -24,46 +25,6 @@ async function summaryOf(events: readonly Uint8Array[]): Promise<string> {
   const [transaction] = file.transactions();
   return summarize(await statementsOf(file, transaction!));
 }
-
-const transactions = [
-  { gtid: `${uuid}:4`, ends: "innodb", at: 1_800_000_000_000.5 },
-  { gtid: `${otherUuid}:1`, ends: "ddl", at: 1_800_000_000_001 },
-  { gtid: `${uuid}:6`, ends: "empty", at: 1_800_000_000_002 },
-] as const;
-
-Deno.test("transactions have their GTID and commit time, and leave out the closing event", () => {
-  const log = { before: [`${uuid}:1-3`], transactions };
-  using file = open(fakeBinaryLog({ ...log, closed: true }));
-  const found = [...file.transactions()];
-  assert.equal(formatLine(file.previous), `${uuid}:1-3`);
-  assert.deepEqual(
-    found.map((one) => [gtidOf(one), one.at]),
-    transactions.map(({ gtid, at }) => [gtid, at]),
-  );
-  assert.deepEqual(
-    [file.header.length, ...found.map(({ end }) => end)],
-    [...found.map(({ start }) => start), fakeBinaryLog(log).length],
-  );
-  const collector = new GtidCollector();
-  found.forEach((one) => collector.add(one));
-  assert.equal(formatLine(collector.set), `${uuid}:4:6,${otherUuid}:1`);
-});
-
-Deno.test("a growing file has the header and the complete transactions of the closed one", () => {
-  const content = fakeBinaryLog({ transactions });
-  using closed = open(fakeBinaryLog({ transactions, closed: true }));
-  for (let size = closed.header.length; size <= content.length; size++) {
-    using file = open(content.subarray(0, size));
-    const complete = [...closed.transactions()].filter(({ end }) => end <= size);
-    assert.deepEqual([...file.transactions()].slice(0, complete.length), complete);
-    assert.deepEqual(file.header, closed.header);
-  }
-});
-
-Deno.test("encrypted, empty and foreign files are refused", () => {
-  assert.throws(() => open(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e)), /binlog_encryption = OFF/);
-  for (const size of [0, 100]) assert.throws(() => open(new Uint8Array(size)), /not a binary log/);
-});
 
 Deno.test("a compressed transaction of any size names exactly its tables", async () => {
   for (const [rowBytes, count] of [[10, 1], [777, 5_000], [100_001, 700]] as const) {
@@ -80,8 +41,9 @@ Deno.test("a summary has no password hash and no control character", async () =>
   const of = (sql: string) => summaryOf([query(sql, false)]);
   assert.equal(
     await of("ALTER USER a IDENTIFIED WITH 'p' AS 'hash'"),
-    "ALTER USER a IDENTIFIED ...",
+    "ALTER USER a IDENTIFIED <hidden>",
   );
+  assert.equal(await of("SET PASSWORD FOR a = 'hash'"), "SET PASSWORD <hidden>");
   assert.equal(await of("DROP\n TABLE \x1b[2J"), "DROP TABLE [2J");
   assert.equal(await summaryOf([]), "(empty transaction)");
 });

@@ -1,7 +1,7 @@
 /** Builds catalogs for tests. A transaction number is also its commit time, in days. */
 import { parse } from "../../mysql/gtid.ts";
-import type { Backup, Catalog, Segment } from "./catalog.ts";
-import type { History } from "./records.ts";
+import type { Backup, Catalog, Segment } from "../../backup/repository/catalog.ts";
+import type { History } from "../../backup/repository/records.ts";
 
 export const day = 86_400_000;
 export const uuid = "aaaaaaaa-0000-4000-8000-000000000000";
