@@ -6,7 +6,8 @@ import type { State } from "../raft/state.ts";
 import { start, step } from "../raft/step.ts";
 import { freshDurable, type NodeId } from "../raft/types.ts";
 import { addMembers } from "../agent/features/members/formation.ts";
-import type { AddResult, FormationOptions, NodeInfo } from "../agent/features/members/node_info.ts";
+import type { AddResult, FormationOptions } from "../agent/features/members/add_request.ts";
+import type { NodeInfo } from "../agent/features/status/node_info.ts";
 import { decodeEnvelope, encodeEnvelope } from "../agent/base/schemas/raft.ts";
 
 const silent = { failed: { kind: "timeout", because: "no answer" } } as const;

@@ -11,7 +11,7 @@ import type { RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../base/host/files.ts";
 import { runPublishCommand } from "../features/publish/command.ts";
 import { createHooks } from "../features/hooks/runner.ts";
-import type { Logger } from "../base/log/logger.ts";
+import type { Logger } from "../features/log/logger.ts";
 import type { Peers } from "../transport/rpc/peers.ts";
 import type { Security } from "../transport/tls/security.ts";
 import type { LoadedSecrets } from "../base/credentials/secrets.ts";
@@ -27,12 +27,8 @@ import { takesConnections } from "../../mysql/server/reach.ts";
 import { isManaged } from "../../raft/state.ts";
 import { keepsLeading, mayResume } from "../../raft/resume.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
-import {
-  offlineBinlog,
-  openServer,
-  readServerLocation,
-  serverPort,
-} from "../features/server/server.ts";
+import { offlineBinlog } from "../features/rewind/stopped_server.ts";
+import { openServer, readServerLocation, serverPort } from "../features/server/server.ts";
 import { readApplierSettings } from "../features/server/applier_settings.ts";
 import { openCertificates } from "../features/checks/certificates.ts";
 import { createSender } from "../features/jobs/local_backups.ts";

@@ -3,10 +3,11 @@ import { HealthChecks } from "../features/clients/health_checks.ts";
 import { Node } from "./node.ts";
 import { limitReporter } from "../transport/http/limits.ts";
 import { type Listener, serveHttp } from "../transport/http/server.ts";
-import type { Logger } from "../base/log/logger.ts";
+import type { Logger } from "../features/log/logger.ts";
 import { createHandler } from "../transport/rpc/handler.ts";
 import type { Peers } from "../base/ports.ts";
-import type { Endpoints, ShownNode } from "../features/status/endpoints.ts";
+import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
+import type { ShownNode } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 

@@ -1,6 +1,6 @@
 /** Opens the agent's log and its in-memory buffer. */
 import type { Config as FileConfig } from "../base/config/config_shape.ts";
-import { linesOf, LogRing } from "../base/log/log_ring.ts";
+import { linesOf, LogRing } from "../features/log/log_ring.ts";
 import type { Node } from "./node.ts";
 import {
   createLogger,
@@ -8,7 +8,7 @@ import {
   openLogFile,
   openStderr,
   readLogEnd,
-} from "../base/log/logger.ts";
+} from "../features/log/logger.ts";
 
 /** Fills the buffer from the end of the log file, so that it includes the previous run. */
 export async function openRing(config: FileConfig): Promise<LogRing> {

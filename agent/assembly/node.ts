@@ -10,7 +10,7 @@ import { leaseEnd } from "../../raft/timing.ts";
 import type { Durable, NodeId, ServerView } from "../../raft/types.ts";
 import type { Traffic } from "../features/clients/traffic.ts";
 import { formatEndpoint } from "../base/config/endpoint.ts";
-import { RepeatFilter } from "../base/log/repeats.ts";
+import { RepeatFilter } from "../features/log/repeats.ts";
 import { serve } from "../transport/rpc/serve.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
 import {

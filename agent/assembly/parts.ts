@@ -16,7 +16,7 @@ import {
   describeListPropagation,
   isWitness,
 } from "../features/members/membership_messages.ts";
-import { localNodeInfo, type NodeInfo } from "../features/members/node_info.ts";
+import { localNodeInfo, type NodeInfo } from "../features/status/node_info.ts";
 import { Operations } from "../features/operations/operations.ts";
 import { mandateOf, publishVariables } from "../features/publish/mandate.ts";
 import { Publisher } from "../features/publish/publisher.ts";

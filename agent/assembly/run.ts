@@ -21,7 +21,8 @@ import { jobMethods } from "../features/jobs/job_calls.ts";
 import { endpointsOf } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
-import { ownStart, rewoundMethods } from "../features/server/server.ts";
+import { ownStart } from "../features/server/server.ts";
+import { rewoundMethods } from "../features/rewind/stopped_server.ts";
 import { checkupMethods } from "../features/doctor/checkup.ts";
 import { readTraits } from "../features/members/config_traits.ts";
 import { startRejoin } from "../features/jobs/service.ts";
@@ -36,7 +37,7 @@ import { build } from "./build.ts";
 import { listen } from "./listen.ts";
 import { runUntilSignal } from "./signals.ts";
 import { openApi } from "../features/api/service.ts";
-import { logMethods } from "../base/log/log_ring.ts";
+import { logMethods } from "../features/log/log_ring.ts";
 
 const flushMs = 500;
 const closeMs = 200;

@@ -1,6 +1,6 @@
 /** Handles SIGHUP, SIGTERM and SIGINT while the node runs. */
 import { Node } from "./node.ts";
-import type { Logger } from "../base/log/logger.ts";
+import type { Logger } from "../features/log/logger.ts";
 import { type ServiceManager, type StopPlan } from "../base/host/service_manager.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { Reload } from "../features/reload/reload.ts";

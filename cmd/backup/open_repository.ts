@@ -1,7 +1,6 @@
 /** Finds the repository of a command, from its options and from the configuration if there is one. */
-import { repositorySettings } from "../../agent/base/config/repository_keys.ts";
+import { type Config, repositorySettings } from "../../agent/base/config/config_shape.ts";
 import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
 import {
   optionsProblem,
   type RepositorySettings,

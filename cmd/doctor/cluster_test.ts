@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
 import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
-import { checkupOf } from "../../agent/base/schemas/checkup.ts";
+import { checkupOf } from "../../agent/features/checks/host.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import {
   createFakeCluster,

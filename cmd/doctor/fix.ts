@@ -1,7 +1,7 @@
 /** `xenon doctor --fix`: lists the changes, asks for confirmation, and applies them. */
 import type { Finding } from "../../agent/base/schemas/checks.ts";
 import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
-import { ownFileText } from "../../agent/features/checks/setting_fixes.ts";
+import { ownFileText } from "../../mysql/server/option_files.ts";
 import { lacksStopHook, stopHookPath } from "../../agent/features/checks/stop_hook.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext, Doctor } from "../ports.ts";

@@ -5,10 +5,9 @@
 import { describeConfigMessage, readConfigText } from "../../agent/base/config/config.ts";
 import { findingsOf } from "../../agent/base/config/config_findings.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
-import { checkHost } from "../../agent/features/checks/host.ts";
+import { checkHost, checkupOf } from "../../agent/features/checks/host.ts";
 import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
 import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
-import { checkupOf } from "../../agent/base/schemas/checkup.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";

@@ -4,7 +4,7 @@ import {
   type Disturbance,
   type DisturbanceKind,
   disturbanceKinds,
-} from "../../agent/features/history/disturbances.ts";
+} from "../../agent/base/schemas/history.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";

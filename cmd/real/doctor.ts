@@ -2,7 +2,7 @@
 import type { Config } from "../../agent/base/config/config_shape.ts";
 import { readHostFacts } from "../../agent/features/doctor/host_facts.ts";
 import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
-import { connectAsAgent } from "../../agent/features/doctor/server_facts.ts";
+import { connectAsAgent } from "../../agent/features/server/database.ts";
 import { stopHookPath, stopHookText } from "../../agent/features/checks/stop_hook.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";

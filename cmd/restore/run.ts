@@ -1,12 +1,11 @@
 /** Runs `xenon restore` in this process. It needs no agent and changes no cluster member. */
 import { resolve } from "node:path";
-import { workDirectoryOf } from "../../agent/base/config/repository_keys.ts";
+import { type Config, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
 import {
   restoreHost,
   temporaryServerMemoryBytes,
 } from "../../agent/features/backup/worker_tasks.ts";
 import { callAgent } from "../../agent/features/cluster/agents.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
 import { advance, type Meter, shown } from "../../agent/features/jobs/job_meter.ts";
 import { readServerLocation } from "../../agent/features/server/server.ts";
 import { type PlanRequest, planRestore } from "../../backup/recovery/plan.ts";

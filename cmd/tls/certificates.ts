@@ -1,5 +1,5 @@
 /** Writes the files of `xenon tls init` and `xenon tls issue`. `xenon init` uses this too. */
-import { tlsFileNames } from "../../agent/base/config/tls_keys.ts";
+import { tlsFileNames } from "../../agent/base/schemas/tls.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";

@@ -1,7 +1,7 @@
 /** The arguments of `xenon tls`. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import { TLS_DIRECTORY } from "../../agent/base/config/tls_keys.ts";
+import { TLS_DIRECTORY } from "../../agent/base/schemas/tls.ts";
 import {
   commonOf,
   examples,

@@ -1,6 +1,6 @@
 /** Runs `xenon tls`. */
 import { callAgent } from "../../agent/features/cluster/agents.ts";
-import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/config/tls_keys.ts";
+import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/schemas/tls.ts";
 import { nodesOf } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";

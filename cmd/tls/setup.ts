@@ -1,5 +1,5 @@
 /** The TLS part of `xenon init`. */
-import { tlsFileNames } from "../../agent/base/config/tls_keys.ts";
+import { tlsFileNames } from "../../agent/base/schemas/tls.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext, Setup } from "../ports.ts";
 import { writeAuthority, writeCertificate } from "./certificates.ts";

@@ -2,6 +2,7 @@
  * Parses a server's command line and option files the way mysqld does. The caller supplies file
  * access. See "Using Option Files" in the MySQL manual.
  */
+import type { SettingLine } from "../eligibility.ts";
 
 /** Final values by dashed name; null for an option without a value. */
 export type ServerOptions = ReadonlyMap<string, string | null>;
@@ -152,4 +153,24 @@ function plain(value: string): string {
     /\\([btnrs\\"'])/g,
     (_all, character: string) => escapes[character] ?? character,
   );
+}
+
+/** Marks the file as xenon's. Released versions recognize it by this exact line. */
+const ownFileHeader =
+  "# Written by xenon doctor --fix, which may write it anew: put lines of yours elsewhere.";
+
+/** Null if xenon did not write the file. */
+export function readOwnLines(text: string): readonly SettingLine[] | null {
+  if (!text.startsWith(ownFileHeader)) return null;
+  return [...text.matchAll(/^(\w+) = (.*)$/gm)].map(([, name = "", value = ""]) => {
+    return { name, value };
+  });
+}
+
+/** The text of xenon's option file, sorted by name. */
+export function ownFileText(before: readonly SettingLine[], added: readonly SettingLine[]): string {
+  const lines = new Map([...before, ...added].map(({ name, value }) => [name, value]));
+  const sorted = [...lines].toSorted(([one], [other]) => one < other ? -1 : 1);
+  return [ownFileHeader, "[mysqld]", ...sorted.map(([name, value]) => `${name} = ${value}`), ""]
+    .join("\n");
 }

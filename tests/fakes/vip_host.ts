@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "./clock.ts";
 import type { Claim } from "../../agent/features/vip/vip.ts";
-import type { ClientConnection } from "../../agent/features/vip/connections.ts";
+import type { ClientConnection } from "../../agent/base/schemas/node.ts";
 import { VipLease } from "../../agent/features/vip/lease.ts";
 import { FakeKernel } from "./kernel.ts";
 

@@ -2,15 +2,15 @@
  * Checks that involve several keys. The most important one: a primary that loses its quorum must be
  * fenced before another node can be elected.
  */
-import { repositoryRules } from "./repository_keys.ts";
-import { displayName, findSetting } from "./config_schema.ts";
+import { cronFormat, displayName, findSetting, timeZoneFormat } from "./config_schema.ts";
 import type { Config, Values } from "./config_shape.ts";
 import { defaultTiming } from "./timing.ts";
 import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
 import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import { verifyRules } from "./verify_keys.ts";
+import { optionsProblem } from "../../../backup/repository/settings.ts";
+import { scheduleProblem, scheduleWarning } from "./schedule.ts";
 
 export interface RuleFinding {
   readonly severity: "problem" | "warning";
@@ -39,8 +39,8 @@ const rules = [
   agents,
   webhooks,
   sysvars,
-  repositoryRules,
-  verifyRules,
+  repository,
+  verify,
 ];
 
 export function checkRules(input: RuleInput): readonly RuleFinding[] {
@@ -190,6 +190,36 @@ function* sysvars({ values }: RuleInput): Findings {
       yield problem(key, [], messageOf(error));
     }
   }
+}
+
+function* repository({ config: { repository } }: RuleInput): Findings {
+  const invalid = (name: string, fix: string) =>
+    problem(`repository.${name}`, ["repository.url"], `repository.${name} ${fix}`);
+  if (repository.url === "") return;
+  const wrong = optionsProblem(repository);
+  if (wrong !== null) yield invalid(wrong.key, wrong.fix);
+  const { timeZone, schedule, drillSchedule } = repository;
+  if (!isTimeZone(timeZone)) return yield invalid("time-zone", `must be ${timeZoneFormat}`);
+  for (const [name, cron] of Object.entries({ schedule, "drill-schedule": drillSchedule })) {
+    const reason = scheduleProblem({ cron, timeZone });
+    if (reason !== null) yield invalid(name, `must be ${cronFormat}: ${reason}`);
+    const warning = reason === null ? scheduleWarning({ cron, timeZone }) : null;
+    if (warning !== null) yield { ...invalid(name, warning), severity: "warning" };
+  }
+}
+
+function* verify({ config: { verify: { schedule, timeZone } } }: RuleInput): Findings {
+  const invalid = (key: string, expected: string) =>
+    problem(key, [key], `${key} must be ${expected}`);
+  // The default needs no check, which would load the time zone database.
+  if (schedule === "" && timeZone === "UTC") return;
+  if (!isTimeZone(timeZone)) return yield invalid("verify.time-zone", timeZoneFormat);
+  const reason = scheduleProblem({ cron: schedule, timeZone });
+  if (reason !== null) yield invalid("verify.schedule", `${cronFormat}: ${reason}`);
+}
+
+function isTimeZone(timeZone: string): boolean {
+  return timeZone !== "" && scheduleProblem({ cron: "0 0 * * *", timeZone }) === null;
 }
 
 function problem(key: string, among: readonly string[], sentence: string): RuleFinding {

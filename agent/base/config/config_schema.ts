@@ -6,9 +6,6 @@
 import * as v from "valibot";
 import { sslModes } from "../../../mysql/client/transport.ts";
 import { parseSysvars, type Sysvars } from "../../../mysql/sql/sysvars.ts";
-import { repository } from "./repository_keys.ts";
-import { publish } from "./publish_keys.ts";
-import { clients } from "./clients_keys.ts";
 import {
   choice,
   count,
@@ -23,11 +20,13 @@ import {
   port,
   text,
 } from "./config_key.ts";
-import { tls } from "./tls_keys.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
-import { verify } from "./verify_keys.ts";
+import { TLS_DIRECTORY, tlsFileNames, tlsModes } from "../schemas/tls.ts";
+import { lagMsMax } from "../schemas/verify.ts";
 
 const dayMs = 86_400_000;
+export const cronFormat = 'a cron expression such as "0 2 * * *", or "" for never';
+export const timeZoneFormat = 'a time zone such as "UTC" or "Europe/Berlin"';
 
 const server = {
   id: key<string>("endpoint", "127.0.0.1:8801", {
@@ -248,6 +247,87 @@ const rpc = {
   agents: text("agents", "", 'a quoted list of agents, such as "10.0.0.2, 10.0.0.3"').reload()
     .map((list): readonly string[] => list.split(/[\s,]+/).filter(Boolean).map(withPort))
     .doc("Agents for commands run on another machine."),
+};
+
+const publish = {
+  command: hook("command").reload().doc(
+    "Points DNS or a cloud address here.",
+    "The leader repeats it until it succeeds. It must be idempotent. See docs/cloud.md.",
+  ),
+  // Changing a route in Azure can take two minutes.
+  timeoutMs: ms("timeout", 180_000, [100]).reload().shared().doc("Timeout of one attempt."),
+  intervalMs: ms("interval", 60_000, [0]).reload().shared()
+    .doc("Repeat interval after a success.", "0 does not repeat the command."),
+};
+
+const clients = {
+  // The target of a switchover waits about 5 s for the leader's answer.
+  drainMs: ms("drain-timeout", 1000, [0, 2000]).reload().shared().doc(
+    "Time for open transactions in a switchover.",
+    "New connections wait meanwhile. With 0, they are refused and no transaction is awaited.",
+  ),
+  keepUsers: text("keep-users", "", 'a quoted list of user names, such as "exporter, pmm"').reload()
+    .shared().map((list): readonly string[] => list.split(/[\s,]+/).filter(Boolean)).doc(
+      "Users whose sessions survive a switchover.",
+      "List monitoring accounts here. A failover closes their sessions too.",
+    ),
+};
+
+const repository = {
+  url: text("url", "", "an absolute directory or s3://BUCKET/PREFIX").reload()
+    .doc("Backup directory or `s3://BUCKET/PREFIX`.", "Setting it enables point-in-time recovery."),
+  s3Endpoint: text("s3-endpoint", "", "a URL").reload().doc("URL of the S3 service."),
+  s3Region: text("s3-region", "us-east-1", "a region name").reload().doc("Region of the bucket."),
+  s3VirtualHosted: flag("s3-virtual-hosted", false).reload().doc(
+    "Puts the bucket in the host name.",
+  ),
+  s3CaFile: path("s3-ca-file", "").reload().doc("Additional CAs of the S3 service."),
+  s3CredentialsFile: path("s3-credentials-file", "").reload().doc("AWS credentials file."),
+  s3CredentialsCommand: text("s3-credentials-command", "", "a command").reload().secret()
+    .doc("Command that prints credentials.", "Its output is that of an AWS credential_process."),
+  keyFile: path("key-file", "").reload()
+    .doc("Encrypts with this age key.", "Create it with age-keygen, and keep a copy elsewhere."),
+  schedule: text("schedule", "0 2 * * *", cronFormat).reload().shared().doc(
+    "Cron schedule of backups.",
+  ),
+  drillSchedule: text("drill-schedule", "0 4 * * 0", cronFormat).reload().shared()
+    .doc("Cron schedule of restore drills."),
+  timeZone: text("time-zone", "UTC", timeZoneFormat).reload().shared()
+    .doc("Zone of both schedules."),
+  keepCount: count("keep-count", 2, [0, 10_000]).reload().shared().doc("Backups that always stay."),
+  keepDays: count("keep-days", 7, [0, 36_500]).reload().shared()
+    .doc("Days that stay recoverable.", "With keep-count also 0, nothing is deleted."),
+  archiveIntervalMs: ms("archive-interval", 5_000, [200]).reload().shared()
+    .doc("Interval between binary log uploads."),
+  holdMegabytes: count("hold-limit-mb", 51_200, [0, 100_000_000]).reload().shared()
+    .doc("Unarchived binary logs to keep."),
+  bandwidthMegabytes: count("bandwidth-mb", 0, [0, 100_000]).reload().shared()
+    .doc("MB/s per transfer; 0 is unlimited."),
+  workDirectory: path("work-dir", "").reload("next_job")
+    .doc("Space for one database copy.", "The default is meta-datadir with the suffix -work."),
+};
+
+const verify = {
+  schedule: text("schedule", "", cronFormat).reload().shared().doc(
+    "Cron schedule of `cluster verify`.",
+  ),
+  timeZone: text("time-zone", "UTC", timeZoneFormat).reload().shared().doc("Zone of the schedule."),
+  maxLagMs: ms("max-lag", 1_000, [1, lagMsMax]).reload("next_job").shared()
+    .doc("Replica lag at which it waits."),
+};
+
+const tls = {
+  mode: choice("mode", "off", tlsModes).reload()
+    .doc(
+      "Mutual TLS: `off`, `prefer` or `require`.",
+      "In a running cluster, change it with `xenon tls enable`.",
+    ),
+  caFile: path("ca-file", `${TLS_DIRECTORY}/${tlsFileNames.ca}`).reload()
+    .doc("Trusted CA certificates (PEM)."),
+  certFile: path("cert-file", `${TLS_DIRECTORY}/${tlsFileNames.cert}`).reload()
+    .doc("This host's certificate and intermediates."),
+  keyFile: path("key-file", `${TLS_DIRECTORY}/${tlsFileNames.key}`).reload()
+    .doc("Its private key, mode 0600."),
 };
 
 const webhooks = {

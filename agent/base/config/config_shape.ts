@@ -5,6 +5,7 @@ import { sectionNames, type sections, settings } from "./config_schema.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { Secret } from "./secret.ts";
 import { deriveTiming } from "./timing.ts";
+import { type RepositorySettings, settingsOf } from "../../../backup/repository/settings.ts";
 
 /** Validated values by `Setting.path`. */
 export type Values = ReadonlyMap<string, Value | null>;
@@ -68,3 +69,17 @@ function withLogin<S extends Omit<Declared["replication"], "user">>(section: S) 
   const transport: SourceTransport = { mode: sslMode, caFile: sslCa };
   return { ...rest, password: password as SecretSource, transport };
 }
+
+/** Null if no repository is configured. */
+export function repositorySettings({ repository }: Config): RepositorySettings | null {
+  return repository.url === "" ? null : settingsOf(repository);
+}
+
+/** Beside the state directory, because MySQL's account cannot enter that one. */
+export function workDirectoryOf({ repository, raft }: Config): string {
+  return repository.workDirectory.replace(/\/+$/, "") ||
+    `${raft.stateDirectory.replace(/\/+$/, "")}-work`;
+}
+
+export const notConfigured =
+  "No backup repository is configured: set url in [repository] on every member";

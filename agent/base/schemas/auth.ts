@@ -103,3 +103,8 @@ export type AuditQuery = Readonly<v.InferOutput<typeof auditParams>>;
 export const auditPageSchema = v.object({
   entries: v.pipe(v.array(auditEntrySchema), v.readonly()),
 });
+
+/** The last `limit` entries, oldest first. */
+export function newest(entries: readonly AuditEntry[], limit: number): readonly AuditEntry[] {
+  return entries.toSorted((left, right) => left.at.localeCompare(right.at)).slice(-limit);
+}

@@ -1,10 +1,7 @@
 /** The results of `node.checkup` (the host checks) and `cluster.examine` (the preflight). */
 import * as v from "valibot";
 import { destinationSchema } from "./sender.ts";
-import { checkHost, needsXtrabackup } from "../../features/checks/host.ts";
-import type { HostFacts } from "../../features/checks/host_facts.ts";
-import { severities, toJson } from "./checks.ts";
-import { comparedVariables } from "../../features/checks/variable_differences.ts";
+import { severities } from "./checks.ts";
 
 const textMax = 4_000;
 const findingsMax = 256;
@@ -37,20 +34,3 @@ export const proofSchema = v.object({
   unlike: v.array(v.object({ name: text, setting: text, sentence: text })),
   unreached: v.array(text),
 });
-
-export function checkupOf(host: HostFacts, date: number): Checkup {
-  const { login, config: { backup } } = host;
-  return {
-    date,
-    findings: checkHost(host).map(toJson),
-    variables: login?.kind === "in" ? comparedVariables(login.server, host.config) : {},
-    destination: needsXtrabackup(host)
-      ? {
-        user: backup.sshUser,
-        host: backup.sshHost,
-        port: backup.sshPort,
-        toolFolder: backup.xtrabackupDirectory,
-      }
-      : null,
-  };
-}

@@ -173,3 +173,31 @@ export function truncateSteps(steps: readonly HistoryStep[]): readonly HistorySt
   if (steps.length <= stepsMax) return steps;
   return [...steps.slice(0, stepsMax / 2), ...steps.slice(-stepsMax / 2)];
 }
+
+/** The names appear in JSON and in metrics. */
+export const disturbanceKinds = {
+  heartbeats: "no heartbeats from the leader",
+  quorum: "no replies from a quorum",
+  mysql: "the primary's MySQL did not respond",
+  acknowledgements: "commits waited for replicas",
+  agent_restart: "the leader's agent restarted",
+} as const;
+
+export type DisturbanceKind = keyof typeof disturbanceKinds;
+
+const shortText = v.pipe(v.string(), v.maxLength(500));
+
+const disturbanceSchema = v.object({
+  /** When it ended, in ISO 8601. */
+  at: shortText,
+  node: shortText,
+  term: v.number(),
+  /** May be a kind of a later version. */
+  kind: shortText,
+  durationMs: v.number(),
+});
+
+export type Disturbance = Readonly<v.InferOutput<typeof disturbanceSchema>>;
+
+/** Versions up to 0.3.0 have no such list. */
+export const disturbancesSchema = v.fallback(v.pipe(v.array(disturbanceSchema), v.readonly()), []);

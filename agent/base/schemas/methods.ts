@@ -16,10 +16,8 @@ import * as backup from "./backup.ts";
 import { checkupSchema, proofSchema } from "./checkup.ts";
 import * as errant from "./errant.ts";
 import * as auth from "./auth.ts";
-import { sampleSchema } from "../../features/status/samples.ts";
 import { nodeStatusSchema } from "./status.ts";
 import * as tls from "./tls.ts";
-import { connectionsParams } from "../../features/vip/connections.ts";
 import * as verify from "./verify.ts";
 import { isRecord } from "./json.ts";
 import * as cluster from "./cluster.ts";
@@ -81,9 +79,9 @@ export const methods = {
   "node.log": read(node.logParams, node.logPageSchema),
   "node.settings": read(none, node.settingsSchema),
   "node.takenBack": read(none, node.rewindsSchema),
-  "node.samples": read(none, v.object({ samples: v.array(sampleSchema) })),
+  "node.samples": read(none, v.object({ samples: v.array(node.sampleSchema) })),
   "node.vip": read(none, v.object({ held: v.boolean() })),
-  "node.vipConnections": internal(connectionsParams, none),
+  "node.vipConnections": internal(node.connectionsParams, none),
   "node.variables": read(none, v.record(v.string(), v.string())),
   "node.checkup": read(none, checkupSchema),
   "node.replication": read(none, nodeReplicationSchema),

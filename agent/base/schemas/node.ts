@@ -1,7 +1,6 @@
 /** Parameters and results of the RPC methods for one agent's configuration, log and history. */
 import * as v from "valibot";
-import { disturbancesSchema } from "../../features/history/disturbances.ts";
-import { readParts } from "./history.ts";
+import { disturbancesSchema, readParts } from "./history.ts";
 import { rewindSchema } from "./rewind.ts";
 
 const listMax = 1_000;
@@ -96,3 +95,28 @@ export const webhookTestSchema = v.object({
 });
 
 export type WebhookTestResults = v.InferOutput<typeof webhookTestSchema>["tried"];
+
+/** A value is null while it is unknown. */
+export const sampleSchema = v.object({
+  /** Milliseconds since 1970. */
+  at: v.number(),
+  lagSeconds: v.nullable(v.number()),
+  /** Committed on a primary, applied on a replica. */
+  transactionsPerSecond: v.nullable(v.number()),
+});
+
+export type Sample = Readonly<v.InferOutput<typeof sampleSchema>>;
+
+/** Keeps a list of the virtual IP's connections within the size limit of an RPC request. */
+export const connectionsMax = 10_000;
+
+const port = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535));
+
+export type ClientConnection = [clientAddress: string, clientPort: number, serverPort: number];
+
+export const connectionsParams = v.object({
+  connections: v.pipe(
+    v.array(v.tuple([v.pipe(v.string(), v.ip()), port, port])),
+    v.maxLength(connectionsMax),
+  ),
+});

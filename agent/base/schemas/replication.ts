@@ -1,7 +1,6 @@
 /** The answer to `node.replication`: the replication that a node's server takes part in. */
 import * as v from "valibot";
 import type { ReplicationState } from "../../../mysql/replication/state.ts";
-import type { OtherManager } from "../../features/adoption/other_managers.ts";
 
 export interface NodeReplication {
   /** `host:port` of the agent. */
@@ -101,3 +100,11 @@ export const nodeReplicationSchema = v.object({
     advice: v.string(),
   })),
 });
+
+export interface OtherManager {
+  readonly name: string;
+  /** Null for Group Replication, which runs inside the server. */
+  readonly pid: number | null;
+  /** What the operator should do before xenon manages the servers. */
+  readonly advice: string;
+}

@@ -1,6 +1,14 @@
 /** Parameters and results of the RPC methods for TLS and for the cluster secret. */
 import * as v from "valibot";
-import { tlsModes } from "../config/tls_keys.ts";
+
+export const tlsModes = ["off", "prefer", "require"] as const;
+
+export type TlsMode = typeof tlsModes[number];
+
+export const TLS_DIRECTORY = "/etc/xenon/tls";
+
+/** The names that `xenon tls init` and `xenon tls issue` use. */
+export const tlsFileNames = { ca: "ca.pem", caKey: "ca.key", cert: "node.pem", key: "node.key" };
 
 const mode = v.picklist(tlsModes);
 

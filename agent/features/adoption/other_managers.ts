@@ -1,12 +1,5 @@
 /** Other programs that fail MySQL over or move its virtual IP, recognized by their command lines. */
-
-export interface OtherManager {
-  readonly name: string;
-  /** Null for Group Replication, which runs inside the server. */
-  readonly pid: number | null;
-  /** What the operator should do before xenon manages the servers. */
-  readonly advice: string;
-}
+import type { OtherManager } from "../../base/schemas/replication.ts";
 
 export interface RunningProcess {
   readonly pid: number;

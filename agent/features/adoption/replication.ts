@@ -3,11 +3,11 @@ import { messageOf } from "../../../lib/message_of.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
 import { argumentsOf, homeOf } from "../../../mysql/server/server_process.ts";
 import { findManagers, type RunningProcess } from "./other_managers.ts";
-import { type NodeReplication, type VipState } from "../../base/schemas/replication.ts";
+import type { NodeReplication, VipState } from "../../base/schemas/replication.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import { formatEndpoint } from "../../base/config/endpoint.ts";
 import { hostAddresses } from "../vip/addresses.ts";
-import { connectAsAgent } from "../doctor/server_facts.ts";
+import { connectAsAgent } from "../server/database.ts";
 
 const queryMs = 5_000;
 

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { auditEntrySchema, tokenRoles } from "../../base/schemas/auth.ts";
 import { verdictNames } from "../cluster/verdict.ts";
 import { jobSummarySchema } from "../../base/schemas/jobs.ts";
-import { sampleSchema } from "../status/samples.ts";
+import { sampleSchema } from "../../base/schemas/node.ts";
 import { nodeStatusSchema } from "../../base/schemas/status.ts";
 import { repositoryStatusSchema } from "../../base/schemas/backup.ts";
 import { summarySchema } from "../../base/schemas/verify.ts";

@@ -7,7 +7,12 @@ import { atMost, type Clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Log } from "../../base/ports.ts";
 import { parseJson } from "../../base/schemas/json.ts";
-import { type AuditEntry, auditEntrySchema, type AuditQuery } from "../../base/schemas/auth.ts";
+import {
+  type AuditEntry,
+  auditEntrySchema,
+  type AuditQuery,
+  newest,
+} from "../../base/schemas/auth.ts";
 
 /** A size-limited file with one rotated predecessor. */
 export interface AuditFile {
@@ -150,11 +155,6 @@ export class AuditLog {
       .catch((error) => failed(messageOf(error)))
       .finally(() => this.#pending[name]--);
   }
-}
-
-/** The last `limit` entries, oldest first. */
-export function newest(entries: readonly AuditEntry[], limit: number): readonly AuditEntry[] {
-  return entries.toSorted((left, right) => left.at.localeCompare(right.at)).slice(-limit);
 }
 
 /** Skips a line that a crash cut short, and lines of a newer format. */

@@ -17,13 +17,13 @@ import { type Clock, waitUnless } from "../../../lib/clock.ts";
 import { contains, parse, union } from "../../../mysql/gtid.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import type { Config } from "../../base/config/config_shape.ts";
-import type { JobKind, JobTask } from "../jobs/jobs.ts";
 import {
+  type Config,
   notConfigured,
   repositorySettings,
   workDirectoryOf,
-} from "../../base/config/repository_keys.ts";
+} from "../../base/config/config_shape.ts";
+import type { JobKind, JobTask } from "../jobs/jobs.ts";
 import {
   type BackupStatus,
   jobNames,

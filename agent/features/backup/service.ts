@@ -13,7 +13,7 @@ import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { Follower } from "./follower.ts";
 import { Leadership, leadershipKey } from "./leadership.ts";
-import { notConfigured, repositorySettings } from "../../base/config/repository_keys.ts";
+import { notConfigured, repositorySettings } from "../../base/config/config_shape.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import { backupWarnings } from "./warnings.ts";
 import type {

@@ -3,17 +3,25 @@ import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
 import { describeTable, toInnodb } from "../../../mysql/facts/engines.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { settingMismatches } from "../../../mysql/eligibility.ts";
-import { workDirectoryOf } from "../../base/config/repository_keys.ts";
+import { workDirectoryOf } from "../../base/config/config_shape.ts";
 import { formatEndpoint, isIpv6 } from "../../base/config/endpoint.ts";
 import { isOn, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
-import { type CheckName, type Finding, passed, type Result } from "../../base/schemas/checks.ts";
+import {
+  type CheckName,
+  type Finding,
+  passed,
+  type Result,
+  toJson,
+} from "../../base/schemas/checks.ts";
 import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkTiming } from "./timing.ts";
 import { checkVariables } from "./variables.ts";
 import { nearestName } from "../../base/config/config_names.ts";
+import { comparedVariables } from "./variable_differences.ts";
+import type { Checkup } from "../../base/schemas/checkup.ts";
 
 /** A check returns null if it does not apply. */
 type Checks<Facts> = Partial<
@@ -253,5 +261,22 @@ function* virtualIpProblems(
   yield {
     sentence: `the unit runs the agent as ${unit.user}, who may not change addresses`,
     fix: "add AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW to [Service] (systemctl edit xenon)",
+  };
+}
+
+export function checkupOf(host: HostFacts, date: number): Checkup {
+  const { login, config: { backup } } = host;
+  return {
+    date,
+    findings: checkHost(host).map(toJson),
+    variables: login?.kind === "in" ? comparedVariables(login.server, host.config) : {},
+    destination: needsXtrabackup(host)
+      ? {
+        user: backup.sshUser,
+        host: backup.sshHost,
+        port: backup.sshPort,
+        toolFolder: backup.xtrabackupDirectory,
+      }
+      : null,
   };
 }

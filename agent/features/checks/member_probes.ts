@@ -5,7 +5,7 @@
 import { memberOf, quorum } from "../../../raft/quorum.ts";
 import type { State } from "../../../raft/state.ts";
 import { type Config, EMPTY_POSITION } from "../../../raft/types.ts";
-import { fetchNodeInfo, type NodeInfo } from "../members/node_info.ts";
+import { fetchNodeInfo, type NodeInfo } from "../status/node_info.ts";
 import type { Administration, Clock, Peers } from "../../base/ports.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { ReaderTracker } from "../../base/schemas/readers.ts";

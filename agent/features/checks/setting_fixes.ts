@@ -6,8 +6,7 @@ import { has } from "../../../mysql/capabilities.ts";
 import type { SettingLine } from "../../../mysql/eligibility.ts";
 import type { Version } from "../../../mysql/version.ts";
 import type { OptionFiles } from "./host_facts.ts";
-import type { SettingFix } from "../../base/schemas/checks.ts";
-import type { Recommendation } from "./variables.ts";
+import type { SettingFix, Severity } from "../../base/schemas/checks.ts";
 
 export function remedyFor(
   { name, value, live, first }: Omit<Recommendation, "problem">,
@@ -44,21 +43,14 @@ export function isSame(one: string | null, other: string): boolean {
   return plain(one ?? "ON") === plain(other);
 }
 
-/** Marks the file as xenon's. Released versions recognize it by this exact line. */
-const head =
-  "# Written by xenon doctor --fix, which may write it anew: put lines of yours elsewhere.";
-
-/** Null if xenon did not write the file. */
-export function readOwnLines(text: string): readonly SettingLine[] | null {
-  if (!text.startsWith(head)) return null;
-  return [...text.matchAll(/^(\w+) = (.*)$/gm)].map(([, name = "", value = ""]) => {
-    return { name, value };
-  });
-}
-
-/** The text of xenon's option file, sorted by name. */
-export function ownFileText(before: readonly SettingLine[], added: readonly SettingLine[]): string {
-  const lines = new Map([...before, ...added].map(({ name, value }) => [name, value]));
-  const sorted = [...lines].toSorted(([one], [other]) => one < other ? -1 : 1);
-  return [head, "[mysqld]", ...sorted.map(([name, value]) => `${name} = ${value}`), ""].join("\n");
+/** A variable with its recommended value. */
+export interface Recommendation extends SettingLine {
+  /** The current value and its impact; null if the value is fine. */
+  readonly problem: string | null;
+  /** The default is "warning". */
+  readonly severity?: Severity;
+  /** It can be changed online without affecting clients. */
+  readonly live?: boolean;
+  /** A manual step that must come first. It disables the automatic fix. */
+  readonly first?: string;
 }

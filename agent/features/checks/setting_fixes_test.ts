@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { ownFile, placeWith } from "../../../tests/fakes/host_facts.ts";
-import { ownFileText, readOwnLines, remedyFor } from "./setting_fixes.ts";
+import { ownFileText, readOwnLines } from "../../../mysql/server/option_files.ts";
+import { remedyFor } from "./setting_fixes.ts";
 
 const nine = { major: 9, minor: 7, patch: 4, text: "9.7.4" };
 const old = { major: 5, minor: 7, patch: 44, text: "5.7.44" };

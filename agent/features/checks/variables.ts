@@ -1,24 +1,12 @@
 /** The MySQL variables that a member needs or should have, and why. Pure. */
 import { verbosityMin } from "../../../mysql/plans/primary_settings.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import { type SettingLine, settingMismatches } from "../../../mysql/eligibility.ts";
+import { settingMismatches } from "../../../mysql/eligibility.ts";
 import { isIpv4 } from "../../base/config/endpoint.ts";
 import type { OptionFiles, ServerSettingFacts } from "./host_facts.ts";
-import { passed, type Result, type Severity } from "../../base/schemas/checks.ts";
+import { passed, type Result } from "../../base/schemas/checks.ts";
 import { loopbackOnly, networkingOff } from "./remedies.ts";
-import { isSame, remedyFor } from "./setting_fixes.ts";
-
-/** A variable with its recommended value. */
-export interface Recommendation extends SettingLine {
-  /** The current value and its impact; null if the value is fine. */
-  readonly problem: string | null;
-  /** The default is "warning". */
-  readonly severity?: Severity;
-  /** It can be changed online without affecting clients. */
-  readonly live?: boolean;
-  /** A manual step that must come first. It disables the automatic fix. */
-  readonly first?: string;
-}
+import { isSame, type Recommendation, remedyFor } from "./setting_fixes.ts";
 
 type Recommendations = Iterable<Recommendation>;
 

@@ -1,6 +1,5 @@
 /** The audit logs of all reachable members, merged by time. */
-import { newest } from "../auth/audit_log.ts";
-import type { AuditEntry, AuditQuery } from "../../base/schemas/auth.ts";
+import { type AuditEntry, type AuditQuery, newest } from "../../base/schemas/auth.ts";
 import { callAgent, type Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
 

@@ -1,7 +1,6 @@
 /** The failover history, merged from all reachable members. */
 import { type Change, changesOf } from "../history/changes.ts";
-import type { Disturbance } from "../history/disturbances.ts";
-import { joinParts, type Part } from "../../base/schemas/history.ts";
+import { type Disturbance, joinParts, type Part } from "../../base/schemas/history.ts";
 import { callAgent, type Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
 

@@ -1,6 +1,7 @@
 /** RPC methods that need only the configuration, and log in to MySQL for each call. */
 import type { Config } from "../../base/config/config_shape.ts";
-import { type Checkup, checkupOf } from "../../base/schemas/checkup.ts";
+import type { Checkup } from "../../base/schemas/checkup.ts";
+import { checkupOf } from "../checks/host.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { gtidModeMethods } from "../adoption/gtid_mode.ts";
 import { readHostFacts } from "./host_facts.ts";

@@ -5,7 +5,8 @@ import { has } from "../../../mysql/capabilities.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { RewindCheck, ServerSettingFacts } from "../checks/host_facts.ts";
 import { checkLogAccess } from "../rewind/offline_binlog.ts";
-import { openServer, rewindFiles, type ServerLocation, whyNoRewind } from "../server/server.ts";
+import { openServer, type ServerLocation } from "../server/server.ts";
+import { rewindFiles, whyNoRewind } from "../rewind/stopped_server.ts";
 
 /** Null if rewinds are switched off. */
 export async function checkRewind(

@@ -2,11 +2,9 @@
 import type { Config } from "../../base/config/config_shape.ts";
 import { isLoopback } from "../../base/config/endpoint.ts";
 import type { LoginFacts, OptionFiles } from "../checks/host_facts.ts";
-import { isSame, readOwnLines } from "../checks/setting_fixes.ts";
-import { loadSource } from "../../base/credentials/secrets.ts";
-import { Connection, type ConnectOptions } from "../../../mysql/client/client.ts";
+import { isSame } from "../checks/setting_fixes.ts";
+import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
-import { plainMode } from "../../../mysql/client/sessions.ts";
 import { explainRefusal } from "../../../mysql/client/login_advice.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import {
@@ -15,32 +13,11 @@ import {
   type StartedBy,
 } from "../../../mysql/server/server_location.ts";
 import { type Survey, survey } from "../../../mysql/facts/survey.ts";
-import { placeOf, transportOf } from "../server/database.ts";
 import { chooseRunning, type ServerLocation } from "../server/server.ts";
 import { text } from "../../../mysql/sql/rows.ts";
+import { connectAsAgent } from "../server/database.ts";
 
-/** A server whose DNS lookups time out takes ten seconds to send its greeting. */
-const loginMs = 15_000;
 const queryMs = 5_000;
-
-/** Logs in with the agent's account. */
-export async function connectAsAgent(
-  config: Config,
-  how: Pick<ConnectOptions, "greeted">,
-): Promise<Connection> {
-  const { admin, password } = config.mysql;
-  const connection = await Connection.connect({
-    user: admin,
-    password: (await loadSource(password, "mysql.passwd-file")).reveal(),
-    transport: await transportOf(config),
-    ...placeOf(config),
-    connectMs: loginMs,
-    programName: "xenon-doctor",
-    ...how,
-  });
-  await plainMode(connection, queryMs);
-  return connection;
-}
 
 /** A refused login is not retried, because that could lock the account. */
 export async function readServerSettings(

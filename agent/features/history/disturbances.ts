@@ -2,38 +2,11 @@
  * Records interruptions that ended without a change of primary. Their lengths show how close the
  * cluster comes to its timeouts. Each node records what it observes.
  */
-import * as v from "valibot";
 import { acceptsWrites, type State } from "../../../raft/state.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 import type { Config, Millis } from "../../../raft/types.ts";
 import { blockedMs } from "../watch/view.ts";
-
-/** The names appear in JSON and in metrics. */
-export const disturbanceKinds = {
-  heartbeats: "no heartbeats from the leader",
-  quorum: "no replies from a quorum",
-  mysql: "the primary's MySQL did not respond",
-  acknowledgements: "commits waited for replicas",
-  agent_restart: "the leader's agent restarted",
-} as const;
-
-export type DisturbanceKind = keyof typeof disturbanceKinds;
-
-const text = v.pipe(v.string(), v.maxLength(500));
-const disturbanceSchema = v.object({
-  /** When it ended, in ISO 8601. */
-  at: text,
-  node: text,
-  term: v.number(),
-  /** May be a kind of a later version. */
-  kind: text,
-  durationMs: v.number(),
-});
-
-export type Disturbance = Readonly<v.InferOutput<typeof disturbanceSchema>>;
-
-/** Versions up to 0.3.0 have no such list. */
-export const disturbancesSchema = v.fallback(v.pipe(v.array(disturbanceSchema), v.readonly()), []);
+import type { Disturbance, DisturbanceKind } from "../../base/schemas/history.ts";
 
 /** Ordinary scheduling delays are shorter. */
 const reportedMsMin = 500;

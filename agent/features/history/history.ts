@@ -7,8 +7,13 @@ import * as v from "valibot";
 import { isRecord, parseJson } from "../../base/schemas/json.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Clock, Files, Log } from "../../base/ports.ts";
-import { type Disturbance, disturbancesSchema } from "./disturbances.ts";
-import { joinParts, type Part, readParts } from "../../base/schemas/history.ts";
+import {
+  type Disturbance,
+  disturbancesSchema,
+  joinParts,
+  type Part,
+  readParts,
+} from "../../base/schemas/history.ts";
 
 /** Raise it when older agents must not write the file. Files of this version must stay readable. */
 const historyVersion = 1;

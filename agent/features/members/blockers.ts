@@ -1,7 +1,8 @@
 /** Reasons to refuse a bootstrap or a join that follow from the node info alone. Pure. */
 import { EMPTY_POSITION } from "../../../raft/types.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
-import { type AddResult, isMember, type NodeInfo } from "./node_info.ts";
+import type { AddResult } from "./add_request.ts";
+import { isMember, type NodeInfo } from "../status/node_info.ts";
 
 export const oneWitness = "only one witness is allowed";
 export const rebuildFirst = 'rebuild it first with "xenon mysql rebuildme"';

@@ -3,7 +3,8 @@
  */
 import type { BootstrapMessage, Envelope, Message } from "../../../raft/message.ts";
 import type { Bootstrap, Member, Membership, NodeId } from "../../../raft/types.ts";
-import type { AddResult, FormationOptions, NodeInfo } from "./node_info.ts";
+import type { AddResult, FormationOptions } from "./add_request.ts";
+import type { NodeInfo } from "../status/node_info.ts";
 import { askMember } from "./ask_member.ts";
 
 /** Another bootstrap has reserved some of these nodes. Nothing was changed. */

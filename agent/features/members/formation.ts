@@ -12,13 +12,8 @@ import {
 } from "./bootstrap_steps.ts";
 import { bootstrapBlockers, electionBlockers, firstCandidate, refusal } from "./blockers.ts";
 import { checkJoin } from "./join.ts";
-import {
-  type AddResult,
-  fetchNodeInfos,
-  type FormationOptions,
-  isMember,
-  type NodeInfo,
-} from "./node_info.ts";
+import { type AddResult, fetchNodeInfos, type FormationOptions } from "./add_request.ts";
+import { isMember, type NodeInfo } from "../status/node_info.ts";
 import { wait } from "../../../lib/clock.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import type { NodeId } from "../../../raft/types.ts";
 import { addMembers } from "./formation.ts";
 import { joinIdle } from "./join.ts";
-import type { FormationOptions, NodeInfo } from "./node_info.ts";
+import type { FormationOptions } from "./add_request.ts";
+import type { NodeInfo } from "../status/node_info.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 

@@ -1,5 +1,12 @@
 /** Decides whether nodes may join an existing cluster. The leader then adds them one at a time. */
-import { type Joiner, readJoiners, withCurrentSet } from "./joining.ts";
+import {
+  type AddResult,
+  fetchLeaderInfo,
+  fetchNodeInfos,
+  type FormationOptions,
+  type Joiner,
+} from "./add_request.ts";
+import { readJoiners, withCurrentSet } from "./joining.ts";
 import {
   extraOver,
   lacksPurged,
@@ -9,16 +16,7 @@ import {
   serverProblems,
   superIdleNodes,
 } from "./blockers.ts";
-import {
-  type AddResult,
-  fetchLeaderInfo,
-  fetchNodeInfos,
-  type FormationOptions,
-  isMember,
-  leaveFirst,
-  type NodeInfo,
-  type NodeUnreachable,
-} from "./node_info.ts";
+import { isMember, leaveFirst, type NodeInfo, type NodeUnreachable } from "../status/node_info.ts";
 
 interface JoinRequest {
   readonly nodes: readonly NodeInfo[];

@@ -1,24 +1,12 @@
 /** Prepares servers that join a running cluster: replicas that were set up by hand, and empty hosts. */
-import type { Position } from "../../../raft/types.ts";
-import type { FormationOptions, NodeInfo } from "./node_info.ts";
+import type { FormationOptions, Joiner } from "./add_request.ts";
+import type { NodeInfo } from "../status/node_info.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "../adoption/topology_text.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
-
-/** The existing replication of a node that is not in a cluster. */
-export interface Joiner {
-  readonly id: string;
-  /** The GTIDs that it has and the primary lacks. */
-  readonly extra: Position;
-  /** It replicates from a member, so `extra` are errant transactions and not another server's data. */
-  readonly isReplica: boolean;
-  /** It has no source, so it may lack data that is not in the binary logs. */
-  readonly standalone: boolean;
-  readonly obstacle: string | null;
-}
 
 /** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
 export async function readJoiners(

@@ -4,7 +4,13 @@
  */
 import type { MemberChange } from "../../../raft/event.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import { type Joiner, prepareJoiner } from "./joining.ts";
+import {
+  type AddResult,
+  fetchNodeInfos,
+  type FormationOptions,
+  type Joiner,
+} from "./add_request.ts";
+import { prepareJoiner } from "./joining.ts";
 import { NotCaughtUp, verifyTables } from "./node_calls.ts";
 import { errantWarning } from "./plan_text.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -13,12 +19,7 @@ import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import { addMembers } from "./formation.ts";
 import { joinIdle } from "./join.ts";
-import {
-  type AddResult,
-  fetchNodeInfos,
-  type FormationOptions,
-  type NodeInfo,
-} from "./node_info.ts";
+import type { NodeInfo } from "../status/node_info.ts";
 import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";

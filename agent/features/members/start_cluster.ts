@@ -1,7 +1,8 @@
 /** Starts a cluster from new nodes: adopts their running primary, or elects the first one. */
 import { messageOf } from "../../../lib/message_of.ts";
 import { bootstrapCluster, type BootstrapConflict } from "./bootstrap_steps.ts";
-import type { AddResult, FormationOptions, NodeInfo } from "./node_info.ts";
+import type { AddResult, FormationOptions } from "./add_request.ts";
+import type { NodeInfo } from "../status/node_info.ts";
 import { adopt } from "./adopt.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { changeLines, warningLines } from "./plan_text.ts";

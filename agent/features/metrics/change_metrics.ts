@@ -1,7 +1,11 @@
 /** Metrics of the history: changes of primary by cause, the timing of the last one, and disturbances. */
 import type { Change } from "../history/changes.ts";
-import { type Disturbance, disturbanceKinds } from "../history/disturbances.ts";
-import { type CampaignCause, campaignCauses } from "../../base/schemas/history.ts";
+import {
+  type CampaignCause,
+  campaignCauses,
+  type Disturbance,
+  disturbanceKinds,
+} from "../../base/schemas/history.ts";
 import { counter, gauge, Histogram, type Metric } from "../../transport/http/exposition.ts";
 
 /**

@@ -4,11 +4,10 @@ import { messageOf } from "../../../lib/message_of.ts";
 import { describeDelay, describeHolds } from "../../../mysql/replication/operator_holds.ts";
 import type { Statement } from "../../../mysql/plans/plan.ts";
 import { clearDelay, resumeApplier } from "../../../mysql/plans/plan_hold.ts";
-import type { ThreadMemory } from "../../../mysql/replication/threads.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
 import type { State } from "../../../raft/state.ts";
-import type { Config, NodeId } from "../../../raft/types.ts";
+import type { Config } from "../../../raft/types.ts";
 import type { Administration, Database, Log } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Store } from "../../base/state/store.ts";
@@ -30,26 +29,6 @@ export interface HoldOptions {
   readonly state: () => State;
   /** Why a job controls the server, or null. */
   readonly held: () => string | null;
-}
-
-/** The record of the replication threads, kept in the state file. */
-export function threadMemory(
-  { id, store, log, date }: Pick<HoldOptions, "store" | "log" | "date"> & { readonly id: NodeId },
-): ThreadMemory {
-  return {
-    read: () => store.current.memory.threads,
-    write: (threads) =>
-      void store.remember({ threads }).catch((error) => {
-        log.write("error", `Cannot record the replication threads: ${messageOf(error)}`, {});
-      }),
-    hold: () => {
-      const { hold } = store.current.memory;
-      if (hold === null || date() >= hold.until) return null;
-      return { until: new Date(hold.until).toISOString(), reason: hold.reason };
-    },
-    isMember: () => memberOf(store.current.durable.membership, id) !== undefined,
-    log: (level, message) => log.write(level, message, {}),
-  };
 }
 
 export function holdMethods(options: HoldOptions): RpcMethods {

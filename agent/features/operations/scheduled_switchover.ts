@@ -13,6 +13,7 @@ import type { ScheduledSwitchover, Store } from "../../base/state/store.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
+import { describeSchedule, isoOf, shownOrder } from "../status/notes.ts";
 
 export interface SwitchoverSchedulerOptions {
   readonly config: Config;
@@ -151,21 +152,4 @@ export class SwitchoverScheduler {
     const answer = await callPeer(peers, successor.id, call);
     return "ok" in answer ? null : answer.failed.because;
   }
-}
-
-/** The schedule as shown in the status. */
-export function shownOrder(order: ScheduledSwitchover | null) {
-  return order === null ? null : { at: isoOf(order.at), to: order.to, refused: order.refused };
-}
-
-/** The note that is appended to the leader's status message. */
-export function describeSchedule({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
-  const target = to === null ? "" : ` to ${to}`;
-  return refused === null
-    ? `a switchover${target} is scheduled for ${isoOf(at)}`
-    : `the switchover${target} scheduled for ${isoOf(at)} did not happen: ${refused}`;
-}
-
-function isoOf(ms: number): string {
-  return new Date(ms).toISOString();
 }

@@ -20,7 +20,7 @@ import {
 import type { Config } from "../../base/config/config_shape.ts";
 import { decodeFileText } from "../../base/config/file_text.ts";
 import type { RunningConfig } from "../../base/config/running_config.ts";
-import { type Logger, openLogFile } from "../../base/log/logger.ts";
+import { type Logger, openLogFile } from "../log/logger.ts";
 import { type LoadedSecrets, loadSecrets } from "../../base/credentials/secrets.ts";
 import type { Reloaded } from "../../base/schemas/node.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";

@@ -3,7 +3,7 @@ import { FrozenTime } from "../../../tests/fakes/frozen_time.ts";
 import * as v from "valibot";
 import { readConfigText } from "../../base/config/config.ts";
 import { RunningConfig } from "../../base/config/running_config.ts";
-import { createLogger, openLogFile } from "../../base/log/logger.ts";
+import { createLogger, openLogFile } from "../log/logger.ts";
 import { loadSecrets } from "../../base/credentials/secrets.ts";
 import { Reload } from "./reload.ts";
 import { reloadedSchema } from "../../base/schemas/node.ts";

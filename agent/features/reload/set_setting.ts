@@ -6,14 +6,15 @@ import { type FileFindings, type FoundConfig, readConfigText } from "../../base/
 import { editSetting, readWanted } from "../../base/config/config_edit.ts";
 import { effectOf } from "../../base/config/config_change.ts";
 import { countProblems, findingsOf } from "../../base/config/config_findings.ts";
-import type { Logger } from "../../base/log/logger.ts";
+import type { Logger } from "../log/logger.ts";
 import { replaceInPlace } from "../../../lib/atomic_file.ts";
 import type { SettingAnswer } from "../../base/schemas/node.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { checkFiles } from "./check_files.ts";
-import { serve } from "../../transport/rpc/serve.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
+import { readExactly } from "../../base/host/files.ts";
 
 export interface SetSettingParts {
   readonly path: string;
@@ -44,7 +45,7 @@ async function set(
   const { path, check = checkFiles, logger } = parts;
   const wanted = readWanted(key, value);
   if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
-  const text = await readExactly(path);
+  const text = await refusing(() => readExactly(path));
   const edited = editSetting(text, wanted);
   if ("refused" in edited) throw new RpcError("refused", `${path}: ${edited.refused}`);
   const { from } = edited;
@@ -64,15 +65,4 @@ async function set(
   logger.write("info", `An operator set ${key} in ${path}`, {});
   await parts.reload();
   return { ...answer, written: true };
-}
-
-/** Keeps a byte order mark, so that the rest of the file is written back unchanged. */
-export async function readExactly(path: string): Promise<string> {
-  try {
-    const bytes = await Deno.readFile(path);
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch (error) {
-    const because = error instanceof TypeError ? "it is not UTF-8; convert it" : messageOf(error);
-    throw new RpcError("refused", `Cannot read ${path}: ${because}`);
-  }
 }

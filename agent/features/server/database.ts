@@ -4,14 +4,19 @@ import type { Node } from "../../assembly/node.ts";
 import type { PurgeSettings } from "../operations/operations.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { followCaFile } from "../../base/credentials/ca_file.ts";
-import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
-import { threadMemory } from "../operations/holds.ts";
+import { type LoadedSecrets, loadSource } from "../../base/credentials/secrets.ts";
 import type { Store } from "../../base/state/store.ts";
-import { ReplicationThreads } from "../../../mysql/replication/threads.ts";
+import { ReplicationThreads, type ThreadMemory } from "../../../mysql/replication/threads.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import type { Endpoint } from "../../../mysql/client/client.ts";
+import { Connection, type ConnectOptions, type Endpoint } from "../../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../../mysql/database.ts";
 import type { Transport } from "../../../mysql/client/transport.ts";
+import { messageOf } from "../../../lib/message_of.ts";
+import { memberOf } from "../../../raft/quorum.ts";
+import { plainMode } from "../../../mysql/client/sessions.ts";
+
+const loginMs = 15_000;
+const queryMs = 5_000;
 
 export interface DatabaseParts {
   readonly config: Config;
@@ -106,4 +111,49 @@ export async function transportOf({ mysql }: Config): Promise<Transport> {
     const why = cause instanceof Deno.errors.NotFound ? "it does not exist" : String(cause);
     throw new Error(`Cannot use mysql.ssl-ca ${JSON.stringify(caFile)}: ${why}`, { cause });
   }
+}
+
+/** The record of the replication threads, kept in the state file. */
+function threadMemory(
+  { id, store, log, date }: { id: NodeId; store: Store; log: Log; date: () => number },
+): ThreadMemory {
+  return {
+    read: () => store.current.memory.threads,
+    write: (threads) =>
+      void store.remember({ threads }).catch((error) => {
+        log.write("error", `Cannot record the replication threads: ${messageOf(error)}`, {});
+      }),
+    hold: () => {
+      const { hold } = store.current.memory;
+      if (hold === null || date() >= hold.until) return null;
+      return { until: new Date(hold.until).toISOString(), reason: hold.reason };
+    },
+    isMember: () => memberOf(store.current.durable.membership, id) !== undefined,
+    log: (level, message) => log.write(level, message, {}),
+  };
+}
+
+/** The agent's account as the files define it now, for a login outside the agent's own sessions. */
+export async function readAgentLogin(config: Config): Promise<Endpoint> {
+  return {
+    user: config.mysql.admin,
+    password: (await loadSource(config.mysql.password, "mysql.passwd-file")).reveal(),
+    transport: await transportOf(config),
+    ...placeOf(config),
+  };
+}
+
+/** Logs in with the agent's account. */
+export async function connectAsAgent(
+  config: Config,
+  options: Pick<ConnectOptions, "greeted">,
+): Promise<Connection> {
+  const connection = await Connection.connect({
+    ...await readAgentLogin(config),
+    connectMs: loginMs,
+    programName: "xenon-doctor",
+    ...options,
+  });
+  await plainMode(connection, queryMs);
+  return connection;
 }

@@ -8,11 +8,10 @@ import { runFence } from "../../../mysql/operations/fence.ts";
 import { isBelow } from "../../../mysql/server/server_process.ts";
 import { isManaged } from "../../../raft/state.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { loadSource } from "../../base/credentials/secrets.ts";
 import { read } from "../../base/host/files.ts";
 import { Store } from "../../base/state/store.ts";
-import { placeOf, transportOf } from "./database.ts";
 import { openServer, readServerLocation } from "./server.ts";
+import { readAgentLogin } from "./database.ts";
 
 const deadlineMs = 5_000;
 
@@ -29,12 +28,7 @@ export async function fenceWithoutAgent(config: Config, pid: number): Promise<st
   if (identity === null || !isBelow(identity.pid, pid)) {
     return `Nothing to do: process ${pid} is not the server of this agent`;
   }
-  const endpoint = {
-    user: config.mysql.admin,
-    password: (await loadSource(config.mysql.password, "mysql.passwd-file")).reveal(),
-    transport: await transportOf(config),
-    ...placeOf(config),
-  };
+  const endpoint = await readAgentLogin(config);
   await using sessions = new Sessions({ endpoint, connectMs: deadlineMs });
   const waiting = config.raft.rejoin === "manual" ? "released" : "killed";
   const fenced = await runFence({ sessions, request: new DemoteRequest(), deadlineMs, waiting });

@@ -11,27 +11,12 @@ import {
 } from "../../../mysql/server/running_servers.ts";
 import { livenessOf } from "../../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../../mysql/server/server.ts";
-import {
-  isBelow,
-  ProcessCheck,
-  readBootId,
-  readPidFile,
-} from "../../../mysql/server/server_process.ts";
+import { isBelow, ProcessCheck, readBootId } from "../../../mysql/server/server_process.ts";
 import { askServer, type IdentityQueryParts } from "../../../mysql/server/server_identity.ts";
 import { readPaths } from "../../../mysql/server/server_location.ts";
-import { autoStartWarning, readJournal, readUnit } from "../../../mysql/server/server_service.ts";
-import type { MysqlPorts } from "../../assembly/options.ts";
-import { laterStart, listRewound, openOfflineBinlog } from "../rewind/offline_binlog.ts";
-import { checkForcedShutdown, loggedRecovery } from "../rewind/forced_shutdown.ts";
-import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import { autoStartWarning, readUnit } from "../../../mysql/server/server_service.ts";
 import { firstNearlyFull, holdsNoData, isFull } from "../../../mysql/server/data_directory.ts";
-import {
-  directoriesOf,
-  type ServerDirectories,
-  type ServerVariables,
-  temporaryTablespace,
-} from "../../../mysql/server/server_variables.ts";
-import { serve } from "../../transport/rpc/serve.ts";
+import type { Server } from "../../base/ports.ts";
 
 /** The locations of mysqld and its files, and how it is started. */
 export interface ServerLocation {
@@ -136,7 +121,7 @@ function exists(path: string): boolean {
 /** Reading the directories of a service runs systemctl, which is too costly for every disk check. */
 const directoriesMs = 300_000;
 
-export function serverPort(server: MysqlServer): MysqlPorts["server"] {
+export function serverPort(server: MysqlServer): Server {
   const checkProcess = new ProcessCheck();
   let known = { at: -Infinity, directories: [] as readonly string[] };
   const directoryIf = async (is: (directory: string) => Promise<boolean>) => {
@@ -162,73 +147,6 @@ export function serverPort(server: MysqlServer): MysqlPorts["server"] {
       return await firstNearlyFull(known.directories);
     },
   };
-}
-
-/** The server is stopped, so the binary log is located from the option files alone. */
-export function offlineBinlog(
-  { raft }: Config,
-  place: ServerLocation,
-  server: MysqlServer,
-): MysqlPorts["openOfflineBinlog"] {
-  return async (killed) => {
-    const files = await rewindFiles(server, place);
-    const refusal = async (binaryLog: string) => {
-      const runs = await server.identify() !== null || server.stranger !== null;
-      if (runs) return "the server was started meanwhile";
-      return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
-    };
-    const { directories } = files;
-    return await openOfflineBinlog({
-      directories,
-      keepIn: raft.stateDirectory,
-      date: localTime,
-      refusal,
-    });
-  };
-}
-
-interface RewindFiles {
-  readonly options: ServerVariables;
-  readonly directories: ServerDirectories;
-}
-
-/** The files that a rewind works on. */
-export async function rewindFiles(
-  server: MysqlServer,
-  place: ServerLocation,
-): Promise<RewindFiles> {
-  const options = await server.variables(place.mysqld);
-  const directories = directoriesOf(options);
-  if (directories === null) throw new Error("the option files name no data directory");
-  return { options, directories };
-}
-
-/** A rewind removes only transactions that are still prepared and that no client saw committed. */
-export async function whyNoRewind(
-  server: MysqlServer,
-  { options, directories, service, binaryLog, killed }: RewindFiles & ServerLocation & {
-    readonly binaryLog: string;
-    readonly killed: boolean;
-  },
-): Promise<string | null> {
-  const run = {
-    killed,
-    errorLog: await server.namedErrorLog(),
-    output: server.errorLog,
-    pid: readPidFile((await server.paths()).pidFile),
-    journal: () => service === null ? Promise.resolve("") : readJournal(service),
-    options,
-  };
-  // File times can mislead after a clock change, and a start can log elsewhere, so both are checked.
-  return await checkForcedShutdown(run) ??
-    await laterStart(binaryLog, temporaryTablespace(options, directories)) ??
-    await loggedRecovery(run);
-}
-
-export function rewoundMethods({ raft }: Config): RpcMethods {
-  return serve({
-    "node.takenBack": async () => ({ taken: await listRewound(raft.stateDirectory) }),
-  });
 }
 
 /** The local time for messages, such as "2026-11-23 15:58:33". */

@@ -9,15 +9,19 @@ import type {
 } from "../../../mysql/plans/plan_startup.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
 import { flag, text } from "../../../mysql/sql/rows.ts";
-import { type OptionFiles, readOptionFiles } from "../../../mysql/server/option_files.ts";
+import {
+  type OptionFiles,
+  ownFileText,
+  readOptionFiles,
+  readOwnLines,
+} from "../../../mysql/server/option_files.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../../mysql/version.ts";
 import type { ChangeReport } from "../../base/schemas/release.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { ownFileText, readOwnLines } from "../checks/setting_fixes.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 import { chooseRunning, readServerLocation } from "./server.ts";
-import { connectAsAgent } from "../doctor/server_facts.ts";
+import { connectAsAgent } from "./database.ts";
 import { writeAtomically } from "../../../lib/atomic_file.ts";
 
 const statementMs = 20_000;

@@ -5,6 +5,7 @@
 import { expositionType } from "../../transport/http/exposition.ts";
 import { redactStatus } from "./redact.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import type { EndpointReply, Endpoints } from "../../transport/rpc/open_endpoints.ts";
 
 export interface ShownNode {
   status(): NodeStatus;
@@ -13,15 +14,6 @@ export interface ShownNode {
   /** True if this node is the primary and writable. */
   open(): boolean;
 }
-
-export interface EndpointReply {
-  readonly status: number;
-  readonly contentType: string;
-  readonly text: string;
-}
-
-/** By path. */
-export type Endpoints = ReadonlyMap<string, () => EndpointReply>;
 
 /** `metrics` returns the text for Prometheus. */
 export function endpointsOf(node: ShownNode, metrics: () => string): Endpoints {

@@ -9,8 +9,7 @@ import {
   isReceiverHeld,
 } from "../../../mysql/replication/operator_holds.ts";
 import { quorum } from "../../../raft/quorum.ts";
-import { describeSchedule } from "../operations/scheduled_switchover.ts";
-import type { NodeMemory } from "../../base/state/store.ts";
+import type { NodeMemory, ScheduledSwitchover } from "../../base/state/store.ts";
 
 export interface NotesContext {
   readonly memory: NodeMemory;
@@ -94,4 +93,21 @@ function stoppedNote(answers: boolean): string {
   return answers
     ? 'MySQL was stopped by an operator and then started outside xenon: run "xenon mysql start" to make it eligible again'
     : 'an operator stopped MySQL: start it with "xenon mysql start"';
+}
+
+/** The schedule as shown in the status. */
+export function shownOrder(order: ScheduledSwitchover | null) {
+  return order === null ? null : { at: isoOf(order.at), to: order.to, refused: order.refused };
+}
+
+/** The note that is appended to the leader's status message. */
+export function describeSchedule({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
+  const target = to === null ? "" : ` to ${to}`;
+  return refused === null
+    ? `a switchover${target} is scheduled for ${isoOf(at)}`
+    : `the switchover${target} scheduled for ${isoOf(at)} did not happen: ${refused}`;
+}
+
+export function isoOf(ms: number): string {
+  return new Date(ms).toISOString();
 }

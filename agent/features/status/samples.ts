@@ -1,21 +1,10 @@
 /** The recent replication lag and transaction rate of this node's server, for charts. Kept in memory only. */
-import * as v from "valibot";
 import { count, parse } from "../../../mysql/gtid.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import type { Sample } from "../../base/schemas/node.ts";
 
 export const sampleEveryMs = 5_000;
 const samplesMax = 30 * 60_000 / sampleEveryMs;
-
-/** A value is null while it is unknown. */
-export const sampleSchema = v.object({
-  /** Milliseconds since 1970. */
-  at: v.number(),
-  lagSeconds: v.nullable(v.number()),
-  /** Committed on a primary, applied on a replica. */
-  transactionsPerSecond: v.nullable(v.number()),
-});
-
-export type Sample = Readonly<v.InferOutput<typeof sampleSchema>>;
 
 export class Samples {
   #samples: readonly Sample[] = [];

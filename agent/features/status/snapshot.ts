@@ -14,7 +14,7 @@ import type { Config, NodeId, Source } from "../../../raft/types.ts";
 import type { PredictedDowntime } from "./downtime.ts";
 import { failureTolerance } from "./tolerance.ts";
 import type { JobView } from "../../base/ports.ts";
-import { shownOrder } from "../operations/scheduled_switchover.ts";
+import { shownOrder } from "./notes.ts";
 import type { PublishStatus } from "../../base/schemas/publish.ts";
 import type { NodeMemory } from "../../base/state/store.ts";
 import type { Finding } from "../../base/schemas/checks.ts";

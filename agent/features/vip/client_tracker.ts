@@ -11,7 +11,8 @@ import { type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { unclosedCommand } from "./client_reset_commands.ts";
-import { type ClientConnection, connectionsMax, parseConnections } from "./connections.ts";
+import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
+import { parseConnections } from "./vip_commands.ts";
 import { sendTickles } from "./tickle.ts";
 
 export interface ClientTrackerOptions {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { VipTestHost } from "../../../tests/fakes/vip_host.ts";
-import { type ClientConnection, parseConnections } from "./connections.ts";
+import type { ClientConnection } from "../../base/schemas/node.ts";
+import { parseConnections } from "./vip_commands.ts";
 
 /** The fake kernel's only connection. */
 const connection: ClientConnection = ["192.0.2.77", 50_000, 3306];

@@ -7,7 +7,7 @@
  * it marks a plain ACK with a wrong sequence number as invalid, and most firewalls then drop it.
  */
 import { Buffer } from "node:buffer";
-import type { ClientConnection } from "./connections.ts";
+import type { ClientConnection } from "../../base/schemas/node.ts";
 
 const [AF_INET, AF_INET6, IPPROTO_TCP, IPPROTO_RAW] = [2, 10, 6, 255];
 const [SOCK_RAW, SOCK_NONBLOCK, SOCK_CLOEXEC] = [3, 0o4000, 0o2000000];

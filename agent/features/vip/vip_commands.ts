@@ -4,6 +4,8 @@
  * ndisc6(8) and ndptool(8).
  */
 import type { VipConfig } from "../../base/config/config_shape.ts";
+import { parseEndpoint, unmapped } from "../../base/config/endpoint.ts";
+import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
 
 export type Command = readonly string[];
 
@@ -254,4 +256,13 @@ export function fixFor(
     return "set vip.interface to an interface of this host";
   }
   return null;
+}
+
+/** Each line ends with the local and the remote address. Omits clients on this host. */
+export function parseConnections(listing: string): ClientConnection[] {
+  return listing.split("\n").flatMap((line): ClientConnection[] => {
+    const [server, client] = line.trim().split(/\s+/).slice(-2).map(parseEndpoint);
+    if (!server || !client || server.host === client.host) return [];
+    return [[unmapped(client.host), client.port, server.port]];
+  }).slice(0, connectionsMax);
 }

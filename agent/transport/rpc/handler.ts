@@ -6,14 +6,16 @@ import {
   jsonReply,
   type Route,
 } from "../http/route.ts";
-import type { HealthChecks } from "../../features/clients/health_checks.ts";
-import type { Endpoints } from "../../features/status/endpoints.ts";
+import { type Endpoints, OpenEndpoints } from "./open_endpoints.ts";
 import { createCallHandler, type RpcOptions } from "./call_handler.ts";
-import { OpenEndpoints } from "./open_endpoints.ts";
 
 export interface HandlerOptions extends RpcOptions {
   readonly pages: Endpoints;
-  readonly checks?: HealthChecks;
+  /** The health checks that take parameters or wait. */
+  readonly checks?: {
+    serves(url: URL): boolean;
+    serve(request: HttpRequest): HttpReply | Promise<HttpReply>;
+  };
   readonly routes?: readonly Route[];
 }
 

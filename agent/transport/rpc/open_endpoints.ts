@@ -7,7 +7,6 @@
  */
 import { type OnLimit, rateLimiter, REQUESTS_PER_SECOND_MAX } from "../http/limits.ts";
 import { type HttpReply, type HttpRequest, jsonReply } from "../http/route.ts";
-import type { EndpointReply, Endpoints } from "../../features/status/endpoints.ts";
 
 const roleChecks = ["/primary", "/leader"];
 const healthChecks = new Set([...roleChecks, "/replica", "/health"]);
@@ -66,3 +65,12 @@ function replyOf({ status, contentType, text }: EndpointReply): HttpReply {
   const headers = { "content-type": contentType, "cache-control": "no-store" };
   return { status, headers, body: new TextEncoder().encode(text) };
 }
+
+export interface EndpointReply {
+  readonly status: number;
+  readonly contentType: string;
+  readonly text: string;
+}
+
+/** By path. */
+export type Endpoints = ReadonlyMap<string, () => EndpointReply>;

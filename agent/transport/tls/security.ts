@@ -9,7 +9,7 @@ import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { replaceInPlace } from "../../../lib/atomic_file.ts";
 import type { ClientTls } from "../http/transport.ts";
 import type { Log } from "../../base/ports.ts";
-import { readExactly } from "../../features/reload/set_setting.ts";
+import { readExactly } from "../../base/host/files.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { createPeers, type Peers, type PeersOptions } from "../rpc/peers.ts";
 import type { SecretRing } from "../../base/credentials/secret_ring.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Log } from "../ports.ts";
+import type { Log } from "../../base/ports.ts";
 import { createLogger, type LogSink, openLogFile } from "./logger.ts";
 import { FrozenTime } from "../../../tests/fakes/frozen_time.ts";
 

@@ -1,22 +1,14 @@
-/** The information that nodes exchange before a bootstrap or a join. */
+/** The information that nodes exchange before a bootstrap or a join, and to compare their settings. */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { needRestart, whyIneligible } from "../../../mysql/eligibility.ts";
-import type { Envelope, Message } from "../../../raft/message.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
 import { serverStateMessage } from "../../../raft/reason_messages.ts";
-import type { Config, Durable, NodeId, ServerView } from "../../../raft/types.ts";
+import type { Config, Durable, ServerView } from "../../../raft/types.ts";
 import { type ConfigTraits, serverTraits, type Traits } from "../../base/schemas/traits.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
-import type { Joiner } from "./joining.ts";
-import type { PreflightNodes } from "./preflight.ts";
+import type { Peers } from "../../base/ports.ts";
 import { heldOf } from "../watch/view.ts";
-import { wait } from "../../../lib/clock.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
-
-/** An agent that has just started is polled for up to five seconds. */
-const startingEveryMs = 100;
-const startingAsksMax = 50;
 
 /** The state of the local MySQL. */
 interface LocalServer {
@@ -58,46 +50,11 @@ export interface NodeInfo extends Traits {
   readonly starting: boolean;
 }
 
-export interface FormationOptions {
-  readonly self: NodeId;
-  /** The current leader; empty if unknown. */
-  readonly leader: () => string;
-  readonly peers: Peers;
-  readonly introduce: () => NodeInfo;
-  /** Delivers a bootstrap step to this node. */
-  readonly own: (envelope: Envelope) => Promise<Message>;
-  /** Runs the preflight, and returns the problems. */
-  readonly prove: (company: PreflightNodes) => Promise<readonly string[]>;
-  readonly newUuid: () => string;
-  readonly clock: Pick<Clock, "after">;
-  readonly deadlineMs: number;
-}
-
-/** The result of `cluster add`. */
-export type AddResult =
-  /** The existing replication and the planned changes, as lines for a terminal. */
-  & { readonly report?: readonly string[] }
-  & (
-    | { readonly kind: "done"; readonly sentences: readonly string[] }
-    | { readonly kind: "refused"; readonly because: readonly string[] }
-    /** Only some nodes stored the list. Repeating the command completes the bootstrap. */
-    | { readonly kind: "incomplete"; readonly because: readonly string[] }
-    /** A step on a server failed. No cluster has started, and the command can be repeated. */
-    | { readonly kind: "interrupted"; readonly because: readonly string[] }
-    /** A replica has to catch up first. */
-    | { readonly kind: "pending"; readonly because: readonly string[] }
-    /** The cluster exists, and its leader must add the new nodes (`strangers`). */
-    | {
-      readonly kind: "join";
-      readonly strangers: readonly NodeInfo[];
-      readonly joiners?: readonly Joiner[];
-    }
-  );
-
 /** Whether the node is in a cluster whose bootstrap is complete. */
 export function isMember(node: NodeInfo | undefined): node is NodeInfo {
   return node !== undefined && node.cluster !== null && !node.founding;
 }
+
 export function localNodeInfo(
   { config, traits, durable }: {
     readonly config: Config;
@@ -135,52 +92,22 @@ function isUnseen({ unfit }: ServerView): boolean {
   return typeof unfit === "object" && unfit?.name === "server_unseen";
 }
 
-/** The leader's info, because the local member list may be out of date. Null without a leader. */
-export async function fetchLeaderInfo(options: FormationOptions): Promise<NodeInfo | null> {
-  const leader = options.leader();
-  if (leader === "") return null;
-  const answer = await fetchNodeInfo(options, leader);
-  return "node" in answer ? answer.node : null;
-}
-
-/** Queries all nodes in parallel, including this one. */
-export async function fetchNodeInfos(
-  options: FormationOptions,
-  others: readonly string[],
-): Promise<{
-  readonly self: NodeInfo | undefined;
-  readonly nodes: readonly NodeInfo[];
-  readonly silent: readonly NodeUnreachable[];
-}> {
-  const ids = [...new Set([options.self as string, ...others])].sort();
-  const asked = await Promise.all(ids.map((id) => fetchWhenReady(options, id)));
-  const nodes = asked.flatMap((one) => "node" in one ? [one.node] : []);
-  return {
-    self: nodes.find((node) => node.id === options.self),
-    nodes,
-    silent: asked.flatMap((one) => "because" in one ? [one] : []),
-  };
-}
-
 export interface NodeUnreachable {
   readonly id: string;
   readonly because: string;
 }
 
-type NodeReply = { readonly node: NodeInfo } | NodeUnreachable;
+export type NodeReply = { readonly node: NodeInfo } | NodeUnreachable;
 
-/** Retries until an agent that has just started has polled its MySQL. */
-async function fetchWhenReady(options: FormationOptions, id: string): Promise<NodeReply> {
-  let answer = await fetchNodeInfo(options, id);
-  for (let time = 1; time < startingAsksMax && "node" in answer && answer.node.starting; time++) {
-    await wait(options.clock, startingEveryMs);
-    answer = await fetchNodeInfo(options, id);
-  }
-  return answer;
+interface NodeInfoRequest {
+  readonly self: string;
+  readonly peers: Peers;
+  readonly introduce: () => NodeInfo;
+  readonly deadlineMs: number;
 }
 
 export async function fetchNodeInfo(
-  options: Pick<FormationOptions, "self" | "introduce" | "peers" | "deadlineMs">,
+  options: NodeInfoRequest,
   id: string,
 ): Promise<NodeReply> {
   if (id === options.self) return { node: options.introduce() };

@@ -2,7 +2,7 @@
  * Keeps the agent's recent log lines in memory for `xenon cluster log`. The buffer is limited both
  * in lines and in characters.
  */
-import type { RpcMethods } from "../schemas/rpc.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 
 export interface KeptLine {

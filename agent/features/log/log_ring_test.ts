@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import * as v from "valibot";
 import { linesOf, logMethods, LogRing } from "./log_ring.ts";
-import type { RpcContext } from "../schemas/rpc.ts";
-import { logPageSchema } from "../schemas/node.ts";
+import type { RpcContext } from "../../base/schemas/rpc.ts";
+import { logPageSchema } from "../../base/schemas/node.ts";
 
 const always = { since: "0000-01-01T00:00:00.000Z", until: "9999-12-31T23:59:59.999Z" };
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { parseConfig } from "./config.ts";
-import { repositorySettings, workDirectoryOf } from "./repository_keys.ts";
+import { repositorySettings, workDirectoryOf } from "./config_shape.ts";
 
 const s3 = 'url = "s3://backups/a/b/"\ns3-endpoint = "https://s3.example.com/"\n';
 const read = (section: string) => parseConfig(`[repository]\n${section}`);
