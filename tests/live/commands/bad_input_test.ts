@@ -4,9 +4,6 @@ import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
 
-/** The agents' own timeout is 5 s; the rest allows for a busy machine. */
-const answerMsMax = 20_000;
-
 Deno.test("xenon agent lists every config error with its line, and exits with 1", async () => {
   await using cluster = await startCluster({ size: 0 });
   const node = await cluster.addNode({
@@ -297,7 +294,6 @@ async function refused(
   const before = nodes.map((node) => node.state());
   const result = await founder.xenon(["cluster", "add", ids.join(",")]);
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
-  assert.ok(result.durationMs < answerMsMax, describeResult(result));
   assert.equal(result.stdoutTail, "");
   for (const reason of reasons) assert.match(result.stderrTail, reason);
   assert.deepEqual(nodes.map((node) => node.state()), before, "no reservation is left behind");

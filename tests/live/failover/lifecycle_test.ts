@@ -5,7 +5,7 @@ import { assertSameData } from "../../../lab/safety.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { restoredAt } from "../recovery/recovery_lab.ts";
-import { clientFileIn, untilRepository } from "../recovery/repository_steps.ts";
+import { clientFileIn, noSchedules, untilRepository } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 
 const writesPerPhase = 20;
@@ -20,8 +20,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
 
 Deno.test("a cluster keeps every acknowledged write, and equal checksums", async (test) => {
   using repository = new TemporaryDirectory();
-  // A scheduled job would make the test depend on the time of day.
-  const section = `[repository]\nurl = "${repository.path}"\nschedule = ""\ndrill-schedule = ""\n`;
+  const section = `[repository]\nurl = "${repository.path}"\n${noSchedules}`;
   await using cluster = await startCluster({ edit: (config) => config + section });
   for (const [name, step] of Object.entries(steps)) {
     const passed = await test.step(name, async () => {

@@ -10,6 +10,7 @@ import { run, succeeded } from "../../../lib/process.ts";
 import { ApiError, type ClusterDocument, createApiClient, createClient } from "../../../mod.ts";
 import { Contract, send } from "./api_checks.ts";
 import { assertSameData } from "../../../lab/safety.ts";
+import { noSchedules } from "../recovery/repository_steps.ts";
 
 const patienceMs = 60_000;
 const limit = { deadlineMs: patienceMs };
@@ -272,8 +273,7 @@ async function backup({ cluster, contract, operator: token }: Scene): Promise<vo
   assert.match((await ask("/backup", { dryRun: true })).messages[0], /No backup repository/);
   await contract.expect(409, { agent: replica.id, path: "/backup" }, { token, body: {} });
   Deno.mkdirSync(`${cluster.directory}/repository`, { mode: 0o700 });
-  const section =
-    `\n[repository]\nurl = "${cluster.directory}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
+  const section = `\n[repository]\nurl = "${cluster.directory}/repository"\n${noSchedules}`;
   for (const node of cluster.nodes) {
     Deno.writeTextFileSync(node.configPath, section, { append: true });
     await node.xenonOk("config", "reload");

@@ -11,6 +11,7 @@ import { assertAccessible, launchBrowser, openPage } from "../support/browser.ts
 import { TemporaryDirectory } from "../support/lab.ts";
 import { Prometheus, prometheusIsThere } from "../support/prometheus.ts";
 import { assertSameData } from "../../../lab/safety.ts";
+import { noSchedules } from "../recovery/repository_steps.ts";
 
 const timeoutMs = 60_000;
 const limit = { deadlineMs: timeoutMs };
@@ -32,7 +33,8 @@ Deno.test({
   sanitizeResources: false,
   async fn(t) {
     using repository = new TemporaryDirectory();
-    const edit = (config: string) => `${config}[repository]\nurl = "${repository.path}"\n`;
+    const edit = (config: string) =>
+      `${config}[repository]\nurl = "${repository.path}"\n${noSchedules}`;
     await using cluster = await startCluster({ edit });
     await using monitor = prometheusIsThere
       ? Prometheus.start(cluster.nodes.map(({ id }) => id))

@@ -18,6 +18,7 @@ import { restoredAt } from "./recovery_lab.ts";
 import {
   clientFileIn,
   copyBack,
+  noSchedules,
   patienceMs,
   shell,
   untilArchived,
@@ -45,7 +46,8 @@ Deno.test({
     const keyFile = `${s3.directory}/age.key`;
     await shell(`age-keygen -o ${keyFile}`, "");
     const section = `[repository]\nurl = "s3://backups/prod"\ns3-endpoint = "${s3.endpoint}"\n` +
-      `s3-credentials-command = "cat ${s3.credentialsFile}"\nkey-file = "${keyFile}"\n`;
+      `s3-credentials-command = "cat ${s3.credentialsFile}"\nkey-file = "${keyFile}"\n` +
+      noSchedules;
     await using cluster = await startCluster({
       edit: (text) => text + section + fastInterval,
     });

@@ -6,7 +6,7 @@ import { s3Error } from "../../../lab/s3_mock.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { shell, untilRepository } from "./repository_steps.ts";
+import { noSchedules, shell, untilRepository } from "./repository_steps.ts";
 import { SyntheticArchive } from "./synthetic_archive.ts";
 
 Deno.test({
@@ -20,7 +20,8 @@ Deno.test({
     const keyFile = `${directory}/key`;
     await shell(`cd ${directory}; age-keygen -o a; age-keygen -o b; cat a b > both; cp a key`, "");
     const section = `[repository]\nurl = "s3://backups"\ns3-endpoint = "${s3.endpoint}"\n` +
-      `s3-credentials-file = "${s3.credentialsFile}"\nkey-file = "${keyFile}"\nkeep-count = 1\nkeep-days = 0\n`;
+      `s3-credentials-file = "${s3.credentialsFile}"\nkey-file = "${keyFile}"\nkeep-count = 1\nkeep-days = 0\n` +
+      noSchedules;
     await using cluster = await startCluster({ edit: (text) => text + section });
     const { primary } = await cluster.roles();
     const { overview } = await untilRepository(primary, ({ overview }) => overview?.backups.length);

@@ -5,7 +5,7 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { patienceMs, untilRepository } from "./repository_steps.ts";
+import { noSchedules, patienceMs, untilRepository } from "./repository_steps.ts";
 
 const limits = { deadlineMs: patienceMs };
 
@@ -33,7 +33,8 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     ClusterNode,
   ];
   const section =
-    `[repository]\nurl = "${path}"\narchive-interval = 500\nkeep-count = 2\nkeep-days = 0\n`;
+    `[repository]\nurl = "${path}"\narchive-interval = 500\nkeep-count = 2\nkeep-days = 0\n` +
+    noSchedules;
   await using root = await primary.root();
   const write = () => root.query("INSERT INTO xenon_demo.probes VALUES ()", limits);
 
@@ -64,7 +65,10 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     async () => {
       await other.kill();
       const first = (await untilRepository(primary, () => true)).overview!.backups[0]!.name;
-      reconfigure(primary, (config) => `${config}schedule = "*/20 * * * * *"\n`);
+      reconfigure(
+        primary,
+        (config) => config.replace(/^schedule = ""/m, 'schedule = "*/20 * * * * *"'),
+      );
       const { overview } = await untilRepository(
         primary,
         (status) => status.overview?.backups[0]?.name !== first,

@@ -4,7 +4,6 @@ import { piecesOf } from "../../../backup/archive/pieces.ts";
 import { listedRanges } from "../../../backup/recovery/ranges.ts";
 import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_reader.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
-import { connectToRestored } from "../../../backup/recovery/temporary_server.ts";
 import type { ArchivedServer } from "../../../lab/archived_server.ts";
 import { cacheDirectory, findMysqld, fromSource, program } from "../../../lab/checkout.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -15,7 +14,14 @@ import { count } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { switchOverTo } from "../support/switchover.ts";
-import { createTable, inserts, latest, RecoveryLab, requestFor } from "./recovery_lab.ts";
+import {
+  createTable,
+  inserts,
+  latest,
+  RecoveryLab,
+  requestFor,
+  restoredAt,
+} from "./recovery_lab.ts";
 import {
   repositorySection,
   restoreOn,
@@ -33,7 +39,6 @@ const known = succeeded(await run(["git", "-C", root, "cat-file", "-e", commit],
 const missing = known
   ? whyMissing("age")
   : "this checkout lacks xenon 0.3.0; run: git fetch --unshallow";
-const checksum = "CHECKSUM TABLE shop.orders";
 
 async function unpackRelease(directory: string): Promise<void> {
   await shell(
@@ -109,8 +114,7 @@ async function upgrade(encrypted: boolean): Promise<void> {
   assert.deepEqual(pieces.map(({ gtids }) => count(gtids)), [12n, 8n, 2n]);
   const request = requestFor(latest);
   const clientFile = await lab.run({ repository, request, directory: lab.restoreDirectory() });
-  await using connection = await connectToRestored(clientFile!);
-  assert.deepEqual(await connection.query(checksum, limits), await server.sql(checksum));
+  assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), await tableChecksums(server));
   await assert.rejects(old.Repository.open(settings), /has format 2 .* upgrade xenon/);
 }
 

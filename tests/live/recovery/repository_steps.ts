@@ -78,9 +78,11 @@ export async function untilArchived(primary: ClusterNode): Promise<RepositorySta
   );
 }
 
-/** Without schedules, so that the time of day does not matter. */
+/** Lines for [repository], so that a test does not depend on the time of day. */
+export const noSchedules = 'schedule = ""\ndrill-schedule = ""\n';
+
 export function repositorySection(directory: string): string {
-  return `[repository]\nurl = "${directory}"\narchive-interval = 500\nschedule = ""\ndrill-schedule = ""\n`;
+  return `[repository]\nurl = "${directory}"\narchive-interval = 500\n${noSchedules}`;
 }
 
 /** Runs `xenon restore`, reads the table checksums, and removes the temporary server. */
