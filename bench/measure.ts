@@ -1,4 +1,5 @@
 /** What the benchmarks share for timing writes and printing results. */
+import { checkoutCommit } from "../lab/checkout.ts";
 import { type Ledger, median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { versionOf } from "../mysql/server/server.ts";
@@ -18,9 +19,8 @@ export async function nextWrite(ledger: Ledger): Promise<number> {
 
 export async function conditions(mysqld: string, parameters: string): Promise<string> {
   const { major, minor, patch } = await versionOf(mysqld);
-  return `Conditions: ${
-    new Date().toISOString().slice(0, 10)
-  }, MySQL ${major}.${minor}.${patch}, ` +
+  const date = new Date().toISOString().slice(0, 10);
+  return `Conditions: ${date}, commit ${await checkoutCommit()}, MySQL ${major}.${minor}.${patch}, ` +
     `${parameters}, ${navigator.hardwareConcurrency} cores, ` +
     `load average ${Deno.loadavg()[0]?.toFixed(1)}`;
 }

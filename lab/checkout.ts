@@ -41,3 +41,10 @@ export function fromSource(module: string): readonly string[] {
 function userKey(): string {
   return `${Deno.uid()}-${Deno.statSync("/").uid}`;
 }
+
+/** Names the measured sources in a report. */
+export async function checkoutCommit(): Promise<string> {
+  const argv = ["git", "-C", root, "describe", "--always", "--dirty", "--abbrev=8"];
+  const result = await run(argv, { deadlineMs: 30_000 });
+  return succeeded(result) ? result.stdoutTail.trim() : "unknown";
+}

@@ -11,7 +11,7 @@
  */
 import { parseArgs } from "node:util";
 import { timingNamed } from "../../lab/node_config.ts";
-import { findMysqld } from "../../lab/checkout.ts";
+import { checkoutCommit, findMysqld } from "../../lab/checkout.ts";
 import { whyNoHosts } from "../live/support/hosts.ts";
 import { run } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
@@ -134,7 +134,7 @@ async function occasion(options: Options): Promise<Occasion> {
     date: new Date().toISOString().slice(0, 10),
     machine: `${navigator.hardwareConcurrency} cores (load average ${load} at the end), Linux ` +
       Deno.osRelease(),
-    versions: `MySQL ${major}.${minor}.${patch}`,
+    versions: `MySQL ${major}.${minor}.${patch}, commit ${await checkoutCommit()}`,
     command: `make proof ${how} SECONDS=${seconds} WRITERS=${writers} TIMING=${timing}` +
       (sharedDisk ? " DISK=shared" : "") + (mixed ? " MIXED=1" : ""),
   };
