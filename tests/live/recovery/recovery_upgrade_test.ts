@@ -114,7 +114,10 @@ async function upgrade(encrypted: boolean): Promise<void> {
   assert.deepEqual(pieces.map(({ gtids }) => count(gtids)), [12n, 8n, 2n]);
   const request = requestFor(latest);
   const clientFile = await lab.run({ repository, request, directory: lab.restoreDirectory() });
-  assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), await tableChecksums(server));
+  assert.deepEqual(
+    await tableChecksums(restoredAt(clientFile!)),
+    await tableChecksums(server.sandbox),
+  );
   await assert.rejects(old.Repository.open(settings), /has format 2 .* upgrade xenon/);
 }
 
