@@ -17,7 +17,7 @@ import type {
   Drain,
   FenceResult,
   Following,
-  Leadership,
+  LeaderScope,
   PollResult,
   PrimaryGoal,
   PromoteRequest,
@@ -27,7 +27,7 @@ import type { ServerFacts } from "./facts/facts.ts";
 import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
 import type { Session } from "./plans/plan_fence.ts";
 import { runFence } from "./operations/fence.ts";
-import { freezeOnce, type FreezeResult } from "./operations/freeze.ts";
+import { freezeOnce } from "./operations/freeze.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/logins.ts";
 import { killOtherAgents } from "./client/orphaned_sessions.ts";
@@ -92,11 +92,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const limits = { connectMs: () => settings.connectMs, statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);
-    this.#replica = new ReplicaReconciler(settings, {
-      executor: this.#executor,
-      sessions: this.#sessions,
-      accounts: this.#accounts,
-    });
+    this.#replica = new ReplicaReconciler(this.#executor, this.#accounts);
     this.#events = new EventScheduler(own);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
@@ -131,7 +127,7 @@ export class MysqlDatabase implements AsyncDisposable {
     };
   }
 
-  /** Polls the server; about 4 ms when it is idle. Never rejects. */
+  /** Polls over dedicated connections, in about 4 ms when the server is idle. Never rejects. */
   async poll(deadlineMs: number): Promise<PollResult> {
     const late = () => latePoll(deadlineMs);
     const parts = { sessions: this.#sessions, log: this.#executor.log };
@@ -151,30 +147,33 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /**
-   * Stops the receiver, then returns the executed plus retrieved GTID set. Fences a writable server
-   * first.
+   * Waits up to `untilMs` to receive the GTID set `until`, stops the receiver, and returns the
+   * executed plus retrieved GTID set. Fences a writable server first.
    */
   async freeze(request: { readonly until: string; readonly untilMs: number }): Promise<string> {
     const endsAt = this.#settings.now() + request.untilMs;
-    const first = await this.#freezeOnce({ ...request, endsAt });
-    if (first.kind === "held") return first.set;
+    const target = { ...request, endsAt, lastPoll: () => this.#lastPoll };
+    const stop = (runner: StatementRunner) => freezeOnce(this.#executor, runner, target);
+    const attempt = () => this.#executor.change("stop the receiver", {}, stop);
+    const first = await attempt();
+    if (first.kind === "stopped") return first.set;
     const fenced = await this.fence(this.#settings.fenceMs);
     if (fenced.kind === "mustKill") {
       throw new Error(
         `Cannot stop the receiver: ${first.because}; fencing by SQL failed: ${fenced.because}`,
       );
     }
-    const second = await this.#freezeOnce({ ...request, endsAt });
-    if (second.kind === "held") return second.set;
+    const second = await attempt();
+    if (second.kind === "stopped") return second.set;
     throw new Error(`Cannot stop the receiver: ${second.because}`);
   }
 
   /** Promotes the server to primary for a term, and verifies the result. */
-  promote(request: PromoteRequest, scope: Leadership): Promise<void> {
+  promote(request: PromoteRequest, scope: LeaderScope): Promise<void> {
     return this.#sessions.keepRoomFor(() => this.#promote(request, scope));
   }
 
-  async #promote(request: PromoteRequest, scope: Leadership): Promise<void> {
+  async #promote(request: PromoteRequest, scope: LeaderScope): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: request.progress };
     this.#replica.invalidateSysvars();
     this.#accounts.forget();
@@ -204,7 +203,10 @@ export class MysqlDatabase implements AsyncDisposable {
     });
   }
 
-  /** Makes the server read-only within the deadline, or reports that it must be killed. */
+  /**
+   * Aborts all queued operations and makes the server read-only within the deadline, or reports that
+   * it must be killed.
+   */
   fence(deadlineMs: number): Promise<FenceResult> {
     this.#fencing ??= this.#fence(deadlineMs).finally(() => this.#fencing = null);
     return this.#fencing;
@@ -214,7 +216,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * Demotes the primary for a switchover and returns `gtid_executed`. On failure it is writable
    * again.
    */
-  async demote(deadlineMs: number, scope: Leadership, drain = noDrain): Promise<string> {
+  async demote(deadlineMs: number, scope: LeaderScope, drain = noDrain): Promise<string> {
     const parts = { ...this.#drainParts(), sessions: this.#sessions, request: this.#request };
     const work = (_: StatementRunner, signal: AbortSignal) =>
       demote({ ...scope, ...parts, deadlineMs, drain, signal });
@@ -280,13 +282,11 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */
-  async setWaitCount(request: WaitCountChange, scope: Leadership): Promise<void> {
+  async setWaitCount(request: WaitCountChange, scope: LeaderScope): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
     await this.#executor.change("set the wait count", { patience, scope }, async (runner) => {
-      const facts = await this.#executor.readFacts("work");
-      const work = await this.#sessions.get("work");
       if (request.cutOff !== null) this.#accounts.forget();
-      await changeWaitCount({ ...this.#settings, runner, work, facts }, request);
+      await changeWaitCount(this.#executor, runner, request);
     });
   }
 
@@ -314,9 +314,7 @@ export class MysqlDatabase implements AsyncDisposable {
       await killOtherAgents(this.#sessions, this.#settings.statementMs);
       if (leads) return await runner.run(persistReadOnly(await this.#executor.readFacts("work")));
       await this.trials.sweep(runner);
-      const facts = await this.#executor.readFacts("work");
-      const work = await this.#sessions.get("work");
-      await runPreparation({ ...this.#settings, runner, work }, facts);
+      await runPreparation(this.#executor, runner);
       this.#replica.prepared();
     });
   }
@@ -326,12 +324,10 @@ export class MysqlDatabase implements AsyncDisposable {
    * that it releases may be the one that blocks the queue.
    */
   commitNoop(deadlineMs: number): Promise<void> {
-    const runner = (signal: AbortSignal) => this.#executor.runner({ signal });
-    const parts = { sessions: this.#sessions, log: this.#executor.log, runner };
-    return commitNoop({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
+    return commitNoop(this.#executor, this.#unfenced.signal, deadlineMs);
   }
 
-  /** Raises max_connections by `more` if the limit is reached. The change is not persisted. */
+  /** Raises max_connections by `more` until the next restart. Null if the limit is not reached. */
   raiseConnectionLimit(more: number): Promise<number | null> {
     return raiseConnections(this.#sessions, { more, deadlineMs: this.#settings.statementMs });
   }
@@ -384,14 +380,5 @@ export class MysqlDatabase implements AsyncDisposable {
     const accounts = { agentUser: endpoint.user, replicationUser: replication.user, users };
     const kept = () => ({ ...accounts, agentConnectionIds: this.#sessions.ids });
     return { kept, statementMs, warn: warn ?? (() => {}) };
-  }
-
-  #freezeOnce(request: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
-    return this.#executor.change("stop the receiver", {}, async (runner) => {
-      const work = await this.#sessions.get("work");
-      const base = this.#executor.lastFacts ?? await this.#executor.readFacts("work");
-      const parts = { runner, work, log: this.#executor.log, base, told: this.#lastPoll };
-      return await freezeOnce({ ...this.#settings, ...parts }, request);
-    });
   }
 }

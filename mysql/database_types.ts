@@ -59,14 +59,18 @@ export interface Drain {
   readonly onReadOnly: () => void;
 }
 
-/** The result of one poll; see `Database` in agent/base/ports.ts. */
-export type PollResult =
-  | { readonly kind: "seen"; readonly facts: ServerFacts; readonly stalled: boolean }
-    & PendingLogins
-  | FailedPoll;
+export type PollResult = SuccessfulPoll | FailedPoll;
+
+export interface SuccessfulPoll extends Partial<PendingLogins> {
+  readonly kind: "seen";
+  readonly facts: ServerFacts;
+  /** One of the agent's own statements delayed the response. */
+  readonly stalled?: boolean;
+}
 
 export interface FailedPoll {
   readonly kind: "failed";
+  /** The last two are timeouts: behind a statement of the agent, or in a login without a greeting. */
   readonly reason: DatabaseErrorKind | "stalled" | "entering";
   readonly because: string;
 }
@@ -92,6 +96,7 @@ export interface PromoteRequest {
 }
 
 export interface Following {
+  /** Null stops replication. */
   readonly source: { readonly host: string; readonly port: number } | null;
   readonly acknowledge: boolean;
   /** Determines this server's replication account. */
@@ -108,6 +113,7 @@ export interface Following {
 
 /** The result of one reconciliation. */
 export interface Round {
+  /** Nothing was left to do. */
   readonly settled: boolean;
   readonly because: string | null;
   /** A log message if an external change to the primary was reverted. */
@@ -115,7 +121,7 @@ export interface Round {
 }
 
 /** Ties an operation to one leadership term. */
-export interface Leadership {
+export interface LeaderScope {
   /** Aborted when the leadership ends. */
   readonly signal: AbortSignal;
   /**

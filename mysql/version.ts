@@ -1,4 +1,5 @@
 /** Parses and compares MySQL versions, and rejects unsupported servers. */
+import { type Query, text } from "./sql/rows.ts";
 
 export interface Version {
   readonly major: number;
@@ -36,6 +37,19 @@ export function parseVersion(text: string): VersionRead {
     return refuse(`MySQL "${shown}" is too old: ${oldest.join(".")} or newer is needed`);
   }
   return { ok: true, version };
+}
+
+/** @throws {SyntaxError} if xenon does not support this server. */
+export function requireVersion(text: string): Version {
+  const read = parseVersion(text);
+  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
+  return read.version;
+}
+
+/** Asks a server for its version; see `requireVersion`. */
+export async function readVersion(query: Query): Promise<Version> {
+  const [row = {}] = await query("SELECT @@version AS version");
+  return requireVersion(text(row, "version"));
 }
 
 /** Whether the version is this one or newer. */

@@ -178,7 +178,7 @@ class Applier {
   }
 
   async #untilApplied(gtids: GtidSet, progress: (share: number) => void): Promise<void> {
-    const { showReplicaStatus, columns } = this.#dialect;
+    const { showReplicaStatus, column } = this.#dialect;
     for (let idlePolls = 0, before = -1n;; await pause(pollMs)) {
       this.#signal.throwIfAborted();
       await this.#checkDisk();
@@ -187,7 +187,7 @@ class Applier {
       const left = count(missing);
       progress(1 - Number(left) / Number(count(gtids)));
       if (isEmpty(missing)) return;
-      if (text(status, columns.applierRunning) !== "Yes") throw new ApplierStopped();
+      if (text(status, column("Replica_SQL_Running")) !== "Yes") throw new ApplierStopped();
       idlePolls = left === before && await this.#isIdle() ? idlePolls + 1 : 0;
       before = left;
       if (idlePolls > idlePollsMax) {

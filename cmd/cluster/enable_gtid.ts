@@ -11,7 +11,7 @@ import { channelSummary } from "../../agent/features/adoption/topology_text.ts";
 import type { ChangeReport } from "../../agent/base/schemas/release.ts";
 import { plural } from "../../lib/plural.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
-import type { LogPosition } from "../../mysql/replication/state.ts";
+import type { LogPosition } from "../../mysql/facts/facts.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
 import { callTyped, reportLines } from "../calls/typed_call.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";

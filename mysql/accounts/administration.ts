@@ -20,7 +20,7 @@ import type { BinaryLog } from "../plans/plan_purge.ts";
 import type { DiskSpace } from "../plans/plan_retention.ts";
 import { type BinlogReader, readReaders } from "../replication/state.ts";
 import { diskSpace } from "../server/data_directory.ts";
-import { parseVersion } from "../version.ts";
+import { readVersion } from "../version.ts";
 import { largeTransaction, preparedXa } from "../facts/large_transaction.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { flag, integer, rowsOf, text } from "../sql/rows.ts";
@@ -135,7 +135,7 @@ export class Administration {
 
   /** Describes a transaction that would delay or block a switchover, with the remedy; or null. */
   largeTransaction(): Promise<string | null> {
-    const asked = this.#withConnection(async (connection) =>
+    const asked = this.#parts.sessions.withFresh(async (connection) =>
       await largeTransaction(connection, preflightMs) ?? await preparedXa(connection, preflightMs)
     );
     return within(
@@ -152,8 +152,7 @@ export class Administration {
 
   /** The binary logs, oldest first, with Previous_gtids for the oldest `readMax`. */
   async binaryLogs(): Promise<readonly BinaryLog[]> {
-    const connection = await this.#parts.sessions.fresh();
-    try {
+    return await this.#parts.sessions.withFresh(async (connection) => {
       const limits = { deadlineMs: this.#parts.statementMs() };
       const rows = rowsOf(await connection.query("SHOW BINARY LOGS", limits));
       const directory = await this.#binaryLogDirectory();
@@ -168,9 +167,7 @@ export class Administration {
         logs.push({ name, bytes: integer(row, "File_size"), previous, ...written });
       }
       return logs;
-    } finally {
-      this.#parts.sessions.release(connection);
-    }
+    });
   }
 
   /** Null if the agent cannot access the binary log directory. */
@@ -181,13 +178,9 @@ export class Administration {
   /** Every session that reads the binary log, those of members included. */
   readers(): Promise<readonly ConnectedReader[]> {
     const { statementMs, replicationUser } = this.#parts;
-    return this.#withConnection(async (connection) => {
-      const query = async (sql: string) =>
-        rowsOf(await connection.query(sql, { deadlineMs: statementMs() }));
-      const [row = {}] = await query("SELECT @@version AS version");
-      const read = parseVersion(text(row, "version"));
-      if (!read.ok) throw new Error(read.because);
-      return (await readReaders(query, read.version)).map((reader) => ({
+    return this.#parts.sessions.withFresh(async (connection) => {
+      const query = (sql: string) => connection.query(sql, { deadlineMs: statementMs() });
+      return (await readReaders(query, await readVersion(query))).map((reader) => ({
         ...reader,
         ofCluster: isReplicationAccount(replicationUser, reader.user),
       }));
@@ -207,8 +200,7 @@ export class Administration {
    */
   async purge(to: string): Promise<void> {
     const unfenced = this.#parts.unfenced();
-    const connection = await this.#parts.sessions.fresh();
-    try {
+    return await this.#parts.sessions.withFresh(async (connection) => {
       const limits = { deadlineMs: this.#parts.statementMs() };
       const rows = rowsOf(await connection.query("SHOW BINARY LOGS", limits));
       const names = rows.map((row) => text(row, "Log_name"));
@@ -220,9 +212,7 @@ export class Administration {
         await connection.query(sql, { deadlineMs: purgeMs });
         await pause(Math.max(purgePauseMsMin, performance.now() - begun));
       }
-    } finally {
-      this.#parts.sessions.release(connection);
-    }
+    });
   }
 
   async #binaryLogDirectory(): Promise<string> {
@@ -255,18 +245,9 @@ export class Administration {
 
   async #ask(sql: string) {
     const deadlineMs = this.#parts.statementMs();
-    return rowsOf(
-      await this.#withConnection((connection) => connection.query(sql, { deadlineMs })),
+    return await this.#parts.sessions.withFresh((connection) =>
+      connection.query(sql, { deadlineMs })
     );
-  }
-
-  async #withConnection<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
-    const connection = await this.#parts.sessions.fresh();
-    try {
-      return await work(connection);
-    } finally {
-      this.#parts.sessions.release(connection);
-    }
   }
 
   #runner(signal: AbortSignal): StatementRunner {

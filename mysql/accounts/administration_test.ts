@@ -4,7 +4,7 @@ import type { AccountRequest } from "./users.ts";
 import { Administration } from "./administration.ts";
 import { CloneDonor } from "../operations/clone_donor.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
-import type { Sessions } from "../client/sessions.ts";
+import { Sessions } from "../client/sessions.ts";
 
 const account = { user: "app", host: "%" } as const;
 const password = "a good password";
@@ -30,6 +30,7 @@ function openServer(clients: number, { found = 1 } = {}) {
   const sessions = {
     get: () => Promise.resolve(connection),
     fresh: () => Promise.resolve(connection),
+    withFresh: Sessions.prototype.withFresh,
     release: () => {},
     abandon: () => {},
   } as unknown as Sessions;

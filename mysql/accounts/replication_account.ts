@@ -123,7 +123,7 @@ export function chooseAccount(
   seen: {
     /** From the local server. */
     readonly rows: readonly AccountRow[];
-    readonly receiver: { readonly sourceUser: string; readonly receiverErrorNumber: number } | null;
+    readonly receiver: { readonly user: string; readonly receiverErrorNumber: number } | null;
   },
 ): string {
   const { own, shared } = between;
@@ -132,7 +132,7 @@ export function chooseAccount(
     user !== shared && isReplicationAccount(shared, user)
   );
   if (isUsable(rows, own) || hasOwnAccounts || !isUsable(rows, shared)) return own;
-  const refused = receiver?.sourceUser === shared && receiver.receiverErrorNumber === accountLocked;
+  const refused = receiver?.user === shared && receiver.receiverErrorNumber === accountLocked;
   return refused ? own : shared;
 }
 

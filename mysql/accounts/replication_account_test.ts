@@ -109,7 +109,7 @@ Deno.test("chooseAccount() uses the shared account only if it is unlocked and th
     hasPassword: true,
     native: false,
   });
-  const on = (receiverErrorNumber: number) => ({ sourceUser: "repl", receiverErrorNumber });
+  const on = (receiverErrorNumber: number) => ({ user: "repl", receiverErrorNumber });
   const choose = (rows: readonly ReturnType<typeof row>[], error: number | null = null) =>
     chooseAccount(names, { rows, receiver: error === null ? null : on(error) });
   assert.equal(choose([]), "repl_a");

@@ -72,7 +72,7 @@ export class TemporaryAccounts {
     return await this.#parts.changed("create a temporary account", async (runner, facts) => {
       if (member && (facts.readOnly || existing)) return await this.#presentAccount();
       // Setting super_read_only again would have to wait for the statement that the applier is running.
-      if (facts.superReadOnly && (facts.replication?.secondsBehind ?? 0) > 0) return null;
+      if (facts.superReadOnly && (facts.replication?.lagSeconds ?? 0) > 0) return null;
       const user = prefix + crypto.randomUUID().replaceAll("-", "").slice(0, 16);
       const account = quoteAccount(user, anyHost);
       const identified = `IDENTIFIED BY ${quoteString(this.#parts.replication.password)}`;

@@ -200,7 +200,8 @@ export type KillResult =
   | { readonly kind: "stillThere"; readonly afterMs: number; readonly state: string };
 
 const killPollMs = 10;
-const unknownThread = 1094;
+/** ER_NO_SUCH_THREAD */
+export const unknownThread = 1094;
 
 /**
  * Kills another session or its statement, and polls until it is gone. A session that no longer
@@ -215,7 +216,7 @@ export async function killAndVerify(
   const afterMs = () => Math.round(performance.now() - startedAt);
   const before = await sessionOf(connection, request.id, leftMs());
   if (before === undefined) return { kind: "ended", afterMs: afterMs() };
-  await kill(connection, request, leftMs());
+  await sendKill(connection, { ...request, deadlineMs: leftMs() });
   while (true) {
     const now = await sessionOf(connection, request.id, leftMs());
     if (now === undefined || (request.what === "query" && now.statement !== before.statement)) {
@@ -226,10 +227,11 @@ export async function killAndVerify(
   }
 }
 
-async function kill(connection: Connection, request: KillRequest, leftMs: number): Promise<void> {
+/** Sends KILL without waiting for its effect. A session that is already gone counts as killed. */
+export async function sendKill(connection: Connection, request: KillRequest): Promise<void> {
   try {
     const verb = request.what === "query" ? "KILL QUERY" : "KILL CONNECTION";
-    await connection.query(`${verb} ${BigInt(request.id)}`, { deadlineMs: leftMs });
+    await connection.query(`${verb} ${BigInt(request.id)}`, { deadlineMs: request.deadlineMs });
   } catch (error) {
     // It ended before the KILL.
     if (error instanceof DatabaseError && error.errno === unknownThread) return;

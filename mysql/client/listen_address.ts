@@ -1,6 +1,6 @@
 /** Reads the address on which a server listens. */
 
-import { type Row, text } from "../sql/rows.ts";
+import { type Query, text } from "../sql/rows.ts";
 import { has } from "../capabilities.ts";
 import { quoteString } from "../sql/quote.ts";
 import { parseVersion } from "../version.ts";
@@ -17,9 +17,7 @@ export interface ListenAddress {
 const settings = ["bind_address", "port", "skip_networking"];
 
 /** `ask` runs one query. */
-export async function readListenAddress(
-  ask: (sql: string) => Promise<readonly Row[]>,
-): Promise<ListenAddress> {
+export async function readListenAddress(ask: Query): Promise<ListenAddress> {
   const [row = {}] = await ask(
     "SELECT @@GLOBAL.port AS port, @@GLOBAL.bind_address AS bind_address, " +
       "@@GLOBAL.skip_networking AS skip_networking, @@version AS version",
@@ -34,9 +32,7 @@ export async function readListenAddress(
   };
 }
 
-async function filesOf(
-  ask: (sql: string) => Promise<readonly Row[]>,
-): Promise<Readonly<Record<string, string>>> {
+async function filesOf(ask: Query): Promise<Readonly<Record<string, string>>> {
   const names = settings.map(quoteString).join(", ");
   const sql = "SELECT VARIABLE_NAME AS name, VARIABLE_PATH AS path " +
     `FROM performance_schema.variables_info WHERE VARIABLE_NAME IN (${names})`;

@@ -4,9 +4,8 @@
  * unexpectedly.
  */
 
-import type { Connection } from "./client.ts";
-import { DatabaseError } from "./client_error.ts";
-import { fenceSql, type Session } from "../plans/plan_fence.ts";
+import { type Connection, sendKill } from "./client.ts";
+import type { Session } from "../plans/plan_fence.ts";
 import { integer, type Row, rowsOf, text } from "../sql/rows.ts";
 import { programName, type Sessions } from "./sessions.ts";
 import { quoteString } from "../sql/quote.ts";
@@ -20,7 +19,6 @@ const ourAccount = "SELECT DISTINCT PROCESSLIST_ID AS id FROM " +
 const pollMs = 5;
 /** Extra time for the last query after the deadline. */
 const graceMs = 100;
-const unknownThread = 1094;
 /** Concurrent KILL statements per connection. */
 const killsMax = 16;
 
@@ -84,14 +82,9 @@ export async function killSessions(
   limits: { readonly deadlineMs: number },
 ): Promise<void> {
   for (let first = 0; first < ids.length; first += killsMax) {
+    const batch = ids.slice(first, first + killsMax);
     await Promise.all(
-      ids.slice(first, first + killsMax).map(async (id) => {
-        try {
-          await connection.query(fenceSql.kill(id), limits);
-        } catch (error) {
-          if (!(error instanceof DatabaseError && error.errno === unknownThread)) throw error;
-        }
-      }),
+      batch.map((id) => sendKill(connection, { id, what: "connection", ...limits })),
     );
   }
 }

@@ -197,6 +197,16 @@ export class Sessions implements AsyncDisposable {
     }
   }
 
+  /** Runs `work` on a single-use connection. */
+  async withFresh<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+    const connection = await this.fresh();
+    try {
+      return await work(connection);
+    } finally {
+      this.release(connection);
+    }
+  }
+
   /** Like `fresh`, but a fence leaves it open. The caller destroys it. */
   async dedicated(): Promise<Connection> {
     const connection = await this.fresh();

@@ -2,19 +2,14 @@
  * Queries and repairs for errant transactions on the local server. They bypass the change queue.
  */
 import { magic } from "../binary_log/events.ts";
-import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { emptyTransaction } from "../sql/empty_transaction.ts";
 import type { GtidSet } from "../gtid.ts";
 import { rowsOf, text } from "../sql/rows.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
-import {
-  type FoundTransaction,
-  type LogPosition,
-  type LogSearch,
-  searchLog,
-} from "./log_search.ts";
+import { type FoundTransaction, type LogSearch, searchLog } from "./log_search.ts";
+import type { LogPosition } from "../facts/facts.ts";
 import { TableChecksums } from "./table_checksums.ts";
 import { ownedOf } from "../facts/decode.ts";
 
@@ -44,7 +39,7 @@ export class ErrantServer {
    * respond.
    */
   search(request: Omit<LogSearch, "ask">): Promise<string | null> {
-    return this.#connected(async (connection) => {
+    return this.#parts.sessions.withFresh(async (connection) => {
       const ask = async (sql: string) =>
         rowsOf(await connection.query(sql, { deadlineMs: readMs }));
       try {
@@ -95,18 +90,9 @@ export class ErrantServer {
 
   #row(sql: string) {
     const deadlineMs = this.#parts.statementMs();
-    return this.#connected(async (connection) =>
+    return this.#parts.sessions.withFresh(async (connection) =>
       rowsOf(await connection.query(sql, { deadlineMs }))[0] ?? {}
     );
-  }
-
-  async #connected<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
-    const connection = await this.#parts.sessions.fresh();
-    try {
-      return await work(connection);
-    } finally {
-      this.#parts.sessions.release(connection);
-    }
   }
 }
 

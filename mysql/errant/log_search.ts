@@ -3,24 +3,18 @@
  * for encrypted and compressed logs and needs no access to the data directory.
  */
 import { magic } from "../binary_log/events.ts";
-import type { Row } from "../sql/rows.ts";
+import { integer, type Query, type Row, text } from "../sql/rows.ts";
 import { contains, type GtidSet, intersect, isEmpty, parse, subtract } from "../gtid.ts";
-import { integer, text } from "../sql/rows.ts";
 import { quoteString } from "../sql/quote.ts";
 import { type Classified, TransactionSummary } from "./classify.ts";
-
-/** A position in the binary log. */
-export interface LogPosition {
-  readonly file: string;
-  readonly position: number;
-}
+import { type LogPosition } from "../facts/facts.ts";
 
 export interface FoundTransaction extends Classified, LogPosition {
   readonly gtid: string;
 }
 
 export interface LogSearch {
-  readonly ask: (sql: string) => Promise<readonly Row[]>;
+  readonly ask: Query;
   readonly wanted: GtidSet;
   /** Where the log ended before they were written, if that is known. */
   readonly hint: LogPosition | null;

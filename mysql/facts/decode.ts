@@ -1,6 +1,5 @@
 /** Validates and decodes the rows of a poll into `ServerFacts`. */
-import type { Dialect, SemiSyncNames } from "../sql/dialect.ts";
-import { dialectOf } from "../sql/dialect.ts";
+import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
 import { parse } from "../gtid.ts";
 import { allPrivileges } from "../accounts/privileges.ts";
 import {
@@ -13,8 +12,14 @@ import {
   rowsOf,
   text,
 } from "../sql/rows.ts";
-import { parseVersion, type Version } from "../version.ts";
-import type { ReplicationFacts, ServerFacts } from "./facts.ts";
+import { requireVersion, type Version } from "../version.ts";
+import type {
+  ChannelStatus,
+  LogPosition,
+  ReplicationFacts,
+  ServerFacts,
+  ServerStatus,
+} from "./facts.ts";
 import { skipSettingsOf } from "../replication/skip_settings.ts";
 
 /** The raw rows of one poll. Error 1381 (binary logging is off) counts as no rows. */
@@ -40,17 +45,10 @@ export function readFacts(rows: FactRows): ServerFacts {
   const uptimeSeconds = Number(names.get("uptime") ?? 0);
   return {
     version,
-    serverUuid: text(settings, "server_uuid").toLowerCase(),
-    serverId: integer(settings, "server_id"),
+    ...serverStatusOf(settings, binaryLog),
     ...gtidsOf(settings, channel),
     relayLogBase: text(settings, "relay_log_basename", ""),
-    readOnly: flag(settings, "read_only"),
-    superReadOnly: flag(settings, "super_read_only"),
     offlineMode: flag(settings, "offline_mode"),
-    gtidMode: text(settings, "gtid_mode").toUpperCase(),
-    enforceGtidConsistency: text(settings, "enforce_gtid_consistency").toUpperCase(),
-    logBin: flag(settings, "log_bin"),
-    logReplicaUpdates: flag(settings, "log_replica_updates"),
     filters: filtersOf(settings, channels, binaryLog),
     skipSettings: skipSettingsOf(version, settings, channel),
     otherChannels: channels.map((row) => text(row, "Channel_Name", "")).filter((name) =>
@@ -75,21 +73,35 @@ export function readFacts(rows: FactRows): ServerFacts {
     logErrorVerbosity: integer(settings, "log_error_verbosity"),
     commitDelayMicros: integer(settings, "binlog_group_commit_sync_delay"),
     privileges: allPrivileges,
-    binlogEnd: binaryLog === undefined || binaryLog["File"] === null
-      ? null
-      : { file: text(binaryLog, "File"), position: integer(binaryLog, "Position") },
     binlogHeld: null,
     uptimeSeconds,
     ...names.has("now") ? { startedAt: Number(names.get("now")) - uptimeSeconds } : {},
   };
 }
 
+export function serverStatusOf(settings: Row, binaryLog: Row | undefined): ServerStatus {
+  return {
+    serverUuid: text(settings, "server_uuid").toLowerCase(),
+    serverId: integer(settings, "server_id"),
+    readOnly: flag(settings, "read_only"),
+    superReadOnly: flag(settings, "super_read_only"),
+    gtidMode: text(settings, "gtid_mode").toUpperCase(),
+    enforceGtidConsistency: text(settings, "enforce_gtid_consistency").toUpperCase(),
+    logBin: flag(settings, "log_bin"),
+    logReplicaUpdates: flag(settings, "log_replica_updates"),
+    binlogEnd: binaryLog === undefined || binaryLog["File"] === null
+      ? null
+      : positionOf(binaryLog, "File", "Position"),
+  };
+}
+
+/** version_comment can also reveal an unsupported server. */
 function versionOf(settings: Row): Version {
-  const read = parseVersion(
-    `${text(settings, "version")} ${text(settings, "version_comment", "")}`,
-  );
-  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
-  return { ...read.version, text: text(settings, "version") };
+  const version = text(settings, "version");
+  return {
+    ...requireVersion(`${version} ${text(settings, "version_comment", "")}`),
+    text: version,
+  };
 }
 
 function gtidsOf(settings: Row, channel: Row | undefined) {
@@ -112,7 +124,7 @@ export function ownedOf(printed: string): string {
   return printed.replaceAll(/[\s,]+/g, "").replaceAll(uuidBegins, ",").replaceAll(/(?:#\d+)+/g, "");
 }
 
-const filterColumns = [
+export const filterColumns = [
   "Replicate_Do_DB",
   "Replicate_Ignore_DB",
   "Replicate_Do_Table",
@@ -165,32 +177,40 @@ function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
   };
 }
 
+const receiverStates = { yes: "running", connecting: "connecting", no: "stopped" } as const;
+const applierStates = { yes: "running", no: "stopped" } as const;
+
+export function channelStatusOf({ column }: Dialect, row: Row): ChannelStatus {
+  return {
+    sourceHost: text(row, column("Source_Host")),
+    sourcePort: integer(row, column("Source_Port")),
+    sourceUuid: text(row, column("Source_UUID"), "").toLowerCase(),
+    user: text(row, column("Source_User"), ""),
+    autoPosition: flag(row, "Auto_Position"),
+    receiver: enumValue(row, column("Replica_IO_Running"), receiverStates),
+    applier: enumValue(row, column("Replica_SQL_Running"), applierStates),
+    receiverError: text(row, "Last_IO_Error", ""),
+    applierError: text(row, "Last_SQL_Error", ""),
+    lagSeconds: integerOrNull(row, column("Seconds_Behind_Source")),
+    delaySeconds: integerOrNull(row, "SQL_Delay") ?? 0,
+    read: positionOf(row, column("Source_Log_File"), column("Read_Source_Log_Pos")),
+    applied: positionOf(row, column("Relay_Source_Log_File"), column("Exec_Source_Log_Pos")),
+  };
+}
+
 function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
-  const columns = dialect.columns;
   const until = text(row, "Until_Condition", "None");
   return {
-    sourceHost: text(row, columns.sourceHost),
-    sourcePort: integer(row, columns.sourcePort),
-    sourceUser: text(row, columns.sourceUser, ""),
-    sourceUuid: text(row, columns.sourceUuid, "").toLowerCase(),
-    receiver: enumValue(row, columns.receiverRunning, receiverStates),
-    applier: enumValue(row, columns.applierRunning, applierStates),
-    receiverError: text(row, "Last_IO_Error", ""),
+    ...channelStatusOf(dialect, row),
     receiverErrorNumber: integerOrNull(row, "Last_IO_Errno") ?? 0,
-    applierError: text(row, "Last_SQL_Error", ""),
     applierErrorNumber: integerOrNull(row, "Last_SQL_Errno") ?? 0,
     workerError: "",
-    secondsBehind: integerOrNull(row, columns.secondsBehind),
-    delaySeconds: integerOrNull(row, "SQL_Delay") ?? 0,
     ...until === "None" ? {} : { until },
-    autoPosition: flag(row, "Auto_Position"),
-    sourceLogFile: text(row, columns.sourceLogFile, ""),
-    readSourceLogPosition: integerOrNull(row, columns.readSourceLogPosition) ?? 0,
-    relaySourceLogFile: text(row, columns.relaySourceLogFile, ""),
     relayLogFile: text(row, "Relay_Log_File", ""),
     relayLogSpace: integerOrNull(row, "Relay_Log_Space"),
   };
 }
 
-const receiverStates = { yes: "running", connecting: "connecting", no: "stopped" } as const;
-const applierStates = { yes: "running", no: "stopped" } as const;
+function positionOf(row: Row, file: string, position: string): LogPosition {
+  return { file: text(row, file, ""), position: integerOrNull(row, position) ?? 0 };
+}

@@ -11,11 +11,28 @@ import type { PrivilegeFacts } from "../accounts/privileges.ts";
 import type { Version } from "../version.ts";
 import type { SkipSetting } from "../replication/skip_settings.ts";
 
-/** GTID sets are in the server's own format, except `owned`. */
-export interface ServerFacts {
-  readonly version: Version;
+/** The identity and replication settings. These keys are sent to other agents, and must not change. */
+export interface ServerStatus {
+  /** In lower case, like all UUIDs. */
   readonly serverUuid: string;
   readonly serverId: number;
+  readonly readOnly: boolean;
+  /**
+   * Also true while the SET is pending. Writes are certainly blocked only if `readOnly` is true
+   * too.
+   */
+  readonly superReadOnly: boolean;
+  readonly gtidMode: string;
+  readonly enforceGtidConsistency: string;
+  readonly logBin: boolean;
+  readonly logReplicaUpdates: boolean;
+  /** The binary log position; null if binary logging is off or the position is unknown. */
+  readonly binlogEnd: LogPosition | null;
+}
+
+/** GTID sets are in the server's own format, except `owned`. */
+export interface ServerFacts extends ServerStatus {
+  readonly version: Version;
   /** `gtid_executed`. It excludes commits that are waiting for an acknowledgement. */
   readonly executed: string;
   /**
@@ -28,17 +45,7 @@ export interface ServerFacts {
   readonly purged: string;
   /** `relay_log_basename`; "" if there is none. */
   readonly relayLogBase: string;
-  readonly readOnly: boolean;
-  /**
-   * Also true while the SET is pending. Writes are certainly blocked only if `readOnly` is true
-   * too.
-   */
-  readonly superReadOnly: boolean;
   readonly offlineMode: boolean;
-  readonly gtidMode: string;
-  readonly enforceGtidConsistency: string;
-  readonly logBin: boolean;
-  readonly logReplicaUpdates: boolean;
   /** Names of the filters found, such as "Replicate_Do_DB"; empty when nothing is filtered. */
   readonly filters: readonly string[];
   readonly skipSettings: readonly SkipSetting[];
@@ -61,8 +68,6 @@ export interface ServerFacts {
   /** `binlog_group_commit_sync_delay`. */
   readonly commitDelayMicros: number;
   readonly privileges: PrivilegeFacts;
-  /** The binary log position; null if binary logging is off or the position is unknown. */
-  readonly binlogEnd: { readonly file: string; readonly position: number } | null;
   /**
    * While the position query is blocked, a token that changes whenever the binary log grows. Null
    * if it is not blocked or the files are inaccessible.
@@ -112,31 +117,41 @@ export interface SemiSyncReplicaFacts {
   readonly status: boolean;
 }
 
-/** The default channel. */
-export interface ReplicationFacts {
+export interface LogPosition {
+  readonly file: string;
+  readonly position: number;
+}
+
+/** A row of SHOW REPLICA STATUS. These keys are sent to other agents, and must not change. */
+export interface ChannelStatus {
   readonly sourceHost: string;
   readonly sourcePort: number;
-  readonly sourceUser: string;
+  /** "" until the receiver has connected once. */
   readonly sourceUuid: string;
+  readonly user: string;
+  readonly autoPosition: boolean;
   readonly receiver: "running" | "connecting" | "stopped";
   readonly applier: "running" | "stopped";
-  /** "" when there is none. */
+  /** "" if there is none. */
   readonly receiverError: string;
-  readonly receiverErrorNumber: number;
   readonly applierError: string;
+  /** Null if unknown. */
+  readonly lagSeconds: number | null;
+  /** The delay that SOURCE_DELAY asks for. */
+  readonly delaySeconds: number;
+  /** How far the receiver has read, and the applier has applied, the source's binary log. */
+  readonly read: LogPosition;
+  readonly applied: LogPosition;
+}
+
+/** The default channel. */
+export interface ReplicationFacts extends ChannelStatus {
+  readonly receiverErrorNumber: number;
   readonly applierErrorNumber: number;
   /** The error of the parallel worker that stopped the applier; otherwise "". */
   readonly workerError: string;
-  /** Null if unknown. */
-  readonly secondsBehind: number | null;
-  /** The delay that SOURCE_DELAY asks for. */
-  readonly delaySeconds: number;
   /** The UNTIL condition of the applier's last start, such as "SQL_BEFORE_GTIDS"; left out for none. */
   readonly until?: string;
-  readonly autoPosition: boolean;
-  readonly sourceLogFile: string;
-  readonly readSourceLogPosition: number;
-  readonly relaySourceLogFile: string;
   /** The file that the applier reads. */
   readonly relayLogFile: string;
   /** Relay_Log_Space; 0 if the server did not find the file that the applier was reading. */

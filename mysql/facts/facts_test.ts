@@ -106,7 +106,7 @@ Deno.test("readFacts() decodes a complete poll", () => {
   assert.deepEqual(facts.semiSyncReplica, { installed: true, enabled: false, status: false });
   assert.equal(facts.replication?.receiver, "connecting");
   assert.equal(facts.replication?.applier, "running");
-  assert.equal(facts.replication?.secondsBehind, null);
+  assert.equal(facts.replication?.lagSeconds, null);
   assert.equal(facts.replication?.receiverErrorNumber, 2003);
   assert.equal(facts.replication?.autoPosition, true);
   assert.deepEqual(facts.binlogEnd, { file: "binlog.000003", position: 158 });

@@ -1,10 +1,12 @@
 /** The SQL of a poll. */
 
-import type { Dialect } from "../sql/dialect.ts";
+import { type Dialect, dialectOf } from "../sql/dialect.ts";
 import { dialectOfFacts, type ServerFacts } from "./facts.ts";
 import { quoteString } from "../sql/quote.ts";
 import type { FactRows } from "./decode.ts";
 import { skipSettingColumns } from "../replication/skip_settings.ts";
+import type { Query, Row } from "../sql/rows.ts";
+import type { Version } from "../version.ts";
 
 type FactQueries = Readonly<Record<keyof FactRows, string>>;
 
@@ -27,6 +29,20 @@ export function factQueries(dialect: Dialect): FactQueries {
       `UNION ALL ${serverTime}`,
     replication: dialect.showReplicaStatus,
     binaryLog: dialect.showBinaryLogStatus,
+  };
+}
+
+/** Runs a poll on a single connection, for a server that the agent may not manage yet. */
+export async function readFactRows(
+  query: Query,
+  version: Version,
+): Promise<Record<keyof FactRows, readonly Row[]>> {
+  const queries = factQueries(dialectOf(version));
+  return {
+    settings: await query(queries.settings),
+    semiSync: await query(queries.semiSync),
+    replication: await query(queries.replication),
+    binaryLog: await query(queries.binaryLog),
   };
 }
 

@@ -6,10 +6,10 @@ import { DatabaseError } from "../client/client_error.ts";
 import { type Dialect, dialectOf } from "../sql/dialect.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { applierHasFailed, type ServerFacts } from "./facts.ts";
-import { factQueries, namedSemiSyncQuery, shortPoll } from "./queries.ts";
+import { factQueries, namedSemiSyncQuery, readFactRows, shortPoll } from "./queries.ts";
 import { parse } from "../gtid.ts";
-import { flag, integer, rowsOf, text } from "../sql/rows.ts";
-import { parseVersion } from "../version.ts";
+import { flag, integer, type Query, rowsOf, text } from "../sql/rows.ts";
+import { readVersion } from "../version.ts";
 import { ownedOf, readFacts } from "./decode.ts";
 
 /** A connection's server version never changes. */
@@ -30,15 +30,16 @@ export async function pollServer(
   { connection, log, sessions }: PollContext,
   deadlineMs: number,
 ): Promise<ServerFacts> {
-  const dialect = dialects.get(connection) ?? await askDialect(connection, deadlineMs);
+  const query: Query = (sql) => connection.query(sql, { deadlineMs });
+  const dialect = dialects.get(connection) ?? dialectOf(await readVersion(query));
+  dialects.set(connection, dialect);
   const queries = factQueries(dialect);
-  const limits = { deadlineMs };
   const mark = sessions?.threads?.mark ?? 0;
   // The connection runs them back to back.
   const rest = Promise.all([
-    connection.query(queries.settings, limits),
-    askSemiSync(connection, { all: queries.semiSync, limits }),
-    connection.query(queries.replication, limits),
+    query(queries.settings),
+    askSemiSync(connection, { all: queries.semiSync, limits: { deadlineMs } }),
+    query(queries.replication),
   ]);
   const [[settings, semiSync, replication], binaryLog] = await Promise.all([
     rest,
@@ -47,12 +48,9 @@ export async function pollServer(
   const read = readFacts({ settings, semiSync, replication, binaryLog });
   const named = namedSemiSyncQuery(read);
   if (named !== null) namedQueries.set(connection, named);
-  const told = sessions?.killedAppliers.withoutKillError(read) ?? read;
-  await sessions?.threads?.detectKill(told, (sql) => connection.query(sql, limits));
-  const facts = await withWorker(
-    sessions?.threads?.observe(told, mark) ?? told,
-    (sql) => connection.query(sql, limits),
-  );
+  const corrected = sessions?.killedAppliers.withoutKillError(read) ?? read;
+  await sessions?.threads?.detectKill(corrected, query);
+  const facts = await withWorker(sessions?.threads?.observe(corrected, mark) ?? corrected, query);
   if (!facts.logBin || facts.binlogEnd !== null) return facts;
   return { ...facts, binlogHeld: await log.held(text(settings[0] ?? {}, "log_bin_basename", "")) };
 }
@@ -84,10 +82,7 @@ const workerQuery = "SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS m
   "LAST_ERROR_NUMBER <> 0";
 
 /** The replica status only reports that a worker failed; the worker's row has the cause. */
-async function withWorker(
-  facts: ServerFacts,
-  query: (sql: string) => Promise<readonly unknown[]>,
-): Promise<ServerFacts> {
+async function withWorker(facts: ServerFacts, query: Query): Promise<ServerFacts> {
   const { replication } = facts;
   if (replication === null || !applierHasFailed(replication)) return facts;
   const [row] = rowsOf(await query(workerQuery))
@@ -104,24 +99,8 @@ export function latePoll(deadlineMs: number): DatabaseError {
 
 /** Reads all facts once, from a server that xenon does not manage yet. */
 export async function firstPoll(connection: Connection, deadlineMs: number): Promise<ServerFacts> {
-  const queries = factQueries(await askDialect(connection, deadlineMs));
-  const ask = (sql: string) => connection.query(sql, { deadlineMs });
-  return readFacts({
-    settings: await ask(queries.settings),
-    semiSync: await ask(queries.semiSync),
-    replication: await ask(queries.replication),
-    binaryLog: await ask(queries.binaryLog),
-  });
-}
-
-async function askDialect(connection: Connection, deadlineMs: number): Promise<Dialect> {
-  const sql = "SELECT CONCAT(@@version, ' ', @@version_comment) AS version";
-  const [row] = await connection.query(sql, { deadlineMs });
-  const read = parseVersion(row === undefined ? "" : text(row, "version"));
-  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
-  const dialect = dialectOf(read.version);
-  dialects.set(connection, dialect);
-  return dialect;
+  const query: Query = (sql) => connection.query(sql, { deadlineMs });
+  return readFacts(await readFactRows(query, await readVersion(query)));
 }
 
 const receiverStates = { ON: "running", CONNECTING: "connecting", OFF: "stopped" } as const;

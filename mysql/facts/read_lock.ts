@@ -1,5 +1,5 @@
 /** Finds a global read lock (FLUSH TABLES WITH READ LOCK), which blocks every write. */
-import { integer, type Row, text } from "../sql/rows.ts";
+import { integer, type Query, text } from "../sql/rows.ts";
 
 export interface ReadLock {
   /** The sessions that hold or have requested it; empty if performance_schema does not tell. */
@@ -22,9 +22,7 @@ const historyQuery = `${sessions} AND THREAD_ID IN (SELECT THREAD_ID FROM ` +
   "MAX(IF(EVENT_NAME = 'statement/sql/unlock_tables', EVENT_ID, 0))) LIMIT 5";
 
 /** Null if there is none. */
-export async function findReadLock(
-  query: (sql: string) => Promise<readonly Row[]>,
-): Promise<ReadLock | null> {
+export async function findReadLock(query: Query): Promise<ReadLock | null> {
   const holders = await query(holdersQuery);
   if (holders.length === 0 && (await query(waitersQuery)).length === 0) return null;
   const rows = holders.length > 0 ? holders : await query(historyQuery);

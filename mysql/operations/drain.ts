@@ -1,6 +1,6 @@
 /** Waits for application transactions and closes their sessions; `plan_drain.ts` has the rules. */
 import { pause, TimeLeft } from "../../lib/real_clock.ts";
-import type { Connection } from "../client/client.ts";
+import { type Connection, unknownThread } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { sessionOf } from "../client/orphaned_sessions.ts";
 import { xaPendingReason } from "../plans/plan_demote.ts";
@@ -32,8 +32,6 @@ const innodbPollMs = 110;
 const graceMs = 100;
 const batchMax = 100;
 const notOwner = 1095;
-const unknownThread = 1094;
-
 /** Adds the agent's host to the kept accounts. Backups connect to the same address as the agent. */
 export async function withAgentHost(parts: DrainParts): Promise<DrainParts> {
   const [row = {}] = await optionalRows(parts, drainSql.login);

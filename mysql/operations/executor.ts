@@ -6,7 +6,7 @@ import { missingPrivileges } from "../accounts/privileges.ts";
 import { BinaryLogEnd } from "../binary_log/position.ts";
 import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import type { Sessions } from "../client/sessions.ts";
-import type { DatabaseSettings, Leadership } from "../database_types.ts";
+import type { DatabaseSettings, LeaderScope } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
 import { ShutdownGuard } from "./shutdown_guard.ts";
@@ -20,15 +20,15 @@ export class Executor {
   readonly queue = new WorkQueue();
   readonly log: BinaryLogEnd;
   readonly guard: ShutdownGuard;
-  readonly #settings: DatabaseSettings;
-  readonly #sessions: Sessions;
+  readonly settings: DatabaseSettings;
+  readonly sessions: Sessions;
   /** The queue's change counter at the time each set of facts was read. */
   readonly #readAt = new WeakMap<ServerFacts, number>();
   #lastFacts: ServerFacts | null = null;
 
   constructor(settings: DatabaseSettings, sessions: Sessions) {
-    this.#settings = settings;
-    this.#sessions = sessions;
+    this.settings = settings;
+    this.sessions = sessions;
     this.log = new BinaryLogEnd(sessions);
     this.guard = new ShutdownGuard(settings, sessions);
   }
@@ -41,14 +41,14 @@ export class Executor {
   /** Runs an operation in the queue, once all abandoned statements are confirmed dead. */
   change<T>(
     name: string,
-    options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: Leadership },
+    options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: LeaderScope },
     operation: (runner: StatementRunner, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { scope, ...rest } = options;
     return this.queue.run(name, async (queueSignal) => {
       const signal = AbortSignal.any([queueSignal, ...scope === undefined ? [] : [scope.signal]]);
       const entitled = scope === undefined ? {} : { entitled: scope.entitled };
-      await killOrphanedSessions(this.#sessions, this.#settings.statementMs);
+      await killOrphanedSessions(this.sessions, this.settings.statementMs);
       await using runner = this.runner({ ...rest, ...entitled, signal });
       return await operation(runner, signal);
     });
@@ -56,9 +56,9 @@ export class Executor {
 
   /** A runner outside the queue. */
   runner(options: Partial<RunnerOptions> & { readonly signal: AbortSignal }): StatementRunner {
-    const { statementMs, timing, warn = () => {} } = this.#settings;
+    const { statementMs, timing, warn = () => {} } = this.settings;
     return new StatementRunner({
-      sessions: this.#sessions,
+      sessions: this.sessions,
       statementMs,
       patience: { kind: "bounded", deadlineMs: reconcileCommitMs },
       warn,
@@ -70,14 +70,14 @@ export class Executor {
   /** Reads all facts over the polling connection, or over that of the queue. */
   async readFacts(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
     const readAt = this.queue.changes;
-    const connection = await this.#sessions.get(name, deadlineMs);
-    const from = { connection, log: this.log, sessions: this.#sessions };
-    const pollMs = deadlineMs ?? this.#settings.statementMs;
+    const connection = await this.sessions.get(name, deadlineMs);
+    const from = { connection, log: this.log, sessions: this.sessions };
+    const pollMs = deadlineMs ?? this.settings.statementMs;
     const read = await this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
     const seen = name === "look" && this.queue.workedSince(readAt)
       ? isReadOnlyForClients(read)
       : read;
-    const facts = { ...seen, privileges: missingPrivileges(this.#sessions.grants, seen.version) };
+    const facts = { ...seen, privileges: missingPrivileges(this.sessions.grants, seen.version) };
     this.#readAt.set(facts, readAt);
     this.#lastFacts = facts;
     return facts;

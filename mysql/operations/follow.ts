@@ -1,18 +1,11 @@
 /** Keeps a replica replicating from the primary: its channel, its account and the operator's replica settings. */
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
-import type { Sessions } from "../client/sessions.ts";
 import type { DatabaseSettings, Following, Round } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { Channel } from "../replication/channel.ts";
 import { sqlOf } from "../sql/sysvars.ts";
 import type { Executor } from "./executor.ts";
 import { busy, settledRound } from "./work_queue.ts";
-
-export interface ReplicaReconcilerParts {
-  readonly executor: Executor;
-  readonly sessions: Sessions;
-  readonly accounts: ReplicaAccounts;
-}
 
 export class ReplicaReconciler {
   readonly #settings: DatabaseSettings;
@@ -22,10 +15,8 @@ export class ReplicaReconciler {
   /** The SQL of the replica settings that are in effect; null if they must be applied again. */
   #appliedSysvars: string | null = null;
 
-  constructor(
-    settings: DatabaseSettings,
-    { executor, sessions, accounts }: ReplicaReconcilerParts,
-  ) {
+  constructor(executor: Executor, accounts: ReplicaAccounts) {
+    const { settings, sessions } = executor;
     this.#settings = settings;
     this.#executor = executor;
     this.#accounts = accounts;
@@ -48,7 +39,7 @@ export class ReplicaReconciler {
     const sysvarsDue = request.source !== null && this.#appliedSysvars !== sqlOf(followerSysvars);
     const fresh = this.#executor.isFresh(facts);
     const own = this.#accounts.nameOf(request.replica);
-    const isOwn = request.source === null || facts.replication?.sourceUser === own;
+    const isOwn = request.source === null || facts.replication?.user === own;
     const isDone = () => this.#channel.plan(request, facts, own).kind === "done";
     if (!sysvarsDue && fresh && isOwn && isDone()) {
       if (request.source !== null) await this.#accounts.tryLogins(request.replicas ?? [], facts);

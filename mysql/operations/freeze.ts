@@ -3,8 +3,6 @@
  * `plan_apply.ts`.
  */
 
-import type { BinaryLogEnd } from "../binary_log/position.ts";
-import type { Connection } from "../client/client.ts";
 import { heldSet, type ServerFacts } from "../facts/facts.ts";
 import { contains, format, parse } from "../gtid.ts";
 import { relayLogEmptied } from "../binary_log/relay_log.ts";
@@ -12,43 +10,39 @@ import type { StatementRunner } from "./statement_runner.ts";
 import { refresh } from "../facts/read_facts.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { freeze } from "../plans/plan_apply.ts";
+import type { Executor } from "./executor.ts";
 
-export interface FreezeParts {
-  readonly runner: StatementRunner;
-  readonly work: Connection;
-  readonly log: BinaryLogEnd;
-  /** The facts that a partial refresh starts from. */
-  readonly base: ServerFacts;
-  /** The last facts reported to the agent. */
-  readonly told: ServerFacts | null;
-  readonly statementMs: number;
-  /** Monotonic milliseconds. */
-  readonly now: () => number;
-}
-
-/** "open": the server is writable and must be fenced first. */
+/** "writable": the server is writable and must be fenced first. */
 export type FreezeResult =
-  | { readonly kind: "held"; readonly set: string }
-  | { readonly kind: "open"; readonly because: string };
+  | { readonly kind: "stopped"; readonly set: string }
+  | { readonly kind: "writable"; readonly because: string };
 
 const receivedPollMs = 3;
 
 /**
  * Waits until `until` is received, at most until `endsAt`. Then stops the receiver and reads the
- * GTID set.
+ * GTID set. `lastPoll` returns the last facts that were reported to the agent.
  *
  * @throws {Error} if the set does not arrive or the receiver does not stop.
  */
 export async function freezeOnce(
-  { runner, work, log, base, told, statementMs, now }: FreezeParts,
-  request: { readonly until: string; readonly endsAt: number },
+  executor: Executor,
+  runner: StatementRunner,
+  request: {
+    readonly until: string;
+    readonly endsAt: number;
+    readonly lastPoll: () => ServerFacts | null;
+  },
 ): Promise<FreezeResult> {
-  let facts = base;
+  const { sessions, log, settings: { statementMs, now } } = executor;
+  const work = await sessions.get("work");
+  let facts = executor.lastFacts ?? await executor.readFacts("work");
+  const reported = request.lastPoll();
   const run = () => refresh({ connection: work, log }, facts, statementMs);
   const poll = () => runner.guarded(work, { what: "read the replication status", run });
   facts = await poll();
   const refused = freeze({ ...facts, replication: null });
-  if (refused.kind === "refuse") return { kind: "open", because: refused.because };
+  if (refused.kind === "refuse") return { kind: "writable", because: refused.because };
   const until = parse(request.until);
   while (!contains(heldSet(facts), until)) {
     const receiver = facts.replication?.receiver ?? "stopped";
@@ -68,8 +62,8 @@ export async function freezeOnce(
     throw new Error("Cannot stop the receiver: it is still running");
   }
   // The next poll reports this, and the agent then votes as an uncertain voter.
-  if (told !== null && relayLogEmptied(told, facts)) {
+  if (reported !== null && relayLogEmptied(reported, facts)) {
     throw new Error("Cannot report the GTID set: the relay log was just reset outside xenon");
   }
-  return { kind: "held", set: format(heldSet(facts)) };
+  return { kind: "stopped", set: format(heldSet(facts)) };
 }

@@ -1,6 +1,5 @@
 /** Prepares a replica for a fast failover. `plan_prepare.ts` makes the decisions. */
 
-import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { shortPoll } from "../facts/queries.ts";
 import type { ServerFacts } from "../facts/facts.ts";
@@ -9,27 +8,32 @@ import { serverLocksQuery } from "../plans/plan_blocking_sessions.ts";
 import { preparePlan } from "../plans/plan_prepare.ts";
 import { has } from "../capabilities.ts";
 import type { StatementRunner } from "./statement_runner.ts";
+import type { Executor } from "./executor.ts";
 
-export interface PrepareParts {
-  readonly runner: StatementRunner;
-  readonly work: Connection;
-  readonly statementMs: number;
-}
-
-/** @throws {Error} with the plan's reason, or the failed statement's. */
-export async function runPreparation(parts: PrepareParts, facts: ServerFacts): Promise<void> {
+/**
+ * Prepares a replica for a fast failover. `plan_prepare.ts` makes the decisions.
+ *
+ * @throws {Error} with the plan's reason, or the failed statement's.
+ */
+export async function runPreparation(executor: Executor, runner: StatementRunner): Promise<void> {
+  const facts = await executor.readFacts("work");
   const plan = preparePlan(facts);
   if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.because}`);
-  if (plan.kind === "run") await parts.runner.run(plan.statements);
-  await warmUp(parts, facts);
+  if (plan.kind === "run") await runner.run(plan.statements);
+  await warmUp(executor, runner, facts);
 }
 
 /**
  * The first use of each query opens tables, which takes milliseconds. This does it before a
  * failover.
  */
-async function warmUp(parts: PrepareParts, facts: ServerFacts): Promise<void> {
-  const { runner, work, statementMs: deadlineMs } = parts;
+async function warmUp(
+  executor: Executor,
+  runner: StatementRunner,
+  facts: ServerFacts,
+): Promise<void> {
+  const work = await executor.sessions.get("work");
+  const deadlineMs = executor.settings.statementMs;
   const queries = [shortPoll(facts), serverLocksQuery];
   if (has(facts.version, "the applier's current transaction")) {
     queries.push(partialTransactionQuery);

@@ -3,7 +3,6 @@
  * replicas.
  */
 
-import type { BinaryLogEnd } from "../binary_log/position.ts";
 import { noopCommit, purposeUuid } from "../sql/empty_transaction.ts";
 import {
   connectionsOf,
@@ -11,29 +10,23 @@ import {
   raiseConnectionLimit,
 } from "../plans/plan_connections.ts";
 import type { Sessions } from "../client/sessions.ts";
-import type { StatementRunner } from "./statement_runner.ts";
 import { pollServer } from "../facts/read_facts.ts";
-
-export interface UnblockParts {
-  readonly sessions: Sessions;
-  readonly log: BinaryLogEnd;
-  /** Aborted by the next fence. */
-  readonly unfenced: AbortSignal;
-  readonly runner: (signal: AbortSignal) => StatementRunner;
-}
+import type { Executor } from "./executor.ts";
 
 /** Commits an empty transaction on a new connection, unless enough are already waiting. */
 export async function commitNoop(
-  { sessions, log, unfenced, runner: runnerFor }: UnblockParts,
+  executor: Executor,
+  unfenced: AbortSignal,
   deadlineMs: number,
 ): Promise<void> {
-  const fresh = await sessions.fresh();
-  const from = { connection: fresh, log };
-  const facts = await pollServer(from, deadlineMs).finally(() => sessions.release(fresh));
+  const { sessions, log } = executor;
+  const facts = await sessions.withFresh((connection) =>
+    pollServer({ connection, log }, deadlineMs)
+  );
   const plan = noopCommit(facts, purposeUuid(facts.serverUuid));
   if (plan.kind === "refuse") throw new Error(`Cannot run a no-op commit: ${plan.because}`);
   const signal = AbortSignal.any([AbortSignal.timeout(deadlineMs), unfenced]);
-  await using runner = runnerFor(signal);
+  await using runner = executor.runner({ signal });
   if (plan.kind === "run") await runner.run(plan.statements);
 }
 

@@ -1,20 +1,12 @@
 /** Changes the primary's semi-sync wait count, and verifies the change with a commit. */
 
-import type { Connection } from "../client/client.ts";
 import { type ReplicaRevocation, revokeReplica } from "../accounts/revoke_replica.ts";
-import type { DatabaseSettings } from "../database_types.ts";
 import { emptyTransaction, purposeUuid } from "../sql/empty_transaction.ts";
-import type { ServerFacts } from "../facts/facts.ts";
 import { lastOf, parse, union } from "../gtid.ts";
 import type { Statement } from "../plans/plan.ts";
 import { reconcilePrimary } from "../plans/plan_wait_count.ts";
 import type { StatementRunner } from "./statement_runner.ts";
-
-export interface WaitCountParts extends Pick<DatabaseSettings, "statementMs" | "replication"> {
-  readonly runner: StatementRunner;
-  readonly work: Connection;
-  readonly facts: ServerFacts;
-}
+import type { Executor } from "./executor.ts";
 
 /** The new wait count, and a replica whose acknowledgements must no longer count. */
 export interface WaitCountChange {
@@ -22,11 +14,15 @@ export interface WaitCountChange {
   readonly cutOff: ReplicaRevocation | null;
 }
 
-/** Resolves when a commit has been acknowledged under the new settings. */
+/** Changes the semi-sync wait count. Resolves when a commit is acknowledged under it. */
 export async function changeWaitCount(
-  { runner, work, facts, statementMs, replication: { user } }: WaitCountParts,
+  executor: Executor,
+  runner: StatementRunner,
   { k, cutOff: revoked }: WaitCountChange,
 ): Promise<void> {
+  const { statementMs, replication: { user } } = executor.settings;
+  const facts = await executor.readFacts("work");
+  const work = await executor.sessions.get("work");
   const plan = reconcilePrimary(facts, k);
   if (plan.kind === "refuse") {
     throw new Error(`Cannot set the semi-sync wait count: ${plan.because}`);

@@ -169,7 +169,7 @@ function acknowledgesWrongly(facts: ServerFacts, acknowledge: boolean): boolean 
 function usesSource(replication: ReplicationFacts, goal: FollowGoal): boolean {
   const { host, port, user } = goal.source;
   return replication.sourceHost === host && replication.sourcePort === port &&
-    replication.sourceUser === user && replication.autoPosition && goal.renew !== true;
+    replication.user === user && replication.autoPosition && goal.renew !== true;
 }
 
 /** A held replica goes on with its old account or TLS settings while they work: a change would cost its relay log. */

@@ -41,7 +41,7 @@ function runFollow(start: ModelServer, goal: FollowGoal, statementsMax = Infinit
 function assertFollows(server: ModelServer, goal: FollowGoal): void {
   const { facts, lost } = server;
   assert.equal(facts.replication?.sourceHost, goal.source.host);
-  assert.equal(facts.replication?.sourceUser, goal.source.user);
+  assert.equal(facts.replication?.user, goal.source.user);
   assert.equal(facts.replication?.receiver, "running");
   assert.equal(facts.replication?.applier, "running");
   assert.equal(facts.replication?.autoPosition, true);

@@ -3,7 +3,7 @@
  * The replica status is the same, so the server's statement counters decide. In doubt it is a STOP.
  */
 import type { ServerFacts } from "../facts/facts.ts";
-import { integer, type Row, text } from "../sql/rows.ts";
+import { integer, type Query, type Row, text } from "../sql/rows.ts";
 
 interface Counters {
   readonly kills: number;
@@ -24,7 +24,7 @@ export class KilledReceiver {
   async check(
     { replication, startedAt }: ServerFacts,
     mark: number,
-    query: (sql: string) => Promise<readonly Row[]>,
+    query: Query,
   ): Promise<boolean> {
     if (replication === null) return false;
     const before = this.#before;

@@ -4,13 +4,11 @@
  * arrives once the source is gone, so the applier is killed first. It rolls back, and a later START
  * REPLICA works normally.
  */
-import type { Connection } from "../client/client.ts";
-import { DatabaseError } from "../client/client_error.ts";
+import { type Connection, sendKill } from "../client/client.ts";
 import { has } from "../capabilities.ts";
 import { helpUntil, pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
 
-const unknownThread = 1094;
 /** The interval between kills while STOP REPLICA is pending. */
 const killEveryMs = 200;
 const pollMs = 2;
@@ -44,12 +42,7 @@ export async function killPartialAppliers(
   const sql = canTell ? partialTransactionQuery : coordinatorQuery;
   const rows = await connection.query(sql, { deadlineMs });
   for (const { id } of rows) {
-    try {
-      await connection.query(`KILL CONNECTION ${BigInt(String(id))}`, { deadlineMs });
-    } catch (error) {
-      // It exited before the KILL.
-      if (!(error instanceof DatabaseError) || error.errno !== unknownThread) throw error;
-    }
+    await sendKill(connection, { id: Number(id), what: "connection", deadlineMs });
   }
   const time = new TimeLeft(canTell || rows.length === 0 ? 0 : deadlineMs);
   while (!time.over && (await connection.query(sql, { deadlineMs })).length > 0) {

@@ -6,7 +6,7 @@
 import { DatabaseError } from "../client/client_error.ts";
 import type { OperatorHolds, ReplicationFacts, ServerFacts } from "../facts/facts.ts";
 import { KilledReceiver } from "./killed_receiver.ts";
-import type { Row } from "../sql/rows.ts";
+import type { Query } from "../sql/rows.ts";
 import type { StatementKind } from "../plans/plan.ts";
 
 export type ThreadName = "receiver" | "applier";
@@ -88,10 +88,7 @@ export class ReplicationThreads {
   }
 
   /** Called before `observe`, so that a receiver that was killed is started again. */
-  async detectKill(
-    facts: ServerFacts,
-    query: (sql: string) => Promise<readonly Row[]>,
-  ): Promise<void> {
+  async detectKill(facts: ServerFacts, query: Query): Promise<void> {
     const running = () => this.#memory.read()?.receiver === "running";
     if (
       !running() || !await this.#killedReceiver.check(facts, this.#changes, query) || !running()

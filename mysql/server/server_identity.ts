@@ -4,7 +4,7 @@ import type { Endpoint } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { takesConnections } from "./reach.ts";
-import { type Row, text } from "../sql/rows.ts";
+import { type Query, text } from "../sql/rows.ts";
 import { below, errorLogBelow, type ServerPaths } from "./server_paths.ts";
 import { within } from "../../lib/real_clock.ts";
 
@@ -29,7 +29,7 @@ const sql =
 
 export interface IdentityQueryParts {
   /** Runs a query on an agent session. A separate login could add to an account lockout. */
-  readonly ask: (sql: string) => Promise<readonly Row[]>;
+  readonly ask: Query;
   readonly endpoint: Pick<Endpoint, "socketPath" | "elsewhere" | "host" | "port">;
 }
 

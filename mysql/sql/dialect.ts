@@ -31,20 +31,6 @@ export interface SemiSyncSourceNames extends SemiSyncPluginNames {
 /** The spelling of the semi-sync names. It depends on the installed plugin, not on the version. */
 export type SemiSyncNames = "source" | "master";
 
-/** Columns of SHOW REPLICA STATUS that changed their name. */
-export interface ReplicaColumns {
-  readonly sourceHost: string;
-  readonly sourcePort: string;
-  readonly sourceUser: string;
-  readonly sourceUuid: string;
-  readonly receiverRunning: string;
-  readonly applierRunning: string;
-  readonly secondsBehind: string;
-  readonly sourceLogFile: string;
-  readonly readSourceLogPosition: string;
-  readonly relaySourceLogFile: string;
-}
-
 /** The settings of a replication channel. */
 export interface SourceAddress {
   readonly host: string;
@@ -96,7 +82,8 @@ export interface Dialect {
   readonly semiSyncNames: SemiSyncNames;
   readonly semiSyncSource: SemiSyncSourceNames;
   readonly semiSyncReplica: SemiSyncPluginNames;
-  readonly columns: ReplicaColumns;
+  /** Translates a column name of SHOW REPLICA STATUS, such as "Source_Host", for older versions. */
+  readonly column: (name: string) => string;
   /** System variables under their present names; undefined where the version has no such variable. */
   readonly variables: {
     readonly logReplicaUpdates: string;
@@ -135,11 +122,12 @@ export function dialectOf(
     resetReplica: `RESET ${replica} FOR CHANNEL ''`,
     resetReplicaAll: `RESET ${replica} ALL FOR CHANNEL ''`,
     resetBinaryLogs: hasBinaryLogKeyword ? "RESET BINARY LOGS AND GTIDS" : "RESET MASTER",
-    persistReadOnly: persistClosed(version),
+    persistReadOnly: persistReadOnly(version),
     semiSyncNames,
     semiSyncSource: semiSyncSourceNames(semiSyncNames),
     semiSyncReplica: semiSyncReplicaNames(replicaNames ?? defaultNames),
-    columns: hasReplicaKeyword ? newColumns : oldColumns,
+    column: (name) =>
+      hasReplicaKeyword ? name : name.replace("Source", "Master").replace("Replica_", "Slave_"),
     variables: {
       logReplicaUpdates: newNames ? "log_replica_updates" : "log_slave_updates",
       skipReplicaStart: skipReplicaStart(version),
@@ -216,7 +204,7 @@ export function waitForExecuted(gtidSet: string, seconds: number): string {
   return `SELECT WAIT_FOR_EXECUTED_GTID_SET(${quoteString(gtidSet)}, ${seconds}) AS late`;
 }
 
-function persistClosed(version: Version): readonly string[] {
+function persistReadOnly(version: Version): readonly string[] {
   if (!has(version, "SET PERSIST")) return [];
   const skip = skipReplicaStart(version);
   // Only my.cnf can skip replication on this version. PERSIST needs no extra privilege.
@@ -260,32 +248,6 @@ function semiSyncReplicaNames(names: SemiSyncNames): SemiSyncPluginNames {
     status: `Rpl_semi_sync_${role}_status`,
   };
 }
-
-const newColumns: ReplicaColumns = {
-  sourceHost: "Source_Host",
-  sourcePort: "Source_Port",
-  sourceUser: "Source_User",
-  sourceUuid: "Source_UUID",
-  receiverRunning: "Replica_IO_Running",
-  applierRunning: "Replica_SQL_Running",
-  secondsBehind: "Seconds_Behind_Source",
-  sourceLogFile: "Source_Log_File",
-  readSourceLogPosition: "Read_Source_Log_Pos",
-  relaySourceLogFile: "Relay_Source_Log_File",
-};
-
-const oldColumns: ReplicaColumns = {
-  sourceHost: "Master_Host",
-  sourcePort: "Master_Port",
-  sourceUser: "Master_User",
-  sourceUuid: "Master_UUID",
-  receiverRunning: "Slave_IO_Running",
-  applierRunning: "Slave_SQL_Running",
-  secondsBehind: "Seconds_Behind_Master",
-  sourceLogFile: "Master_Log_File",
-  readSourceLogPosition: "Read_Master_Log_Pos",
-  relaySourceLogFile: "Relay_Master_Log_File",
-};
 
 /** The manual's limits. The server truncates longer values, or quotes them in an error. */
 const passwordBytesMax = 32;

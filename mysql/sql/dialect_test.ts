@@ -21,7 +21,7 @@ function spell(it: Dialect): readonly string[] {
     it.persistReadOnly.join(" | "),
     Object.values(it.semiSyncSource).join(" "),
     Object.values(it.semiSyncReplica).join(" "),
-    `${it.columns.receiverRunning} ${it.columns.sourceHost} ${it.columns.secondsBehind}`,
+    ["Replica_IO_Running", "Source_Host", "Seconds_Behind_Source"].map(it.column).join(" "),
     Object.values(it.variables).join(" "),
     `filter tables: ${it.hasFilterTables}`,
   ];

@@ -2,6 +2,9 @@
 
 export type Row = Readonly<Record<string, unknown>>;
 
+/** Runs one query on the server. */
+export type Query = (sql: string) => Promise<readonly Row[]>;
+
 /** The rows of a result; null and undefined are no rows. */
 export function rowsOf(value: unknown): readonly Row[] {
   if (value === null || value === undefined) return [];

@@ -8,7 +8,7 @@ import { integer, type Row, text } from "../sql/rows.ts";
 import { boundaryQuery, checksumQuery, type KeyRange } from "./checksum_sql.ts";
 import { decodeTable, quoteTable, type Table, type TableName } from "./table.ts";
 import type { Checksum, GtidPosition, ListedTable } from "./compared_server.ts";
-import { parseVersion, type Version } from "../version.ts";
+import { readVersion, type Version } from "../version.ts";
 
 export const systemSchemas = ["mysql", "sys", "information_schema", "performance_schema"];
 
@@ -43,10 +43,8 @@ export class TableReader {
     await plainMode(connection, queryMs);
     await connection.query("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", limit);
     await connection.query(readSettings, limit);
-    const [row = {}] = await connection.query("SELECT @@version AS version", limit);
-    const parsed = parseVersion(text(row, "version"));
-    if (!parsed.ok) throw new Error(parsed.because);
-    return new TableReader(connection, parsed.version);
+    const version = await readVersion((sql) => connection.query(sql, limit));
+    return new TableReader(connection, version);
   }
 
   query(sql: string, deadlineMs = queryMs): Promise<readonly Row[]> {

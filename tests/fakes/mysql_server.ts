@@ -78,7 +78,7 @@ export const followerFacts: ServerFacts = {
   replication: {
     sourceHost: "10.0.0.2",
     sourcePort: 3306,
-    sourceUser: "repl",
+    user: "repl",
     sourceUuid,
     receiver: "running",
     applier: "running",
@@ -87,12 +87,11 @@ export const followerFacts: ServerFacts = {
     applierError: "",
     applierErrorNumber: 0,
     workerError: "",
-    secondsBehind: 0,
+    lagSeconds: 0,
     delaySeconds: 0,
     autoPosition: true,
-    sourceLogFile: "binlog.000001",
-    readSourceLogPosition: 4,
-    relaySourceLogFile: "binlog.000001",
+    read: { file: "binlog.000001", position: 4 },
+    applied: { file: "binlog.000001", position: 4 },
     relayLogFile: "relay.000002",
     relayLogSpace: 4_096,
   },
@@ -205,7 +204,7 @@ function change(server: ModelServer, match: RegExpExecArray): ModelServer {
     ...(before ?? { ...followerFacts.replication!, applier: "stopped", receiver: "stopped" }),
     sourceHost: host,
     sourcePort: Number(port),
-    sourceUser: /SOURCE_USER = '([^']+)'/.exec(rest)?.[1] ?? "",
+    user: /SOURCE_USER = '([^']+)'/.exec(rest)?.[1] ?? "",
     autoPosition: autoWord || (before?.autoPosition ?? false),
   };
   return {

@@ -20,7 +20,7 @@ Deno.test("a replica whose binary logs were reset is reported once that is certa
 Deno.test("transactions that are still being applied are not reported", () => {
   const checks = new ReplicationChecks();
   checks.history(reset, 0);
-  checks.history({ ...reset, replication: { ...replication, secondsBehind: 4 } }, 20_000);
+  checks.history({ ...reset, replication: { ...replication, lagSeconds: 4 } }, 20_000);
   assert.deepEqual(checks.history(reset, 21_000), []);
 });
 

@@ -90,7 +90,7 @@ export class LoginProbes {
       if (source === null) return null;
     }
     const replica = replicaOf(memberOf(state().durable.membership, config.id) ?? config);
-    const user = facts()?.replication?.sourceUser || null;
+    const user = facts()?.replication?.user || null;
     return await logins.replica({ source, replica, user });
   }
 }

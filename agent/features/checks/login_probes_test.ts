@@ -48,7 +48,7 @@ Deno.test("login probes rotate, one at a time, and skip a member whose MySQL is 
   for (let run = 0; run < 7; run++) {
     assert.equal(await probes.run((findings) => assert.deepEqual(findings, [])), 5_000);
   }
-  const user = followerFacts.replication?.sourceUser;
+  const user = followerFacts.replication?.user;
   const member = `${user} at a:3306`;
   assert.deepEqual(seen, ["agent", member, "agent", "agent", member, "agent"]);
 });

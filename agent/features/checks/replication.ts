@@ -69,7 +69,7 @@ export class ReplicationChecks {
   ): Finding[] {
     const { replication } = facts;
     // A delayed replica can report no lag while it waits, and so can a blocked applier on 5.7.
-    const idle = replication?.applier === "running" && replication.secondsBehind === 0 &&
+    const idle = replication?.applier === "running" && replication.lagSeconds === 0 &&
       replication.delaySeconds === 0 && facts.owned === "";
     const missing = idle
       ? gtidPositions.subtract(position(facts.received), position(facts.executed))
@@ -88,7 +88,7 @@ const rejected = new Set([1045, 1129, 1130, 1251, 1698, 1820, 1862, 2059, 2061, 
 const sendingFailed = new Set([1236, 13114]);
 
 function receiverError(replication: ReplicationFacts, primary: string): Finding | null {
-  const { receiverErrorNumber: number, sourceHost, sourcePort, sourceUser } = replication;
+  const { receiverErrorNumber: number, sourceHost, sourcePort, user } = replication;
   if (number === 0) return null;
   const error = shown(number, replication.receiverError);
   const source = formatEndpoint({ host: sourceHost, port: sourcePort });
@@ -111,7 +111,7 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
     );
   }
   if (rejected.has(number)) {
-    const what = `${source} refuses the replica's login as ${sourceUser}`;
+    const what = `${source} refuses the replica's login as ${user}`;
     return found("receiver_refused", what, `${remedies.replicationPassword}, or fix the account`);
   }
   if (sendingFailed.has(number) && /purged/i.test(error)) {

@@ -1,5 +1,6 @@
 /** Moves the clients off the primary in a switchover, in the order that keeps every reply to a commit. */
-import type { Database, Scope } from "../../base/ports.ts";
+import type { Database } from "../../base/ports.ts";
+import type { LeaderScope } from "../../../mysql/database_types.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { Traffic } from "./traffic.ts";
 
@@ -14,7 +15,7 @@ export interface DemotionParts {
 export async function drainAndDemote(
   { database, vip, traffic, drainMs }: DemotionParts,
   deadlineMs: number,
-  scope: Scope,
+  scope: LeaderScope,
 ): Promise<string> {
   const timeoutMs = drainMs();
   async function holdConnections(): Promise<void> {

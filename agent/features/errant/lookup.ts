@@ -1,7 +1,8 @@
 /** Classifies a set of GTIDs from the server's binary log. */
 import { type Scope, wider } from "../../../mysql/errant/classify.ts";
 import type { ErrantServer } from "../../../mysql/errant/errant_server.ts";
-import type { FoundTransaction, LogPosition } from "../../../mysql/errant/log_search.ts";
+import type { FoundTransaction } from "../../../mysql/errant/log_search.ts";
+import type { LogPosition } from "../../../mysql/facts/facts.ts";
 import { emptySet, formatLine, parse, union } from "../../../mysql/gtid.ts";
 import { detailsMax, type Findings, minus } from "../../base/schemas/errant_record.ts";
 

@@ -2,8 +2,11 @@
  * Keeps the persistent record of errant transactions up to date, and reports it to the Raft core
  * and the status.
  */
-import type { LogPosition } from "../../../mysql/errant/log_search.ts";
-import { applierHasFailed, type ServerFacts } from "../../../mysql/facts/facts.ts";
+import {
+  applierHasFailed,
+  type LogPosition,
+  type ServerFacts,
+} from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import type { State } from "../../../raft/state.ts";

@@ -9,7 +9,7 @@ import { ackers, replicaOf, replicas } from "../../../raft/quorum.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import { sameRun } from "../../../raft/restart.ts";
-import { type Config, type Millis, type Position, type Replica } from "../../../raft/types.ts";
+import type { Config, Millis, Position, Replica } from "../../../raft/types.ts";
 import { drainAndDemote } from "../clients/demotion.ts";
 import type { Traffic } from "../clients/traffic.ts";
 import { type LeaderChecks, Vetoed } from "./leader_checks.ts";
@@ -21,10 +21,10 @@ import type {
   Hooks,
   Log,
   Peers,
-  Scope,
   Server,
   ServerIdentity,
 } from "../../base/ports.ts";
+import type { LeaderScope } from "../../../mysql/database_types.ts";
 import { position } from "../../base/schemas/positions.ts";
 import type { OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
 import { RaftSender } from "../../transport/rpc/raft_sender.ts";
@@ -360,7 +360,7 @@ export class Interpreter {
   }
 
   /** The scope of this leadership, which also ends when the elected mysqld process exits. */
-  #scope(): Scope {
+  #scope(): LeaderScope {
     const { server } = this.#options;
     const identity = this.#elected;
     const entitled = () => identity !== null && server.checkProcess(identity) !== "dead";

@@ -188,6 +188,7 @@ function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
   if (facts === null) return { ...emptyMysql, endpoint: mysqlEndpoint };
   const { replication } = facts;
   const leading = state.role === "leader";
+  const log = leading ? facts.binlogEnd : replication?.read;
   const option = facts.superReadOnly || facts.readOnly ? "READONLY" : "READWRITE";
   return {
     state: state.server.health === "dead" || state.server.health === "hung" ? "DEAD" : "ALIVE",
@@ -197,12 +198,10 @@ function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
     // radondb/xenon shows a primary's threads as running; scripts rely on it.
     receiverRunning: leading || replication?.receiver === "running",
     applierRunning: leading || replication?.applier === "running",
-    secondsBehind: leading ? "0" : String(replication?.secondsBehind ?? ""),
+    secondsBehind: leading ? "0" : String(replication?.lagSeconds ?? ""),
     lastError: replication?.receiverError || replication?.applierError || "",
-    sourceLogFile: leading ? facts.binlogEnd?.file ?? "" : replication?.sourceLogFile ?? "",
-    sourceLogPosition: leading
-      ? facts.binlogEnd?.position ?? 0
-      : replication?.readSourceLogPosition ?? 0,
+    sourceLogFile: log?.file ?? "",
+    sourceLogPosition: log?.position ?? 0,
     endpoint: mysqlEndpoint,
     serverUuid: facts.serverUuid,
     version: facts.version.text,

@@ -1,9 +1,6 @@
 /** Classifies a failed poll: the server is shutting down, is hung, or only rejects the agent. */
 import { slowLoginAdvice } from "../../../mysql/client/slow_logins.ts";
-import type { ServerSnapshot } from "../../base/ports.ts";
-
-export type FailedPoll = ServerSnapshot & { readonly kind: "failed" };
-export type SuccessfulPoll = ServerSnapshot & { readonly kind: "seen" };
+import type { FailedPoll } from "../../../mysql/database_types.ts";
 
 /** The context of a failed poll. */
 export interface Unresponsiveness {

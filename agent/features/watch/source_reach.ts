@@ -15,7 +15,7 @@ export interface SourceReachOptions {
 /** The receiver has stayed at one position, short of the end of the source's binary log. */
 interface Stall {
   readonly source: { readonly host: string; readonly port: number };
-  readonly place: string;
+  readonly position: string;
   readonly since: number;
   /** Consecutive failed probes. */
   readonly failed: number;
@@ -58,7 +58,7 @@ export class SourceReach {
     this.#stall = probing;
     void takesConnections(stall.source, probeMs).then((answered) => {
       // Ignore the result if the stall has ended meanwhile.
-      if (this.#stall?.place !== probing.place || this.#stall.since !== probing.since) return;
+      if (this.#stall?.position !== probing.position || this.#stall.since !== probing.since) return;
       const failed = answered ? 0 : probing.failed + 1;
       const next = { ...probing, failed, probeAt: clock.now() + (answered ? answeredPauseMs : 0) };
       this.#stall = next;
@@ -76,13 +76,13 @@ function stallOf(
   const { end, now } = seen;
   if (replication === null || replication.receiver !== "running") return null;
   if (end === null || end.logEnd === null || now - end.heardAt > heardAgoMsMax) return null;
-  const { sourceHost, sourcePort, sourceLogFile, readSourceLogPosition } = replication;
-  if (reaches([sourceLogFile, readSourceLogPosition], end.logEnd)) return null;
-  const place = [sourceHost, sourcePort, sourceLogFile, readSourceLogPosition].join(" ");
-  if (before?.place === place) return before;
+  const { sourceHost, sourcePort, read } = replication;
+  if (reaches(read, end.logEnd)) return null;
+  const position = [sourceHost, sourcePort, read.file, read.position].join(" ");
+  if (before?.position === position) return before;
   return {
     source: { host: sourceHost, port: sourcePort },
-    place,
+    position,
     since: now,
     failed: 0,
     probeAt: now,

@@ -40,7 +40,7 @@ class Stage {
 
   #lost(): boolean {
     assert(followerFacts.replication);
-    const place = { sourceLogFile: "binlog.000001", readSourceLogPosition: this.position };
+    const place = { read: { file: "binlog.000001", position: this.position } };
     const replication = { ...followerFacts.replication, receiver: "running", ...place } as const;
     const end = { logEnd: this.logEnd, heardAt: this.#heardAt };
     return this.#reach.lost({ ...followerFacts, replication }, end);

@@ -1,6 +1,11 @@
 /** Reduces a poll of the server to the `ServerView` that the Raft core needs. Pure. */
 import { isLaterLog } from "../../../mysql/binary_log/log_file.ts";
-import { applierHasFailed, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
+import {
+  applierHasFailed,
+  type LogPosition,
+  type ServerFacts,
+  unapplied,
+} from "../../../mysql/facts/facts.ts";
 import { count, type GtidSet } from "../../../mysql/gtid.ts";
 import { relayLogFile, relayLogLost } from "../../../mysql/binary_log/relay_log.ts";
 import type { Setting } from "../../../mysql/sql/sysvars.ts";
@@ -224,14 +229,13 @@ export function watchStep(
   if (end === null || end.logEnd === null || end.heardAt < since + LOG_END_MS) {
     return { memory: next, inStep: false };
   }
-  const read = [replication.sourceLogFile, replication.readSourceLogPosition] as const;
-  return { memory: next, inStep: reaches(read, end.logEnd) };
+  return { memory: next, inStep: reaches(replication.read, end.logEnd) };
 }
 
 /** Whether a binary log position is at or after `end`. */
-export function reaches(read: readonly [string, number], end: string): boolean {
+export function reaches(read: LogPosition, end: string): boolean {
   const colon = end.lastIndexOf(":");
   const [file, offset] = [end.slice(0, colon), Number(end.slice(colon + 1))];
-  if (read[0] === file) return read[1] >= offset;
-  return isLaterLog(read[0], file);
+  if (read.file === file) return read.position >= offset;
+  return isLaterLog(read.file, file);
 }

@@ -18,12 +18,11 @@ import { type ServerView, UNSEEN_SERVER } from "../../../raft/types.ts";
 import { BinlogProgress } from "./binlog_progress.ts";
 import {
   classifyPollFailure,
-  type FailedPoll,
   loginDeadlock,
   pollTimeoutMsMax,
-  type SuccessfulPoll,
   type Unhealthy,
 } from "./poll_failure.ts";
+import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
 import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
 import type { ServerIdentity } from "../../base/ports.ts";
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";

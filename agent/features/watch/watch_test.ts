@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import { followerFacts } from "../../../tests/fakes/mysql_server.ts";
-import type { Database, ServerSnapshot } from "../../base/ports.ts";
+import type { Database } from "../../base/ports.ts";
+import type { PollResult } from "../../../mysql/database_types.ts";
 import { Watch } from "./watch.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 
@@ -25,7 +26,7 @@ class Stage {
   apart: string | null = null;
   lookMs = 0;
   stillMs = 0;
-  look: ServerSnapshot = { kind: "failed", reason: "timeout", because: "slow" };
+  look: PollResult = { kind: "failed", reason: "timeout", because: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(null),
     pollEveryMs: 200,
@@ -227,7 +228,7 @@ Deno.test("a start that creates no process reports its cause without error log l
 });
 
 /** A poll of a server that cannot report the end of its binary log. */
-function heldLook(written: string, waitSessions = 0): ServerSnapshot {
+function heldLook(written: string, waitSessions = 0): PollResult {
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions };
   const facts = { ...followerFacts, semiSyncSource, binlogEnd: null, binlogHeld: written };
   return { kind: "seen", facts };
@@ -300,7 +301,7 @@ const outages: readonly (readonly [string, (stage: Stage, lost: boolean) => void
 /** The binary log is locked when the outage begins; `look` is the poll result ten minutes later. */
 async function recovered(
   set: (stage: Stage, lost: boolean) => void,
-  look: ServerSnapshot,
+  look: PollResult,
 ): Promise<Stage> {
   const stage = new Stage();
   stage.startable = false;

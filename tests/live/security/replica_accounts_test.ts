@@ -86,7 +86,7 @@ async function copyAccount(node: DatabaseNode): Promise<void> {
 
 async function reads(node: DatabaseNode, user: string): Promise<void> {
   const isSo = ({ replication }: ServerFacts) =>
-    replication?.sourceUser === user && replication.receiver === "running";
+    replication?.user === user && replication.receiver === "running";
   await node.until(`it reads as ${user}`, isSo);
 }
 
