@@ -96,7 +96,7 @@ export interface Host {
   startServer(): Promise<void>;
   serverRuns(): Promise<boolean>;
   /** Makes the agent poll the server now. */
-  hurry(): void;
+  pollNow(): void;
   /** Queries `gtid_executed`; rejects if the server does not respond. */
   executed(): Promise<string>;
   /** Stops replication and resets the source settings copied from the donor. */

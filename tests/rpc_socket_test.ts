@@ -250,7 +250,7 @@ function serve({ host, port }: { readonly host: string; readonly port: number })
     pages: endpointsOf({
       status: () => statusOf(self, {}),
       leader: () => ({ leader: self, mysql: "127.0.0.1:3306", term: 7 }),
-      open: () => false,
+      isWritable: () => false,
     }, () => ""),
   });
   return serveHttp({ host, port, handler, onFault }).then((server) => {

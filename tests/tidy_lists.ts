@@ -22,12 +22,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
  * that ends in a slash is a whole directory. Every other file is pure.
  */
 export const impureFiles: readonly string[] = [
-  "agent/assembly/build.ts",
-  "agent/assembly/history.ts",
-  "agent/assembly/listen.ts",
-  "agent/assembly/log.ts",
-  "agent/assembly/run.ts",
-  "agent/assembly/signals.ts",
+  "agent/assembly/",
   "agent/base/credentials/ca_file.ts",
   "agent/base/credentials/password_cache.ts",
   "agent/base/credentials/secrets.ts",
@@ -75,6 +70,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/vip/conflict_probe.ts",
   "agent/features/vip/kernel_address.ts",
   "agent/features/vip/lease.ts",
+  "agent/features/vip/service.ts",
   "agent/features/vip/tickle.ts",
   "agent/features/webhooks/post.ts",
   "agent/transport/http/connection.ts",

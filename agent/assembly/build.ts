@@ -1,277 +1,102 @@
-/** Builds the real ports and settings of a node from the configuration. */
-import { formatEndpoint } from "../base/config/endpoint.ts";
-import type { Config as FileConfig } from "../base/config/config_shape.ts";
-import { Node } from "./node.ts";
-import type { NodeOptions, NodeSettings } from "./options.ts";
-import { gtidPositions } from "../base/schemas/positions.ts";
-import { VipLease } from "../features/vip/lease.ts";
-import { callPeer } from "../transport/rpc/call_peer.ts";
-import { serve } from "../transport/rpc/serve.ts";
-import type { RealClock } from "../../lib/real_clock.ts";
+/** Opens the context and the services that a node is built from. */
 import { read, writeDurably } from "../base/host/files.ts";
-import { runPublishCommand } from "../features/publish/command.ts";
 import { createHooks } from "../features/hooks/runner.ts";
-import type { Logger } from "../features/log/logger.ts";
-import type { Peers } from "../transport/rpc/peers.ts";
 import type { Security } from "../transport/tls/security.ts";
-import type { LoadedSecrets } from "../base/credentials/secrets.ts";
-import { copyCallMethods, createCopyCalls } from "../features/jobs/copy_calls.ts";
 import type { Jobs } from "../features/jobs/jobs.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
-import { shownSettings } from "../base/config/config_effective.ts";
 import { Store } from "../base/state/store.ts";
-import { settingsForget } from "../features/watch/view.ts";
-import { noVirtualIp, type VirtualIp } from "../features/vip/vip.ts";
 import { createDatabase } from "../../mysql/database.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
-import { isManaged } from "../../raft/state.ts";
-import { keepsLeading, mayResume } from "../../raft/resume.ts";
-import type { Config, NodeId } from "../../raft/types.ts";
-import { offlineBinlog } from "../features/rewind/stopped_server.ts";
 import { openServer, readServerLocation, serverPort } from "../features/server/server.ts";
-import { readApplierSettings } from "../features/server/applier_settings.ts";
 import { openCertificates } from "../features/checks/certificates.ts";
 import { createSender } from "../features/jobs/local_backups.ts";
-import { databaseSettings, purgeSettings } from "../features/server/database.ts";
-import { type OpenHistory, openHistory } from "./history.ts";
-import { copyAccount, type JobParts, openJobs, rebuildOptions } from "../features/jobs/service.ts";
+import { type DatabaseOptions, databaseSettings } from "../features/server/database.ts";
+import { openHistory } from "./history.ts";
+import { donorMethods, openJobs } from "../features/jobs/service.ts";
 import { openRepository } from "../features/backup/local_log.ts";
-import type { BackupService } from "../features/backup/service.ts";
 import { openVerification } from "../features/verify/verification.ts";
+import type { AgentContext } from "../base/context.ts";
+import type { ConfigTraits } from "../base/schemas/traits.ts";
+import type { JobView } from "../base/ports.ts";
+import { openVip } from "../features/vip/service.ts";
+import { Release } from "../features/release/release.ts";
+import { jobMethods } from "../features/jobs/job_calls.ts";
+import { rewoundMethods } from "../features/rewind/stopped_server.ts";
+import { checkupMethods } from "../features/doctor/checkup.ts";
+import { protocolConfig } from "../base/config/running_config.ts";
 
-/** A switchover that is not ready after this time is aborted. */
-const transferMs = 5_000;
-/** Long enough for a switch to restart, and short enough not to delay a forced failover. */
-const graceMs = 10_000;
-/** An agent starts in about a second on a busy host. */
-const restartMs = 2_000;
-
-export interface Parts {
-  readonly config: FileConfig;
-  readonly secrets: LoadedSecrets;
+export interface BuildOptions
+  extends Pick<AgentContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
   readonly security: Security;
-  /** Reads the MySQL password again. Returns true if it has changed. */
-  readonly renewPassword: () => Promise<boolean>;
-  readonly clock: RealClock;
-  readonly logger: Logger;
-  readonly version: string;
-  readonly traits: NodeSettings["traits"];
-  /** The node, or null until it has been built. */
-  readonly node: () => Node | null;
+  readonly renewPassword: DatabaseOptions["renewPassword"];
+  /** The configuration fingerprint that other members compare with their own. */
+  readonly traits: () => ConfigTraits;
 }
 
-interface Built {
-  readonly options: NodeOptions;
-  readonly jobs: Jobs;
-  readonly jobParts: JobParts;
-  readonly backups: BackupService;
-  readonly history: OpenHistory;
-  /** RPC methods in addition to the node's own. */
-  readonly methods: RpcMethods;
+/** Everything of an agent except its node and its listener. */
+export type Services = Awaited<ReturnType<typeof openServices>>;
+
+/** What must be closed is added to `resources`. */
+export async function openServices(options: BuildOptions, resources: AsyncDisposableStack) {
+  const context = await openContext(options, resources);
+  const { config, database, security } = context;
+  const { service: backups, kinds } = openRepository(context);
+  const verification = openVerification(context, () => jobRunner, resources);
+  const jobRunner: Jobs = await openJobs(context, { ...kinds, verify: verification.kind });
+  const sender = resources.use(await createSender(context));
+  const jobs = (): JobView => ({ ...jobRunner.view, ...sender.busy ? { word: "BACKUPING" } : {} });
+  const history = await openHistory(context);
+  resources.defer(() => history.close());
+  const { vip, vipMethods } = await openVip(context, resources);
+  const release = await Release.open({ ...context, vip, jobs });
+  const server = { ...serverPort(context.mysqlServer), start: () => release.startServer() };
+  const certificates = openCertificates(config, database.administration, security.tls.files);
+  const methods: RpcMethods = {
+    ...vipMethods,
+    ...donorMethods(context, database.cloning),
+    ...history.methods,
+    ...backups.methods(),
+    ...sender.methods(),
+    ...verification.methods,
+    ...jobMethods(jobRunner),
+    ...rewoundMethods(config),
+    ...checkupMethods(config),
+  };
+  const services = { backups, jobRunner, history, vip, release, certificates };
+  return { ...context, ...services, server, jobs, methods };
 }
 
-/** Opens the ports. Those that must be closed are added to `resources`. */
-export async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Built> {
-  const { config, security, clock, logger } = parts;
+async function openContext(options: BuildOptions, resources: AsyncDisposableStack) {
+  const { config, security, clock, log } = options;
   const protocol = protocolConfig(config);
+  const files = { read, writeDurably };
+  const newUuid = (): string => crypto.randomUUID();
   const path = `${config.raft.stateDirectory}/state.json`;
-  const store = await Store.open({ read, writeDurably }, path, { member: crypto.randomUUID() });
+  const store = await Store.open(files, path, { member: newUuid() });
   const peers = security.createPeers({
     clusterId: () => store.current.durable.membership?.cluster ?? null,
     nowMs: clock.now,
   });
   resources.defer(() => peers.close());
-  const settings = await databaseSettings({ ...parts, store });
+  const base = { ...options, protocol, self: protocol.id, date: Date.now, files, store, peers };
+  const settings = await databaseSettings(base);
   const database = resources.use(createDatabase(settings));
-  const place = await readServerLocation(config);
-  const { endpoint: account } = settings;
-  const server = openServer(config, place, {
-    endpoint: account,
-    ask: (sql) => database.cloning.ask(sql),
-    warn: (sentence) => logger.write("warning", sentence, {}),
-  });
-  const jobParts = { ...parts, log: logger, peers, server, place, endpoint: account };
-  const { service: backups, kinds } = openRepository(jobParts, {
-    ask: (sql) => database.cloning.ask(sql),
-    ports: () => rebuildOptions(jobParts),
-  });
-  const verification = openVerification(jobParts, () => jobs, resources);
-  const jobs: Jobs = await openJobs(jobParts, { ...kinds, verify: verification.kind });
-  const sender = resources.use(await createSender({ ...parts, log: logger, place }));
-  const history = await openHistory({ ...parts, log: logger, peers, protocol });
-  resources.defer(() => history.close());
-  const { vip, vipMethods } = await openVip({ ...parts, peers }, store, resources);
-  const methods = {
-    ...vipMethods,
-    ...copyMethods(parts, database, peers),
-    ...history.methods,
-    ...backups.methods(),
-    ...sender.methods(),
-    ...verification.methods,
-  };
-  const options: NodeOptions = {
-    config: protocol,
-    settings: nodeSettings(parts, backups),
-    mysql: {
-      database,
-      server: serverPort(server),
-      administration: database.administration,
-      logins: database.logins,
-      takesConnections,
-      temporaryAccounts: database.trials,
-      adopting: database.adopting,
-      certificates: openCertificates(config, database.administration, security.tls.files),
-      readApplierSettings: (version) => readApplierSettings(config, version, database.cloning),
-      openOfflineBinlog: offlineBinlog(config, place, server),
-    },
-    clock,
-    date: Date.now,
+  const { endpoint } = settings;
+  const query = (sql: string) => database.cloning.ask(sql);
+  const warn = (message: string) => log.write("warning", message, {});
+  const location = await readServerLocation(config);
+  return {
+    ...base,
     seed: crypto.getRandomValues(new Uint32Array(1))[0] ?? 1,
-    newUuid: () => crypto.randomUUID(),
-    store,
-    peers,
-    hooks: hooksOf(config),
-    runPublishCommand,
-    vip,
-    log: logger,
-    jobs: () => ({ ...jobs.view, ...sender.busy ? { word: "BACKUPING" } : {} }),
-    history,
-    repository: () => backups.summary(),
-  };
-  return { options, jobs, jobParts, backups, history, methods };
-}
-
-/** Removes a stale virtual IP now, and releases it when the agent stops. */
-async function openVip(
-  parts: Parts & { readonly peers: Peers },
-  store: Store,
-  resources: AsyncDisposableStack,
-): Promise<{ readonly vip: VirtualIp; readonly vipMethods: RpcMethods }> {
-  const lease = createVipLease(parts, parts.peers);
-  const tracker = resources.use(lease?.tracker);
-  const vip = lease ?? noVirtualIp;
-  const { durable } = store.current;
-  await vip.removeAtBoot(
-    !isManaged(durable) || mayResume(parts.config.server.id as NodeId, durable, Date.now()),
-  );
-  resources.defer(() => {
-    if (!isManaged(store.current.durable)) return;
-    const state = parts.node()?.state;
-    return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
-  });
-  const vipMethods = serve({
-    "node.vipConnections": ({ connections }) => {
-      tracker?.receive(connections);
-      return {};
-    },
-  });
-  return { vip, vipMethods };
-}
-
-function nodeSettings({ config, version, traits }: Parts, backups: BackupService): NodeSettings {
-  return {
-    agentVersion: version,
-    mysqlEndpoint: formatEndpoint(config.mysql.advertised),
-    fenceMs: config.raft.fenceMs,
-    traits,
-    purge: () => ({ ...purgeSettings(config), archiveHold: backups.purgeHold() }),
-    hungMs: () => config.mysql.hungMs,
-    stoppedMs: () => config.mysql.stoppedMs,
-    stillMs: () => config.mysql.stillMs,
-    drainMs: () => config.clients.drainMs,
-    cooldownMs: () => config.raft.cooldownMs,
-    downtimeBudgetMs: () => config.raft.downtimeBudgetMs,
-    applierWorkers: config.mysql.applierWorkers,
-    publish: () => config.publish,
-    followerForgets: () => settingsForget(config.mysql.followerSysvars.settings),
-    requestMs: () => config.rpc.requestMs,
-    monitored: () => config.mysql.monitored,
-    shown: () => shownSettings(config),
-    reconcilesErrant: () => config.raft.reconcileErrant,
-    rewinds: () => config.raft.rejoin !== "manual",
-    trace: () => config.log.level === "DEBUG",
-  };
-}
-
-function copyMethods(
-  { config, secrets, node }: Parts,
-  database: ReturnType<typeof createDatabase>,
-  peers: Peers,
-): RpcMethods {
-  return copyCallMethods({
-    server: database.cloning,
-    account: copyAccount(secrets),
-    self: config.server.id,
-    // Outside a cluster the account is created here, if this server is writable.
-    leader: () => {
-      const status = node()?.status();
-      return status?.cluster === null ? status.id : status?.leader ?? "";
-    },
-    calls: createCopyCalls(peers),
-  });
-}
-
-function hooksOf(config: FileConfig): NodeOptions["hooks"] {
-  return createHooks(() => ({
-    start: config.raft.leaderStartCommand,
-    stop: config.raft.leaderStopCommand,
-    limitMs: config.raft.leaderCommandMs,
-    checks: {
-      leader: config.raft.leaderCheckCommand,
-      handover: config.raft.switchoverCheckCommand,
-    },
-    checkMs: config.raft.checkCommandMs,
-  }));
-}
-
-function createVipLease({ config, clock, logger, node }: Parts, peers: Peers): VipLease | null {
-  if (config.vip === null || config.raft.witness) return null;
-  return new VipLease({
-    vip: config.vip,
-    share: (connections) => {
-      const call = { params: { connections }, deadlineMs: config.raft.electionMs };
-      for (const { id } of node()?.state.durable.membership?.members ?? []) {
-        if (id === config.server.id) continue;
-        void callPeer(peers, id, { method: "node.vipConnections", ...call });
-      }
-    },
-    clock,
-    log: logger,
-    leadershipMs: config.raft.leaseMs,
-    confirmedAt: () => node()?.confirmedAt() ?? -Infinity,
-    paused: () => {
-      const state = node()?.state;
-      return state?.role === "leader" && state.paused;
-    },
-  });
-}
-
-function protocolConfig(config: FileConfig): Config {
-  const id = config.server.id as NodeId;
-  const { heartbeatMs, electionMs, leaseMs, witness, priority, superIdle, zone } = config.raft;
-  return {
-    id,
-    source: { id, ...config.mysql.advertised },
-    heartbeatMs,
-    electionMs,
-    leaseMs,
-    // An address that a hook added never expires, so the hook must remove it before an election.
-    get graceMs() {
-      return config.raft.leaderStopCommand === null ? graceMs : 0;
-    },
-    restartMs,
-    get requestMs() {
-      return config.rpc.requestMs;
-    },
-    transferMs,
-    get lagMsMax() {
-      return config.raft.lagMsMax;
-    },
-    witness,
-    priority,
-    superIdle,
-    knowsAddress: config.vip !== null,
-    zone,
-    positions: gtidPositions,
-  };
+    newUuid,
+    hooks: createHooks(config),
+    database,
+    administration: database.administration,
+    logins: database.logins,
+    takesConnections,
+    query,
+    endpoint,
+    mysqlServer: openServer(config, location, { endpoint, ask: query, warn }),
+    location,
+  } satisfies AgentContext;
 }

@@ -1,7 +1,6 @@
 /**
  * Builds the leadership history: its recorder, its exchange with other members, and its webhooks.
  */
-import type { Config as FileConfig } from "../base/config/config_shape.ts";
 import { type Change, changesOf } from "../features/history/changes.ts";
 import { DisturbanceRecorder } from "../features/history/disturbances.ts";
 import { guardHistory } from "../features/history/guard.ts";
@@ -9,24 +8,13 @@ import { History } from "../features/history/history.ts";
 import { HistorySync, writableLeader } from "../features/history/history_sync.ts";
 import type { Part } from "../base/schemas/history.ts";
 import { Recorder } from "../features/history/recorder.ts";
-import type { Clock, HistoryRecorder, Log, Peers } from "../base/ports.ts";
+import type { HistoryRecorder } from "../base/ports.ts";
 import { DisturbanceLengths } from "../features/metrics/change_metrics.ts";
-import { read, writeDurably } from "../base/host/files.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
-import type { Config } from "../../raft/types.ts";
 import { serve } from "../transport/rpc/serve.ts";
 import { createWebhookPost } from "../features/webhooks/post.ts";
 import { Webhooks } from "../features/webhooks/webhooks.ts";
-
-export interface HistoryParts {
-  readonly config: FileConfig;
-  readonly protocol: Config;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly peers: Peers;
-  /** The xenon version. */
-  readonly version: string;
-}
+import type { AgentContext } from "../base/context.ts";
 
 export interface OpenHistory {
   readonly historyRecorder: HistoryRecorder;
@@ -39,14 +27,12 @@ export interface OpenHistory {
 }
 
 /** Reads the history file. Never rejects. */
-export async function openHistory(
-  { config, protocol, clock, log, peers, version }: HistoryParts,
-): Promise<OpenHistory> {
+export async function openHistory(context: AgentContext): Promise<OpenHistory> {
+  const { config, protocol, self, log } = context;
   const path = `${config.raft.stateDirectory}/history.json`;
-  const history = await History.open({ files: { read, writeDurably }, path, clock, log });
-  const self = config.server.id;
+  const history = await History.open({ ...context, path });
   const parts = () => history.parts;
-  const webhooks = await openWebhooks({ config, clock, log, version, parts });
+  const webhooks = await openWebhooks(context, parts);
   const add = (told: readonly Part[]) => {
     history.add(told);
     webhooks.look();
@@ -54,7 +40,7 @@ export async function openHistory(
   const date = () => new Date().toISOString();
   const disturbanceLengths = new DisturbanceLengths();
   const disturbances = new DisturbanceRecorder({
-    config: protocol,
+    protocol,
     date,
     uptimeMs: () => performance.now(),
     record(disturbance) {
@@ -62,13 +48,8 @@ export async function openHistory(
       disturbanceLengths.observe(disturbance);
     },
   });
-  const recorder = new Recorder({
-    config: protocol,
-    date,
-    known: parts,
-    told: (part) => add([part]),
-  });
-  const sync = new HistorySync({ self, clock, peers, add });
+  const recorder = new Recorder({ protocol, date, known: parts, told: (part) => add([part]) });
+  const sync = new HistorySync({ ...context, add });
   return {
     historyRecorder: guardHistory({
       changed(state, at) {
@@ -95,22 +76,13 @@ export async function openHistory(
   };
 }
 
-interface WebhookParts {
-  readonly config: FileConfig;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly version: string;
-  readonly parts: () => readonly Part[];
-}
-
 /** Never rejects. */
-function openWebhooks({ config, version, ...parts }: WebhookParts): Promise<Webhooks> {
+function openWebhooks(context: AgentContext, parts: () => readonly Part[]): Promise<Webhooks> {
+  const { config, version } = context;
   return Webhooks.open({
-    ...parts,
-    self: config.server.id,
+    ...context,
+    parts,
     urls: () => config.webhooks.urls,
-    date: Date.now,
-    files: { read, writeDurably },
     path: `${config.raft.stateDirectory}/webhooks.json`,
     post: createWebhookPost({
       secretFile: () => config.webhooks.secretFile,

@@ -5,25 +5,26 @@ import { limitReporter } from "../transport/http/limits.ts";
 import { type Listener, serveHttp } from "../transport/http/server.ts";
 import type { Logger } from "../features/log/logger.ts";
 import { createHandler } from "../transport/rpc/handler.ts";
-import type { Peers } from "../base/ports.ts";
 import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
 import type { ShownNode } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 
-import type { Parts } from "./build.ts";
 import type { OpenApi } from "../features/api/service.ts";
+import type { Context } from "../base/context.ts";
+import type { Security } from "../transport/tls/security.ts";
 
 /** Time limit for writing the log before the process kills itself. */
 const flushMs = 500;
 
-interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPassword"> {
+interface Listening extends Pick<Context, "config" | "clock" | "peers"> {
+  readonly security: Security;
+  readonly logger: Logger;
   readonly node: Node;
   readonly api: OpenApi;
   readonly pages: Endpoints;
   /** The node as load balancers see it. */
   readonly shown: ShownNode;
-  readonly peers: Peers;
 }
 
 export async function listen(
@@ -51,12 +52,7 @@ export async function listen(
     routes: api.routes,
     ...api.hooks,
     pages,
-    checks: new HealthChecks({
-      node: parts.shown,
-      traffic: node.traffic,
-      peers: parts.peers,
-      clock,
-    }),
+    checks: new HealthChecks({ ...parts, node: parts.shown, traffic: node.traffic }),
     onFault,
     onLimit,
   });

@@ -1,7 +1,6 @@
 /** Opens the agent's log and its in-memory buffer. */
 import type { Config as FileConfig } from "../base/config/config_shape.ts";
 import { linesOf, LogRing } from "../features/log/log_ring.ts";
-import type { Node } from "./node.ts";
 import {
   createLogger,
   type Logger,
@@ -9,6 +8,7 @@ import {
   openStderr,
   readLogEnd,
 } from "../features/log/logger.ts";
+import type { Context } from "../base/context.ts";
 
 /** Fills the buffer from the end of the log file, so that it includes the previous run. */
 export async function openRing(config: FileConfig): Promise<LogRing> {
@@ -21,7 +21,7 @@ export async function openRing(config: FileConfig): Promise<LogRing> {
 /** The logger follows configuration reloads. */
 export function openLog(
   config: FileConfig,
-  { node, ring }: { readonly node: () => Node | null; readonly ring: LogRing },
+  { node, ring }: Pick<Context, "node"> & { readonly ring: LogRing },
 ): Logger {
   return createLogger({
     get level() {

@@ -1,7 +1,6 @@
 /**
  * One running node: starts and stops its parts, passes MySQL polls and Raft state changes between
- * them, and reports the node's status. It reaches the outside world only through ports.
- */
+ * them, and reports the node's status.  */
 import { messageOf } from "../../lib/message_of.ts";
 import type { Finding } from "../base/schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
@@ -21,13 +20,14 @@ import {
   statusMessage,
 } from "../features/status/snapshot.ts";
 import type { NodeStatus } from "../base/schemas/status.ts";
-import { confirmedAt } from "../features/vip/vip.ts";
-import { type LeaderEnd, withSettings } from "../features/watch/view.ts";
-import type { NodeOptions } from "./options.ts";
+import { type LeaderEnd, settingsForget, withSettings } from "../features/watch/view.ts";
 import { NodeParts } from "./parts.ts";
+import type { RunningNode } from "../base/context.ts";
+import type { Services } from "./build.ts";
+import { shownSettings } from "../base/config/config_effective.ts";
 
-export class Node {
-  readonly #options: NodeOptions;
+export class Node implements RunningNode {
+  readonly #services: Services;
   readonly #parts: NodeParts;
   readonly #repeats = new RepeatFilter();
   readonly #startedAt: number;
@@ -35,15 +35,15 @@ export class Node {
   #lastMessage = "";
   #leaderEnd: LeaderEnd | null = null;
 
-  constructor(options: NodeOptions) {
-    this.#options = options;
-    this.#startedAt = options.clock.now();
+  constructor(services: Services) {
+    this.#services = services;
+    this.#startedAt = services.clock.now();
     this.#roleSince = this.#startedAt;
-    this.#parts = new NodeParts(options, {
+    this.#parts = new NodeParts(services, {
       onPoll: (view, facts) => this.#onPoll(view, facts),
       onState: (state) => this.#onState(state),
       leaderEnd: () => this.#leaderEnd,
-      open: () => acceptsWrites(this.state) && this.state.handover === null,
+      isWritable: () => acceptsWrites(this.state) && this.state.handover === null,
       leave: () => this.leave(),
     });
   }
@@ -55,7 +55,7 @@ export class Node {
   /** Runs until `stop`. Rejects if an invariant is violated or the state file cannot be written. */
   async run(): Promise<void> {
     const { watch, healthChecks, operations, loop, interpreter, leaderProbe } = this.#parts;
-    if (!this.#options.config.witness) watch.start();
+    if (!this.#services.protocol.witness) watch.start();
     healthChecks.start();
     operations.start();
     try {
@@ -77,34 +77,16 @@ export class Node {
     this.#parts.loop.stop();
   }
 
-  /** Send time of the latest heartbeat that a quorum answered; -Infinity on any node but the leader. */
-  confirmedAt(): number {
-    const { clock, config } = this.#options;
-    const { state } = this;
-    if (state.role !== "leader") return -Infinity;
-    const endAt = leaseEnd(config, state);
-    return confirmedAt({ endAt, leaseMs: config.leaseMs }, clock.now());
-  }
-
-  /** Whether this replica has caught up with the primary and is not an uncertain voter. */
-  inStep(): boolean {
-    const { state } = this;
-    return state.role === "follower" && state.server.inStep && state.durable.uncertain === null;
-  }
-
-  /** Replaces the health warnings from a source outside the node. */
   reportFindings(source: string, findings: readonly Finding[]): void {
     this.#parts.health.found(source, findings);
   }
 
-  /** Records that the rebuilt server is a copy of a suspect donor. */
   markSuspect(serverUuid: string, donor: string): Promise<void> {
     return this.#parts.suspicion.inherit(serverUuid, donor);
   }
 
-  /** Polls MySQL now. */
-  hurry(): void {
-    this.#parts.watch.hurry();
+  pollNow(): void {
+    this.#parts.watch.pollNow();
   }
 
   /**
@@ -118,32 +100,30 @@ export class Node {
     return refused;
   }
 
-  /** Leaves the cluster without a fence, if `decide` returns a state that has no member list. */
   async detach(decide: (state: State) => Promise<Durable | null>): Promise<void> {
     await this.#parts.loop.restart(async (state) => {
       const durable = await decide(state);
       if (durable !== null) this.#parts.interpreter.detach();
       return durable;
     });
-    await this.#options.mysql.database.finish();
+    await this.#services.database.finish();
     await this.#undoTuning();
   }
 
-  /** The status behind `node.status` and the health check endpoints. */
   status(): NodeStatus {
-    const { clock, config, store, jobs, settings } = this.#options;
+    const { clock, protocol, store, jobs, config } = this.#services;
     const { watch, operations, rewind, health, counters, throttle, publisher } = this.#parts;
     const now = clock.now();
     return snapshot({
-      config,
+      config: protocol,
       state: this.state,
       facts: watch.facts,
       factsAgeMs: Math.round(now - watch.factsAt),
       now,
-      mysqlEndpoint: settings.mysqlEndpoint,
+      mysqlEndpoint: formatEndpoint(config.mysql.advertised),
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
-      monitor: this.#parts.restartsServer(),
+      monitor: watch.restartsServer,
       notes: [...operations.notes(), rewind.note, throttle.note(watch.facts), publisher.note]
         .filter((note) => note !== null),
       publish: publisher.status,
@@ -151,22 +131,21 @@ export class Node {
       suspect: this.#parts.suspicion.current,
       memory: store.current.memory,
       jobs: jobs(),
-      repository: this.#options.repository?.() ?? null,
+      repository: this.#services.backups.summary(),
       uptimeSeconds: Math.floor((now - this.#startedAt) / 1_000),
       stateUptimeSeconds: Math.floor((now - this.#roleSince) / 1_000),
-      agentVersion: settings.agentVersion,
-      settings: settings.shown(),
+      agentVersion: this.#services.version,
+      settings: shownSettings(config),
       counters: counters.current,
       cooldown: this.#parts.cooldown(),
-      away: this.#parts.downtime.now(config, this.state),
+      away: this.#parts.downtime.now(protocol, this.state),
     });
   }
 
-  /** The known leader and its MySQL address, or null. */
   leader(): { readonly leader: string; readonly mysql: string; readonly term: number } | null {
-    const { config, store } = this.#options;
-    const id = leaderOf(config, this.state);
-    const source = sourceOf(config, this.state, id as NodeId);
+    const { protocol, store } = this.#services;
+    const id = leaderOf(protocol, this.state);
+    const source = sourceOf(protocol, this.state, id as NodeId);
     return id === "" || source === null
       ? null
       : { leader: id, mysql: formatEndpoint(source), term: store.current.durable.term };
@@ -176,11 +155,11 @@ export class Node {
    * Whether this node is the writable primary. During a switchover it is, until writes stop. Without
    * a lease it is not, because another may have been elected; a pause rules that out.
    */
-  open(): boolean {
-    const { clock, config } = this.#options;
+  isWritable(): boolean {
+    const { clock, protocol } = this.#services;
     const { state } = this;
     if (!acceptsWrites(state) || this.traffic.phase === "readOnly") return false;
-    return state.paused || clock.now() < leaseEnd(config, state);
+    return state.paused || clock.now() < leaseEnd(protocol, state);
   }
 
   get traffic(): Traffic {
@@ -208,8 +187,8 @@ export class Node {
 
   /** Removes the commit throttle and the applier sizing. A server that is down has lost both. */
   async #undoTuning(): Promise<void> {
-    const { config, log, mysql: { database }, settings } = this.#options;
-    const polled = config.witness ? null : await database.poll(settings.hungMs());
+    const { protocol, log, database, config } = this.#services;
+    const polled = protocol.witness ? null : await database.poll(config.mysql.hungMs);
     if (polled?.kind !== "seen") return;
     await database.throttleCommits(0, polled.facts);
     await this.#parts.applier.restore(polled.facts).catch((error) => {
@@ -231,13 +210,16 @@ export class Node {
 
   /** Passes a poll result to the Raft core, then to the parts that act on it. */
   #onPoll(view: ServerView, facts: ServerFacts | null): void {
-    const { clock, settings } = this.#options;
+    const { clock, config } = this.#services;
     const { health, reconciler, errants, adoption, misdirectedWriters, post } = this.#parts;
     health.evaluate(facts);
     this.#parts.suspicion.observe(facts);
     const at = clock.now();
     const unappliedMs = this.#parts.downtime.seen(this.state, view, at);
-    const annotated = reconciler.annotate(withSettings(view, settings.followerForgets()), facts);
+    const annotated = reconciler.annotate(
+      withSettings(view, settingsForget(config.mysql.followerSysvars.settings)),
+      facts,
+    );
     post({
       kind: "server",
       at,
@@ -259,13 +241,13 @@ export class Node {
 
   /** Runs after every Raft event: notifies the parts, and logs the status message if it has changed. */
   #onState(state: State): void {
-    const { clock, config, log, vip, history } = this.#options;
+    const { clock, protocol, log, vip, history } = this.#services;
     const { counters, leaderProbe, rewind } = this.#parts;
     if (state.role === "leader") vip.renew();
     this.#parts.publisher.update();
     this.traffic.notify();
     history.historyRecorder.changed(state, clock.now());
-    if (counters.enter(roleOf(config, state))) this.#roleSince = clock.now();
+    if (counters.enter(roleOf(protocol, state))) this.#roleSince = clock.now();
     if (state.role === "follower" && state.leader !== null) {
       const heardAt = state.leaderHeardAt ?? clock.now();
       if (heardAt !== this.#leaderEnd?.heardAt) leaderProbe.heard();
@@ -274,7 +256,7 @@ export class Node {
       this.#leaderEnd = null;
     }
     rewind.changed(state);
-    const message = statusMessage(config, state);
+    const message = statusMessage(protocol, state);
     if (message === this.#lastMessage) return;
     this.#lastMessage = message;
     const line = this.#repeats.hear(message, state, clock.now());

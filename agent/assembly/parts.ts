@@ -1,4 +1,4 @@
-/** Creates the parts of a node and connects them. Each part gets only the ports and settings that it uses. */
+/** Creates the parts of a node and connects them. Each gets the context and the parts that it calls. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { describeEffect, describeEvent } from "../../raft/describe.ts";
 import type { Event } from "../../raft/event.ts";
@@ -37,18 +37,19 @@ import { Interpreter } from "../features/failover/interpreter.ts";
 import { hookFacts } from "../features/failover/leader_hooks.ts";
 import { LeaderProbe } from "../features/failover/leader_probe.ts";
 import { Loop } from "../features/failover/loop.ts";
-import type { NodeOptions } from "./options.ts";
 import { Reconciler } from "../features/failover/reconciler.ts";
-
-/** MySQL is polled once per heartbeat, but at least four times a second. */
-const pollEveryMsMax = 250;
+import type { Context } from "../base/context.ts";
+import type { Services } from "./build.ts";
+import { offlineBinlog } from "../features/rewind/stopped_server.ts";
+import { readApplierSettings } from "../features/server/applier_settings.ts";
+import { runPublishCommand } from "../features/publish/command.ts";
 
 /** Calls from the parts to the node that owns them. */
 export interface NodeCallbacks {
   readonly onPoll: (view: ServerView, facts: ServerFacts | null) => void;
   readonly onState: (state: State) => void;
   readonly leaderEnd: () => LeaderEnd | null;
-  readonly open: () => boolean;
+  readonly isWritable: () => boolean;
   readonly leave: () => Promise<string | null>;
 }
 
@@ -75,359 +76,154 @@ export class NodeParts {
   readonly leaderProbe: LeaderProbe;
   readonly publisher: Publisher;
   readonly loop: Loop;
-  readonly #options: NodeOptions;
-  readonly #node: NodeCallbacks;
-  readonly #state = (): State => this.loop.state;
+  readonly #context: Services & Context;
 
-  constructor(options: NodeOptions, node: NodeCallbacks) {
-    const { config, clock, log, store, peers, mysql } = options;
-    this.#options = options;
-    this.#node = node;
-    this.traffic = new Traffic(clock);
+  constructor(services: Services, node: NodeCallbacks) {
+    const { protocol, database, store, backups } = services;
+    const context = this.#context = this.#createContext(services);
     const managed = () => isManaged(this.loop.state.durable);
-    this.misdirectedWriters = new MisdirectedWriters({
-      clock,
-      log,
-      database: mysql.database,
-      managed,
-    });
+    this.traffic = new Traffic(context.clock);
+    this.misdirectedWriters = new MisdirectedWriters({ ...context, managed });
     // The previous agent process may have ended as the leader.
-    if (store.current.durable.votedFor === config.id) this.misdirectedWriters.wasPrimary();
-    this.rewind = this.#createRewind();
-    this.errants = this.#createErrants();
-    this.watch = this.#createWatch();
-    this.health = new Health({ config, clock, log, server: mysql.server, state: this.#state });
-    this.suspicion = new SuspicionTracker({
-      store,
-      log,
-      date: options.date,
-      found: (findings) => this.health.found("suspicion", findings),
+    if (store.current.durable.votedFor === protocol.id) this.misdirectedWriters.wasPrimary();
+    const openBinlog = offlineBinlog(context);
+    this.rewind = new Rewind({ ...context, open: () => openBinlog(this.watch.run.killed) });
+    this.errants = new ErrantReconciler(context);
+    this.watch = this.#createWatch(node);
+    this.health = new Health(context);
+    this.suspicion = new SuspicionTracker(context);
+    this.healthChecks = new HealthProbes({ ...context, introduce: () => this.nodeInfo() });
+    const { counters, errants, health, traffic, watch } = this;
+    this.exchanges = new Exchanges({ ...context, counters, errants, health });
+    const { replies, answers, checks } = this.exchanges;
+    this.interpreter = new Interpreter({
+      ...context,
+      replies,
+      answers,
+      checks,
+      traffic,
+      watch,
+      historyRecorder: services.history.historyRecorder,
+      errants: errants.tracker,
     });
-    this.healthChecks = this.#createHealthChecks();
-    this.exchanges = this.#createExchanges();
-    this.interpreter = this.#createInterpreter();
-    this.throttle = this.#createThrottle();
-    this.applier = this.#createApplierSizing();
-    this.reconciler = this.#createReconciler();
-    this.operations = this.#createOperations();
+    const backlog = () => this.downtime.backlog(protocol, this.loop.state);
+    this.throttle = new Throttle({ ...context, backlog });
+    this.applier = new ApplierSizing({
+      ...context,
+      readSettings: (version) => readApplierSettings(context, version),
+      busy: () => this.interpreter.busy || context.jobs().apart !== null,
+    });
+    const { exchanges, interpreter, throttle, applier } = this;
+    this.reconciler = new Reconciler({ ...context, interpreter, errants, throttle, applier });
+    const archiveHold = () => backups.purgeHold();
+    this.operations = new Operations({ ...context, ...node, watch, archiveHold });
     this.membership = this.#createMembership();
-    this.failover = new FailoverCalls({ config, store, peers, log, exchanges: this.exchanges });
-    this.adoption = this.#createAdoption();
-    this.leaderProbe = this.#createLeaderProbe();
+    this.failover = new FailoverCalls({ ...context, exchanges });
+    this.adoption = new AdoptionSteps({
+      ...context,
+      watch,
+      adopting: database.adopting,
+      own: (envelope) => exchanges.ask(envelope),
+    });
+    this.leaderProbe = new LeaderProbe(context);
     this.publisher = this.#createPublisher();
-    this.loop = this.#createLoop();
+    this.loop = this.#createLoop(node);
   }
 
   /** Queues an event for the Raft core. */
   readonly post = (event: Event): void => {
-    const { settings, log, history } = this.#options;
-    if (settings.trace()) log.write("debug", describeEvent(event), {});
+    const { config, log, history } = this.#context;
+    if (config.log.level === "DEBUG") log.write("debug", describeEvent(event), {});
     if (event.kind === "tookBack") history.historyRecorder.tookBack(event.before, event.held);
     this.loop.post(event);
   };
 
   /** The failover cooldown in force, or null. */
   cooldown(): Cooldown | null {
-    const { history, date, settings } = this.#options;
+    const { config, history, date } = this.#context;
     const { role, durable } = this.loop.state;
     if (role !== "leader") return null;
-    return cooldownOf(history.parts(), durable, { date: date(), forMs: settings.cooldownMs() });
-  }
-
-  /** Whether the agent would restart MySQL after a crash. */
-  restartsServer(): boolean {
-    return this.#monitorEnabled() && !this.watch.observesOnly;
+    return cooldownOf(history.parts(), durable, { date: date(), forMs: config.raft.cooldownMs });
   }
 
   nodeInfo(): NodeInfo {
-    const { config, store, settings } = this.#options;
+    const { protocol, store, traits } = this.#context;
     const { durable, memory } = store.current;
     const seen = { facts: this.watch.facts, view: this.loop.state.server, errant: memory.errant };
-    return localNodeInfo({ config, traits: settings.traits(), durable }, seen);
+    return localNodeInfo({ config: protocol, traits: traits(), durable }, seen);
   }
 
-  /** An operator's stored choice overrides the configuration. */
-  #monitorEnabled(): boolean {
-    return this.#options.store.current.memory.monitor ?? this.#options.settings.monitored();
-  }
-
-  #createRewind(): Rewind {
-    const { config, clock, log, peers, store, mysql, settings } = this.#options;
-    return new Rewind({
-      config,
-      clock,
-      log,
-      peers,
-      store,
-      rewinds: settings.rewinds,
-      state: this.#state,
-      errant: () => store.current.memory.errant,
-      checksSemiSync: () => store.current.memory.semiSyncCheck,
-      open: () => mysql.openOfflineBinlog(this.watch.run.killed),
+  /** A part must not call these functions in its constructor. */
+  #createContext(services: Services): Services & Context {
+    return {
+      ...services,
+      state: () => this.loop.state,
       post: this.post,
-    });
+      facts: () => this.watch.facts,
+      pollNow: () => this.watch.pollNow(),
+      reportFindings: (source, findings) => this.health.found(source, findings),
+    };
   }
 
-  #createErrants(): ErrantReconciler {
-    const { config, clock, log, peers, store, mysql, settings } = this.#options;
-    return new ErrantReconciler({
-      config,
-      clock,
-      log,
-      peers,
-      store,
-      administration: mysql.administration,
-      reconcilesErrant: settings.reconcilesErrant,
-      state: this.#state,
-      found: (finder, troubles) => this.health.found(finder, troubles),
-      hurry: () => this.watch.hurry(),
-    });
-  }
-
-  #createWatch(): Watch {
-    const { config, clock, log, store, jobs, mysql, settings } = this.#options;
+  #createWatch({ leaderEnd, onPoll }: NodeCallbacks): Watch {
     return new Watch({
-      clock,
-      log,
-      database: mysql.database,
-      server: mysql.server,
-      takesConnections: mysql.takesConnections,
+      ...this.#context,
+      cooldown: () => this.cooldown(),
+      released: () => this.#context.release.released,
       startBlocker: (requested) => this.rewind.startBlocker(requested),
-      pollEveryMs: Math.min(config.heartbeatMs, pollEveryMsMax),
-      hungMs: () => this.cooldown()?.patienceMs ?? settings.hungMs(),
-      stoppedMs: settings.stoppedMs,
-      // During a pause no node would take over, and a restarted server would wait for the same disk.
-      stillMs: () => this.loop.state.paused ? Infinity : settings.stillMs(),
-      monitor: () => this.#monitorEnabled() && !store.current.memory.stopped,
-      managed: () => isManaged(this.loop.state.durable),
-      unwanted: () => store.current.memory.stopped ? { name: "server_stopped" } : null,
-      apart: () => jobs().apart,
       errant: (facts, following) => this.errants.seen(facts, following),
       following: () => {
         const { role, durable } = this.loop.state;
         return role === "follower" && isManaged(durable) && !this.interpreter.busy;
       },
-      leaderEnd: this.#node.leaderEnd,
-      report: this.#node.onPoll,
-    });
-  }
-
-  #createHealthChecks(): HealthProbes {
-    const { config, clock, date, seed, peers, store, mysql } = this.#options;
-    const { logins, administration, certificates } = mysql;
-    return new HealthProbes({
-      config,
-      clock,
-      date,
-      seed,
-      peers,
-      store,
-      logins,
-      administration,
-      certificates,
-      state: this.#state,
-      facts: () => this.watch.facts,
-      introduce: () => this.nodeInfo(),
-      found: (finder, troubles) => this.health.found(finder, troubles),
-    });
-  }
-
-  #createExchanges(): Exchanges {
-    const { config, clock, date, log, store, peers, hooks, vip } = this.#options;
-    const { counters, errants, health, post } = this;
-    return new Exchanges({
-      config,
-      clock,
-      date,
-      log,
-      store,
-      peers,
-      hooks,
-      vip,
-      counters,
-      errants,
-      health,
-      post,
-      state: this.#state,
-    });
-  }
-
-  #createInterpreter(): Interpreter {
-    const { config, clock, log, store, peers, hooks, vip, jobs, mysql, settings } = this.#options;
-    const { replies, answers, checks } = this.exchanges;
-    return new Interpreter({
-      config,
-      clock,
-      log,
-      store,
-      peers,
-      hooks,
-      vip,
-      replies,
-      answers,
-      checks,
-      database: mysql.database,
-      server: mysql.server,
-      fenceMs: settings.fenceMs,
-      requestMs: settings.requestMs,
-      drainMs: settings.drainMs,
-      traffic: this.traffic,
-      historyRecorder: this.#options.history.historyRecorder,
-      watch: this.watch,
-      errants: this.errants.tracker,
-      apart: () => jobs().apart,
-      post: this.post,
-    });
-  }
-
-  #createThrottle(): Throttle {
-    const { config, clock, log, mysql: { database }, settings } = this.#options;
-    return new Throttle({
-      clock,
-      log,
-      database,
-      state: this.#state,
-      budgetMs: settings.downtimeBudgetMs,
-      backlog: () => this.downtime.backlog(config, this.loop.state),
-    });
-  }
-
-  #createApplierSizing(): ApplierSizing {
-    const { clock, log, store, jobs, mysql, settings } = this.#options;
-    return new ApplierSizing({
-      clock,
-      log,
-      store,
-      administration: mysql.administration,
-      readSettings: mysql.readApplierSettings,
-      workers: settings.applierWorkers,
-      state: this.#state,
-      busy: () => this.interpreter.busy || jobs().apart !== null,
-    });
-  }
-
-  #createReconciler(): Reconciler {
-    const { config, clock, log, store, mysql: { database, takesConnections } } = this.#options;
-    return new Reconciler({
-      config,
-      clock,
-      log,
-      store,
-      database,
-      takesConnections,
-      interpreter: this.interpreter,
-      errants: this.errants,
-      throttle: this.throttle,
-      applier: this.applier,
-      state: this.#state,
-      repair: () => store.current.memory.semiSyncCheck,
-    });
-  }
-
-  #createOperations(): Operations {
-    const { config, clock, date, log, store, peers, jobs, mysql, settings } = this.#options;
-    const { database, administration, server } = mysql;
-    const { fenceMs, requestMs, purge } = settings;
-    return new Operations({
-      config,
-      clock,
-      date,
-      log,
-      store,
-      peers,
-      database,
-      administration,
-      server,
-      fenceMs,
-      requestMs,
-      purge,
-      watch: this.watch,
-      state: this.#state,
-      monitored: () => this.restartsServer(),
-      held: () => jobs().holds,
-      open: this.#node.open,
-      leave: this.#node.leave,
+      leaderEnd,
+      report: onPoll,
     });
   }
 
   #createMembership(): MembershipCalls {
-    const { config, clock, peers, newUuid, mysql } = this.#options;
+    const { protocol, database } = this.#context;
     const membership = () => this.loop.state.durable.membership;
     return new MembershipCalls({
-      clock,
-      peers,
-      newUuid,
-      self: config.id,
-      source: config.source,
-      trials: config.witness ? null : mysql.temporaryAccounts,
+      ...this.#context,
+      source: protocol.source,
+      trials: protocol.witness ? null : database.trials,
       introduce: () => this.nodeInfo(),
       own: (envelope) => this.exchanges.ask(envelope),
-      leader: () => leaderOf(config, this.loop.state),
+      leader: () => leaderOf(protocol, this.loop.state),
       change: (change) =>
         this.exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
-      spread: () => describeListPropagation(config, this.loop.state),
+      spread: () => describeListPropagation(protocol, this.loop.state),
       means: (change) => describeChangeImpact(membership(), change),
       isWitness: (id) => isWitness(membership(), id),
-      member: () => memberOf(membership(), config.id) !== undefined,
-      deadlineMs: config.transferMs,
-    });
-  }
-
-  #createAdoption(): AdoptionSteps {
-    const { config, clock, log, store, vip, mysql: { adopting, database } } = this.#options;
-    return new AdoptionSteps({
-      config,
-      clock,
-      log,
-      store,
-      vip,
-      adopting,
-      database,
-      watch: this.watch,
-      own: (envelope) => this.exchanges.ask(envelope),
-    });
-  }
-
-  #createLeaderProbe(): LeaderProbe {
-    const { config, clock, peers } = this.#options;
-    return new LeaderProbe({
-      clock,
-      peers,
-      heartbeatMs: config.heartbeatMs,
-      state: this.#state,
-      gone: (peer) => this.post({ kind: "peerGone", at: clock.now(), peer }),
+      member: () => memberOf(membership(), protocol.id) !== undefined,
+      deadlineMs: protocol.transferMs,
     });
   }
 
   #createPublisher(): Publisher {
-    const { config, clock, log, vip, settings, runPublishCommand } = this.#options;
+    const { protocol, state } = this.#context;
     return new Publisher({
-      clock,
-      log,
-      settings: settings.publish,
+      ...this.#context,
       run: runPublishCommand,
-      mandate: () => mandateOf(config, this.loop.state),
+      mandate: () => mandateOf(protocol, state()),
       environment: (term) => ({
-        ...hookFacts({ config, vip }, { role: "leader", term }),
-        ...publishVariables(config, this.loop.state),
+        ...hookFacts(this.#context, { role: "leader", term }),
+        ...publishVariables(protocol, state()),
       }),
-      found: (findings) => this.health.found("publish", findings),
     });
   }
 
-  #createLoop(): Loop {
-    const { config, clock, date, seed, log, store, settings } = this.#options;
+  #createLoop(node: NodeCallbacks): Loop {
+    const { config, log, store } = this.#context;
     return new Loop({
-      config,
-      clock,
-      date,
-      seed,
+      ...this.#context,
       durable: store.current.durable,
       interpret: (effect) => {
-        if (settings.trace()) log.write("debug", describeEffect(effect), {});
+        if (config.log.level === "DEBUG") log.write("debug", describeEffect(effect), {});
         return this.interpreter.interpret(effect);
       },
-      changed: this.#node.onState,
+      changed: node.onState,
       dropped: (event) => log.write("error", `The event queue is full: dropped ${event.kind}`, {}),
     });
   }

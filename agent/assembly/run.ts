@@ -17,23 +17,19 @@ import { lockProgram, notLockedMessage } from "../base/host/lock_program.ts";
 import { raisePriority } from "../base/host/priority.ts";
 import { checkConfigMode, loadSecrets, secretWarnings } from "../base/credentials/secrets.ts";
 import { findServiceManager, readStopPlan, type StopPlan } from "../base/host/service_manager.ts";
-import { jobMethods } from "../features/jobs/job_calls.ts";
 import { endpointsOf } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 import { ownStart } from "../features/server/server.ts";
-import { rewoundMethods } from "../features/rewind/stopped_server.ts";
-import { checkupMethods } from "../features/doctor/checkup.ts";
 import { readTraits } from "../features/members/config_traits.ts";
 import { startRejoin } from "../features/jobs/service.ts";
 import { openLog, openRing } from "./log.ts";
 import { openMetrics } from "../features/metrics/service.ts";
-import { Release } from "../features/release/release.ts";
 import { Reload } from "../features/reload/reload.ts";
 import { settingMethods } from "../features/reload/set_setting.ts";
 import { Security } from "../transport/tls/security.ts";
 
-import { build } from "./build.ts";
+import { openServices } from "./build.ts";
 import { listen } from "./listen.ts";
 import { runUntilSignal } from "./signals.ts";
 import { openApi } from "../features/api/service.ts";
@@ -74,17 +70,17 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   await password.renew();
   try {
     await using resources = new AsyncDisposableStack();
-    const opening = { path: found.path, config, loaded, clock, log: logger };
-    const security = resources.use(await Security.open({ ...opening, node: () => node }));
+    const base = { config, clock, version, log: logger, node: () => node };
+    const security = resources.use(await Security.open({ ...base, path: found.path, loaded }));
     const secrets = security.follow(() => password.secret);
     const renewPassword = () => password.renew();
     const traits = await readTraits(found, config, logger);
-    const common = { config, secrets, security, clock, logger, version };
-    const parts = { ...common, renewPassword, traits, node: () => node };
-    const built = await build(parts, resources);
-    const release = await Release.open({ ...built, config, secrets });
-    node = new Node(release.options);
-    const { jobs, backups, history, options: { vip, mysql, peers } } = built;
+    const services = await openServices(
+      { ...base, secrets, security, renewPassword, traits },
+      resources,
+    );
+    const { jobRunner: jobs, backups, release, location } = services;
+    node = new Node(services);
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path: found.path, config, secrets, security, logger });
@@ -93,26 +89,20 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...reload.methods(),
       ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
       ...security.methods(() => reload.run()),
-      ...jobMethods(jobs),
-      ...built.methods,
-      ...rewoundMethods(config),
-      ...checkupMethods(config),
+      ...services.methods,
       ...logMethods(ring, () => new Date().toISOString()),
     });
-    const { certificates } = mysql;
-    const metrics = resources.use(
-      openMetrics({ node, clock, jobs, backups, history, vip, certificates }),
-    );
+    const metrics = resources.use(openMetrics({ ...services, node, jobs }));
     const shown = release.shown(node);
     const pages = endpointsOf(shown, metrics.text);
-    const api = resources.use(await openApi({ ...common, built, node, methods }));
-    const listener = await listen({ ...common, node, api, pages, shown, peers });
+    const api = resources.use(await openApi({ ...services, node, methods }));
+    const listener = await listen({ ...services, logger, node, api, pages, shown });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} started as node ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();
     resources.use(backups).start();
-    resources.defer(startRejoin(built.jobParts, jobs));
-    const stopPlan = () => planStop(found.path, config, built.jobParts.place.service);
+    resources.defer(startRejoin(services, jobs));
+    const stopPlan = () => planStop(found.path, config, location.service);
     return await runUntilSignal(node, { logger, manager, reload, stopPlan });
   } catch (error) {
     logger.write("error", messageOf(error), {});

@@ -80,6 +80,17 @@ export interface ServerIdentity {
   readonly incarnation: string;
 }
 
+/** The locations of mysqld and its files, and how it is started. */
+export interface ServerLocation {
+  readonly mysqld: string;
+  readonly defaultsFile: string;
+  readonly dataDirectory: string;
+  /** The error log, or the file that receives standard error. */
+  readonly errorLog: string;
+  /** The systemd unit; null if the agent starts mysqld directly. */
+  readonly service: string | null;
+}
+
 /** Checks, starts and stops the mysqld process. */
 export interface Server {
   identify(): Promise<ServerIdentity | null>;

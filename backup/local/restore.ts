@@ -160,7 +160,7 @@ async function installAndStart(
   task.report("MySQL is running and has all transactions of the backup");
   await removeWork(directories, checkpoint);
   await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
-  host.hurry();
+  host.pollNow();
   task.report(`Next: run "xenon cluster add ${host.self}" on a cluster member`);
   return completed;
 }

@@ -236,7 +236,7 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
     await removeWork(directories, at);
     // The last point at which a cancel rolls back.
     at = await run.record.enter(at, "following", "S16");
-    host.hurry();
+    host.pollNow();
     run.task.report("The agent manages MySQL again; automatic restarts are resumed");
   }
   if (at.suspect) await markSuspect(run, at);

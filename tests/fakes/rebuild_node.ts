@@ -62,7 +62,7 @@ export class FakeNode {
       startServer: () =>
         call("startServer", () => void (this.running = this.bootable || this.data === "old")),
       serverRuns: () => Promise.resolve(this.running),
-      hurry: () => {},
+      pollNow: () => {},
       executed: () =>
         this.running ? call("executed", () => this.held) : Promise.reject(new Error("no server")),
       forgetSource: () => call("forgetSource", () => {}),

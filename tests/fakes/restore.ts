@@ -106,7 +106,7 @@ export class Place implements Disposable {
         await this.startServer();
       },
       serverRuns: () => Promise.resolve(false),
-      hurry: () => {},
+      pollNow: () => {},
       executed: () => Promise.resolve(`${uuid}:1-5`),
       forgetSource: note("forget"),
       setPurged: note("purge"),

@@ -9,6 +9,8 @@ import { type EffectiveSetting, effectiveSettings } from "./config_effective.ts"
 import { checkRules } from "./config_rules.ts";
 import { settings } from "./config_schema.ts";
 import { type Config, shapeConfig } from "./config_shape.ts";
+import type { Config as ProtocolConfig, NodeId } from "../../../raft/types.ts";
+import { gtidPositions } from "../schemas/positions.ts";
 
 /** The constructor defines a getter for each section. */
 export interface RunningConfig extends Config {}
@@ -78,4 +80,42 @@ function merge(used: DetailedConfig, written: DetailedConfig, applied: ReadonlyS
   const values = new Map(paths.map((path) => [path, source(path).values.get(path) ?? null]));
   const given = new Set(paths.filter((path) => source(path).given.has(path)));
   return { ...used, config: shapeConfig(values, given), values, given };
+}
+
+/** A switchover that is not ready after this time is aborted. */
+const transferMs = 5_000;
+/** Long enough for a switch to restart, and short enough not to delay a forced failover. */
+const graceMs = 10_000;
+/** An agent starts in about a second on a busy host. */
+const restartMs = 2_000;
+
+/** The settings of the Raft core. Those that a reload can change are getters. */
+export function protocolConfig(config: Config): ProtocolConfig {
+  const id = config.server.id as NodeId;
+  const { heartbeatMs, electionMs, leaseMs, witness, priority, superIdle, zone } = config.raft;
+  return {
+    id,
+    source: { id, ...config.mysql.advertised },
+    heartbeatMs,
+    electionMs,
+    leaseMs,
+    // An address that a hook added never expires, so the hook must remove it before an election.
+    get graceMs() {
+      return config.raft.leaderStopCommand === null ? graceMs : 0;
+    },
+    restartMs,
+    get requestMs() {
+      return config.rpc.requestMs;
+    },
+    transferMs,
+    get lagMsMax() {
+      return config.raft.lagMsMax;
+    },
+    witness,
+    priority,
+    superIdle,
+    knowsAddress: config.vip !== null,
+    zone,
+    positions: gtidPositions,
+  };
 }

@@ -10,10 +10,9 @@ import { ADOPTED_TERM } from "../../../raft/adoption.ts";
 import { isManaged } from "../../../raft/state.ts";
 import type { Envelope, Message } from "../../../raft/message.ts";
 import type { Config } from "../../../raft/types.ts";
-import type { Clock, Database, Log } from "../../base/ports.ts";
+import type { Database } from "../../base/ports.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import type { Store } from "../../base/state/store.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
@@ -21,21 +20,19 @@ import { type AdoptionJournal, emptyJournal } from "../../base/schemas/adoption_
 import type { AdoptionStep } from "../../base/schemas/adoption.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Returned } from "../../base/schemas/methods.ts";
+import type { Context } from "../../base/context.ts";
 
 export interface AdoptingServer {
   readonly primary: Pick<AdoptingPrimary, keyof AdoptingPrimary>;
   readonly replica: Pick<AdoptingReplica, keyof AdoptingReplica>;
 }
 
-export interface StepsOptions {
-  readonly config: Pick<Config, "id" | "witness">;
-  readonly clock: Clock;
-  readonly store: Store;
-  readonly log: Log;
+export interface StepsOptions extends Pick<Context, "clock" | "log" | "store"> {
+  readonly protocol: Pick<Config, "id" | "witness">;
   readonly adopting: AdoptingServer;
   readonly database: Pick<Database, "fence" | "prepare">;
   readonly vip: Pick<VirtualIp, "drop">;
-  readonly watch: Pick<Watch, "facts" | "answeredAt" | "changed" | "hurry">;
+  readonly watch: Pick<Watch, "facts" | "answeredAt" | "changed" | "pollNow">;
   /** Sends a message to this node's own Raft core. */
   readonly own: (envelope: Envelope) => Promise<Message>;
 }
@@ -97,9 +94,9 @@ export class AdoptionSteps {
   }
 
   async #run(step: AdoptionStep): Promise<Returned<"adoption.step">> {
-    const { adopting, store, config } = this.#options;
+    const { adopting, store, protocol } = this.#options;
     if (step.step === "tables") return { tables: await adopting.replica.countTables() };
-    if (config.witness) return {};
+    if (protocol.witness) return {};
     if (isManaged(store.current.durable)) {
       // Another command has completed the same cluster meanwhile.
       if (step.step === "fence" || step.step === "errant" || step.step === "restore") return {};
@@ -145,7 +142,7 @@ export class AdoptionSteps {
 
   async #attach(step: AdoptionStep & { step: "replica" }): Promise<Returned<"adoption.step">> {
     const { source, acknowledge, keepStopped = false } = step;
-    const { adopting: { replica }, config, store } = this.#options;
+    const { adopting: { replica }, protocol, store } = this.#options;
     await replica.setReadOnly();
     const { replication } = await this.#poll();
     if (keepStopped) {
@@ -159,14 +156,14 @@ export class AdoptionSteps {
       }
       const unverified = this.#journal.unverified || replication === null;
       await this.#write({ restarting: true, unverified });
-      await replica.attach({ source, acknowledge, replica: { id: config.id, since: 0 } });
+      await replica.attach({ source, acknowledge, replica: { id: protocol.id, since: 0 } });
       await this.#write({ restarting: false });
     }
     return { unverified: this.#journal.unverified };
   }
 
   async #lead({ k, cluster }: AdoptionStep & { step: "lead" }): Promise<void> {
-    const { adopting, own, config: { id }, store } = this.#options;
+    const { adopting, own, protocol: { id }, store } = this.#options;
     await adopting.primary.protect(k);
     await this.#poll();
     const message = { kind: "foundingGo", cluster, first: id } as const;
@@ -202,7 +199,7 @@ export class AdoptionSteps {
     const { watch, clock } = this.#options;
     const begunAt = clock.now();
     watch.changed();
-    watch.hurry();
+    watch.pollNow();
     while (watch.answeredAt <= begunAt || watch.facts === null) {
       if (clock.now() - begunAt >= lookMs) throw new Error("its MySQL server does not respond");
       await wait(clock, pollMs);

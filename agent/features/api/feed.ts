@@ -5,7 +5,6 @@
  * Each member is polled on its own. A failover therefore appears as soon as the new primary reports it, without
  * waiting for the call to the failed host to time out.
  */
-import type { Clock } from "../../../lib/clock.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { callAgent, type Cluster } from "../cluster/agents.ts";
 import {
@@ -18,11 +17,10 @@ import {
 } from "../cluster/gather.ts";
 import { clusterDocument, fingerprintOf } from "./document.ts";
 import type { ClusterDocument, Job } from "./schemas.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface FeedOptions {
+export interface FeedOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
-  readonly clock: Clock;
-  readonly date: () => number;
   readonly tls: () => boolean;
   /** The configured virtual IP; empty for none. */
   readonly vip: string;

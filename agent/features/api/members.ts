@@ -9,15 +9,13 @@ import {
   type KnownMembers,
   type Question,
 } from "../cluster/agents.ts";
-import type { Peers } from "../../base/ports.ts";
 import { accessOf, decodeResult } from "../../base/schemas/methods.ts";
 import { createSlots } from "../../transport/rpc/slots.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface MembersOptions {
+export interface MembersOptions extends Pick<Context, "clock" | "peers"> {
   readonly self: string;
-  readonly clock: Clock;
-  readonly peers: Peers;
   /** This agent's own methods. */
   readonly methods: () => RpcMethods;
   readonly members: () => KnownMembers;

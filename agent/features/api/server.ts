@@ -1,5 +1,4 @@
 /** Serves /api/v1: authentication, roles, validation, the audit log, and then the route's handler. */
-import type { Clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { auditDetails } from "../auth/audit_calls.ts";
 import type { AuditEvent, AuditLog } from "../auth/audit_log.ts";
@@ -24,12 +23,11 @@ import { reads } from "./reads.ts";
 import { describeNeededRole, hasRole, relayDenial } from "./relay.ts";
 import { apiPrefix, type RouteParams } from "./routes.ts";
 import { withoutRowValues } from "./row_values.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ApiOptions {
+export interface ApiOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
   readonly feed: Pick<Feed, "current" | "invalidate" | "subscribe">;
-  readonly clock: Clock;
-  readonly date: () => number;
   readonly authenticate: Authenticate;
   /** True if this agent has recently compared its tokens with a quorum. */
   readonly tokensAreCurrent: () => Promise<boolean>;

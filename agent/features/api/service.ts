@@ -7,26 +7,23 @@ import { createMembers } from "./members.ts";
 import { createApi } from "./server.ts";
 import { auditHooks } from "../auth/audit_calls.ts";
 import { AuditLog } from "../auth/audit_log.ts";
-import { type Authenticate, createAuthenticate } from "../auth/authenticate.ts";
+import { createAuthenticate } from "../auth/authenticate.ts";
 import { type TokenMembership, Tokens } from "../auth/tokens.ts";
 import { createDashboard } from "../dashboard/route.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
 import type { Route } from "../../transport/http/route.ts";
-import type { Node } from "../../assembly/node.ts";
-import type { Log } from "../../base/ports.ts";
 import type { CallerHooks } from "../../transport/rpc/callers.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { type DashboardParts, openDashboard } from "../dashboard/service.ts";
 import { openAuditFile } from "../auth/audit_file.ts";
 import { readVariables } from "../server/variables.ts";
-import type { NodeOptions } from "../../assembly/options.ts";
+import type { Context } from "../../base/context.ts";
+import type { VirtualIp } from "../vip/vip.ts";
 
-export interface ApiParts extends DashboardParts {
-  readonly version: string;
-  readonly logger: Log;
-  readonly built: { readonly options: Pick<NodeOptions, "peers" | "vip"> };
-  readonly node: Pick<Node, "state" | "status">;
+export interface ApiParts
+  extends DashboardParts, Pick<Context, "self" | "version" | "date" | "log" | "peers"> {
+  readonly vip: VirtualIp;
   /** The agent's other RPC methods. */
   readonly methods: RpcMethods;
 }
@@ -36,19 +33,14 @@ export interface OpenApi extends AsyncDisposable {
   /** All RPC methods of the agent, including those for tokens and the audit log. */
   readonly methods: RpcMethods;
   readonly hooks: CallerHooks;
-  readonly tokens: Tokens;
-  readonly audit: AuditLog;
-  readonly feed: Feed;
-  readonly authenticate: Authenticate;
 }
 
 const changesBytesMax = 4 * 1024 * 1024;
 const deniedBytesMax = 1024 * 1024;
 
 export async function openApi(parts: ApiParts): Promise<OpenApi> {
-  const { config, clock, logger: log, built: { options: { peers, vip } } } = parts;
+  const { config, clock, self, date, log, peers, vip } = parts;
   const tls = () => config.tls.mode !== "off";
-  const [self, date] = [config.server.id, Date.now];
   const membership = () => membershipOf(self, parts.node.state.durable.membership);
   const { tokens, audit } = await openStores(parts, membership);
   const dashboard = openDashboard(parts, tokens);
@@ -82,10 +74,9 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
   return {
     routes: [
       createApi({
+        ...parts,
         cluster,
         feed,
-        clock,
-        date,
         authenticate,
         tokensAreCurrent,
         audit,
@@ -95,7 +86,7 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
       createDashboard({ sessions, authenticate, audit }),
     ],
     hooks: auditHooks(audit, config.rpc.secretFile !== null),
-    ...{ methods, tokens, audit, feed, authenticate },
+    methods,
     async [Symbol.asyncDispose]() {
       dashboard[Symbol.dispose]();
       feed[Symbol.dispose]();
@@ -106,11 +97,10 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
 }
 
 async function openStores(
-  { config, clock, logger: log, built: { options: { peers } } }: ApiParts,
+  parts: ApiParts,
   membership: () => TokenMembership | null,
 ) {
-  const common = { self: config.server.id, clock, log, date: Date.now };
-  const directory = config.raft.stateDirectory;
+  const directory = parts.config.raft.stateDirectory;
   const path = `${directory}/tokens.json`;
   const file = {
     path,
@@ -122,8 +112,8 @@ async function openStores(
     denied: openAuditFile(`${directory}/audit-denied.jsonl`, deniedBytesMax),
   };
   return {
-    tokens: await Tokens.open({ ...common, peers, membership, file }),
-    audit: new AuditLog({ ...common, files }),
+    tokens: await Tokens.open({ ...parts, membership, file }),
+    audit: new AuditLog({ ...parts, files }),
   };
 }
 

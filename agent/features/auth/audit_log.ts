@@ -3,9 +3,8 @@
  * logins cannot push out a change. Each file is rotated once when it is full.
  */
 import * as v from "valibot";
-import { atMost, type Clock } from "../../../lib/clock.ts";
+import { atMost } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Log } from "../../base/ports.ts";
 import { parseJson } from "../../base/schemas/json.ts";
 import {
   type AuditEntry,
@@ -13,6 +12,7 @@ import {
   type AuditQuery,
   newest,
 } from "../../base/schemas/auth.ts";
+import type { Context } from "../../base/context.ts";
 
 /** A size-limited file with one rotated predecessor. */
 export interface AuditFile {
@@ -22,11 +22,8 @@ export interface AuditFile {
   read(): Promise<string>;
 }
 
-export interface AuditOptions {
+export interface AuditOptions extends Pick<Context, "clock" | "date" | "log"> {
   readonly self: string;
-  readonly clock: Clock;
-  readonly date: () => number;
-  readonly log: Log;
   readonly files: { readonly changes: AuditFile; readonly denied: AuditFile };
 }
 

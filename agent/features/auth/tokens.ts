@@ -5,10 +5,8 @@
  * unless it did so within the last two seconds. A member that was down or has just joined therefore learns of a
  * revocation before it accepts that token.
  */
-import type { Clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { Periodic } from "../../../lib/periodic.ts";
-import type { Log, Peers } from "../../base/ports.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import type { Params, Result } from "../../base/schemas/methods.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
@@ -24,6 +22,7 @@ import {
   type StoredTokens,
 } from "./token_records.ts";
 import { type TokenRecord, tokensMax } from "../../base/schemas/auth.ts";
+import type { Context } from "../../base/context.ts";
 
 export interface TokenMembership {
   readonly cluster: string;
@@ -32,13 +31,8 @@ export interface TokenMembership {
   readonly quorum: number;
 }
 
-export interface TokensOptions {
+export interface TokensOptions extends Pick<Context, "clock" | "date" | "log" | "peers"> {
   readonly self: string;
-  readonly clock: Clock;
-  /** Milliseconds since 1970. */
-  readonly date: () => number;
-  readonly peers: Peers;
-  readonly log: Log;
   /** Null unless this node is a member of a cluster. */
   readonly membership: () => TokenMembership | null;
   readonly file: {

@@ -13,7 +13,7 @@ import { reservedBytes } from "../../../backup/recovery/replay.ts";
 import { observeSettings } from "../../../backup/server_settings.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { recordChecksums, type ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
-import { type Clock, waitUnless } from "../../../lib/clock.ts";
+import { waitUnless } from "../../../lib/clock.ts";
 import { contains, parse, union } from "../../../mysql/gtid.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { has } from "../../../mysql/capabilities.ts";
@@ -31,10 +31,9 @@ import {
   jobParamsSchema,
 } from "../../base/schemas/backup.ts";
 import { type CallOptions, runInWorker } from "./worker_process.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface RepositoryJobOptions {
-  readonly config: Config;
-  readonly clock: Clock;
+export interface RepositoryJobOptions extends Pick<Context, "clock" | "config"> {
   readonly mysqld: string;
   readonly backupOptions: () => BackupOptions;
   /** A new connection to the local server. */

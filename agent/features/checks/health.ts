@@ -5,22 +5,17 @@
  */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { isApplierHeld, isReceiverHeld } from "../../../mysql/replication/operator_holds.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Config } from "../../../raft/types.ts";
-import type { Clock, Log, Server } from "../../base/ports.ts";
+import type { Server } from "../../base/ports.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { checkData } from "./data.ts";
 import { describe, type Finding, lastChoices } from "../../base/schemas/checks.ts";
 import { diskFull } from "./remedies.ts";
 import { ReplicationChecks } from "./replication.ts";
 import { checkServer } from "./server.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface HealthOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
   readonly server: Pick<Server, "scarceDataDirectory">;
-  readonly state: () => State;
 }
 
 /** A replica may briefly lack transactions that were just purged, while they are in transit. */
@@ -72,16 +67,16 @@ export class Health {
       this.found("data", []);
       return this.found("server", []);
     }
-    const { config, clock } = this.#options;
+    const { protocol, clock } = this.#options;
     const [state, now] = [this.#options.state(), clock.now()];
     const replicates = state.role === "follower" && state.leader !== null &&
       state.following !== null && !isHeld(facts);
     this.found("server", [
-      ...this.#replication.threads(facts, now, replicates ? leaderOf(config, state) : null),
+      ...this.#replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
       ...checkServer(facts, state.following?.acknowledge ?? false),
       ...this.#replication.history(facts, now),
     ]);
-    const data = [...checkData(config, state, facts.purged)];
+    const data = [...checkData(protocol, state, facts.purged)];
     this.#lackingSince = data.length === 0 ? null : this.#lackingSince ?? now;
     const recent = state.role === "leader" && now - (this.#lackingSince ?? now) < inTransitMs;
     this.found("data", recent ? [] : data);

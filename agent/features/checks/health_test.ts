@@ -7,7 +7,7 @@ import { Health } from "./health.ts";
 
 function healthOf(clock: FakeClock, log: Log = { write: () => {} }): Health {
   const server = { scarceDataDirectory: () => Promise.resolve(null) };
-  return new Health({ config: {} as Config, server, clock, log, state: () => ({}) as State });
+  return new Health({ protocol: {} as Config, server, clock, log, state: () => ({}) as State });
 }
 
 Deno.test("a warning is logged once, and again when it comes back much later", async () => {

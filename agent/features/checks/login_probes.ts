@@ -3,26 +3,18 @@
  * replica's at every other voter. Open sessions do not prove that a new login works.
  */
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
-import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { memberOf, replicaOf } from "../../../raft/quorum.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Config } from "../../../raft/types.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
-import type { Clock, Logins, Peers } from "../../base/ports.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { checkLogins, isUnconfirmed, type LoginTarget, type Outcome, record } from "./logins.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface LoginProbesOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly peers: Peers;
-  readonly logins: Logins;
-  readonly state: () => State;
-  /** Null while MySQL does not respond. */
-  readonly facts: () => ServerFacts | null;
-}
+export type LoginProbesOptions = Pick<
+  Context,
+  "protocol" | "clock" | "peers" | "logins" | "state" | "facts"
+>;
 
 /** The intended time for probing all targets, and the minimum between two probes. */
 const cycleMs = 20_000;
@@ -40,7 +32,7 @@ export class LoginProbes {
 
   /** Probes one target, and returns the delay until the next probe. */
   async run(found: (findings: readonly Finding[]) => void): Promise<number> {
-    const { clock, config, state, facts } = this.#options;
+    const { clock, protocol, state, facts } = this.#options;
     const targets = this.#targets();
     this.#outcomes = this.#outcomes.filter((one) => targets.some(same(one.target)));
     // Retries alternate with the other targets, so that those are not starved.
@@ -56,13 +48,13 @@ export class LoginProbes {
     const now = login === null ? [] : [record(before, { target, login, since: clock.now() })];
     this.#outcomes = [...this.#outcomes.filter((one) => one !== before), ...now];
     const initConnect = facts()?.initConnect ?? "";
-    found(checkLogins(this.#outcomes, { primary: leaderOf(config, state()), initConnect }));
+    found(checkLogins(this.#outcomes, { primary: leaderOf(protocol, state()), initConnect }));
     if (this.#outcomes.some(isUnconfirmed)) return pauseMs;
     return Math.max(pauseMs, cycleMs / targets.length);
   }
 
   #targets(): readonly LoginTarget[] {
-    const { config: { id }, state, facts } = this.#options;
+    const { protocol: { id }, state, facts } = this.#options;
     const [own, { membership }] = [facts(), state().durable];
     if (own === null || membership === null) return [];
     const replicas: LoginTarget[] = membership.members
@@ -76,7 +68,7 @@ export class LoginProbes {
 
   /** Null if the member's agent or MySQL is down, which says nothing about logins. */
   async #probe({ kind, id }: LoginTarget): Promise<LoginProbeResult | null> {
-    const { config, peers, logins, state, facts } = this.#options;
+    const { protocol, peers, logins, state, facts } = this.#options;
     if (kind === "agent") return await logins.agent();
     let source = null;
     if (kind === "member") {
@@ -89,7 +81,7 @@ export class LoginProbes {
       source = parseEndpoint(answer.ok.mysql.endpoint);
       if (source === null) return null;
     }
-    const replica = replicaOf(memberOf(state().durable.membership, config.id) ?? config);
+    const replica = replicaOf(memberOf(state().durable.membership, protocol.id) ?? protocol);
     const user = facts()?.replication?.user || null;
     return await logins.replica({ source, replica, user });
   }

@@ -28,7 +28,7 @@ Deno.test("login probes rotate, one at a time, and skip a member whose MySQL is 
     return well;
   };
   const probes = new LoginProbes({
-    config: { id: "b:1" as NodeId } as Config,
+    protocol: { id: "b:1" as NodeId } as Config,
     clock,
     peers: {
       call: (id: string) => {

@@ -3,10 +3,9 @@
  * unmanaged replicas read this server's binary log.
  */
 import { memberOf, quorum } from "../../../raft/quorum.ts";
-import type { State } from "../../../raft/state.ts";
-import { type Config, EMPTY_POSITION } from "../../../raft/types.ts";
+import { EMPTY_POSITION } from "../../../raft/types.ts";
 import { fetchNodeInfo, type NodeInfo } from "../status/node_info.ts";
-import type { Administration, Clock, Peers } from "../../base/ports.ts";
+import type { Administration } from "../../base/ports.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { ReaderTracker } from "../../base/schemas/readers.ts";
 import { leaderOf } from "../status/snapshot.ts";
@@ -15,12 +14,10 @@ import { purgedOnPrimary } from "./data.ts";
 import { Durations } from "./durations.ts";
 import { checkAcknowledgers, checkUpgrade, ownConflicts } from "./members.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface MemberProbesOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly peers: Peers;
-  readonly state: () => State;
+export interface MemberProbesOptions
+  extends Pick<Context, "protocol" | "clock" | "peers" | "state"> {
   readonly introduce: () => NodeInfo;
   readonly administration: Pick<Administration, "acknowledgers" | "readers">;
   readonly store: Pick<Store, "current" | "remember">;
@@ -43,21 +40,21 @@ export class MemberProbes {
   }
 
   async run(found: (findings: readonly Finding[]) => void): Promise<void> {
-    const { config, clock, peers, state, introduce, administration } = this.#options;
+    const { protocol, clock, peers, state, introduce, administration } = this.#options;
     const { membership } = state().durable;
-    if (membership === null || memberOf(membership, config.id) === undefined) return found([]);
-    const request = { self: config.id, introduce, peers, deadlineMs: 2_000 };
+    if (membership === null || memberOf(membership, protocol.id) === undefined) return found([]);
+    const request = { self: protocol.id, introduce, peers, deadlineMs: 2_000 };
     const answers = await Promise.all(
       membership.members.map(({ id }) => fetchNodeInfo(request, id)),
     );
     const nodes = answers.map((one) => "node" in one ? one.node : null);
-    const others = nodes.filter((node) => node !== null).filter(({ id }) => id !== config.id);
+    const others = nodes.filter((node) => node !== null).filter(({ id }) => id !== protocol.id);
     const uuids = nodes.filter((_, index) => membership.members[index]?.kind !== "witness")
       .map((node) => node?.server?.uuid ?? null);
     const waitsForAcks = state().role === "leader" && quorum(membership).k > 0;
     // A server that does not respond is reported elsewhere.
     const sessions = waitsForAcks ? await administration.acknowledgers().catch(() => []) : [];
-    const [self, primary, at] = [introduce(), leaderOf(config, state()), clock.now()];
+    const [self, primary, at] = [introduce(), leaderOf(protocol, state()), clock.now()];
     found([
       ...ownConflicts(self, others, { durations: this.#conflicts, at }),
       ...checkUpgrade(self, others, primary),
@@ -69,19 +66,19 @@ export class MemberProbes {
 
   /** Waits for a second run, because transactions that were just purged may be in transit. */
   #checkPurged(self: NodeInfo, primary: NodeInfo | undefined): readonly Finding[] {
-    const { config, state } = this.#options;
+    const { protocol, state } = this.#options;
     const missing = primary === undefined || self.witness || state().server.errant
       ? EMPTY_POSITION
-      : config.positions.subtract(position(primary.purged), position(self.held));
+      : protocol.positions.subtract(position(primary.purged), position(self.held));
     this.#lacking = missing === EMPTY_POSITION ? 0 : this.#lacking + 1;
     return primary && this.#lacking >= 2 ? [purgedOnPrimary("this node", missing, primary.id)] : [];
   }
 
   async #trackReaders(members: readonly (string | null)[]): Promise<void> {
-    const { config, clock, state, administration, store } = this.#options;
+    const { protocol, clock, state, administration, store } = this.#options;
     const at = clock.now();
     const recent = state().role !== "leader" && at - this.#readersAt < replicaReadersMs;
-    if (config.witness || recent) return;
+    if (protocol.witness || recent) return;
     // While the server is down the list stays as it is, for a rewind.
     const sessions = await administration.readers().catch(() => null);
     if (sessions === null) return;

@@ -37,7 +37,7 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
     durable: { membership: { cluster: "c", epoch: 1, members } },
   } as unknown as State;
   const probes = new MemberProbes({
-    config: { id: "b:1" as NodeId, positions: gtidPositions } as Config,
+    protocol: { id: "b:1" as NodeId, positions: gtidPositions } as Config,
     clock,
     peers: {
       call: (id: string) => Promise.resolve({ ok: introduction(id, dump, dump) }),
@@ -81,7 +81,7 @@ Deno.test("the leader reports an unmanaged semi-sync replica while it is connect
   };
   let sessions = [session(1, "uuid of b:1"), session(2, "uuid of nobody")];
   const probes = new MemberProbes({
-    config: { id: "a:1" as NodeId, positions: gtidPositions } as Config,
+    protocol: { id: "a:1" as NodeId, positions: gtidPositions } as Config,
     clock,
     peers: { call: (id: string) => Promise.resolve({ ok: of(id) }) } as Peers,
     state: () => state,

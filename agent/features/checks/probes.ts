@@ -2,23 +2,23 @@
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { LoginProbes, type LoginProbesOptions } from "./login_probes.ts";
 import { MemberProbes, type MemberProbesOptions } from "./member_probes.ts";
-import type { Finding } from "../../base/schemas/checks.ts";
 import { type Certificates, checkCertificates } from "./server.ts";
 import { ReadLockCheck } from "./read_lock.ts";
 import type { Administration } from "../../base/ports.ts";
 import { acceptsWrites } from "../../../raft/state.ts";
 import { answering } from "../../../raft/describe.ts";
+import type { Context } from "../../base/context.ts";
 
-interface Options extends LoginProbesOptions, MemberProbesOptions {
+interface Options
+  extends
+    LoginProbesOptions,
+    MemberProbesOptions,
+    Pick<Context, "reportFindings" | "date" | "seed"> {
   readonly administration: Pick<
     Administration,
     "acknowledgers" | "readers" | "readLock" | "makeRoom"
   >;
-  /** Spreads the probes of different agents over time. */
-  readonly seed: number;
-  readonly found: (source: string, findings: readonly Finding[]) => void;
   readonly certificates?: Certificates;
-  readonly date: () => number;
 }
 
 const firstMs = 5_000;
@@ -27,26 +27,29 @@ export class HealthProbes {
   readonly #tasks: (readonly [task: Periodic, firstMs: number])[] = [];
 
   constructor(options: Options) {
-    const { config, clock, certificates, date, found, seed, state, administration } = options;
+    const { protocol, clock, certificates, date, reportFindings, seed, state, administration } =
+      options;
     const add = (intervalMs: number, run: PeriodicOptions["run"], spreadMs = seed % firstMs) =>
       this.#tasks.push([new Periodic({ clock, run, intervalMs }), firstMs + spreadMs]);
     const [logins, members] = [new LoginProbes(options), new MemberProbes(options)];
-    add(5_000, () => members.run((findings) => found("members", findings)));
-    if (!config.witness) add(20_000, () => logins.run((findings) => found("logins", findings)));
+    add(5_000, () => members.run((findings) => reportFindings("members", findings)));
+    if (!protocol.witness) {
+      add(20_000, () => logins.run((findings) => reportFindings("logins", findings)));
+    }
     const locks = new ReadLockCheck();
     add(2_500, async () => {
       // A server that does not respond is reported elsewhere.
       const lock = acceptsWrites(state())
         ? await administration.readLock().catch(() => null)
         : null;
-      found("locks", locks.next(lock));
+      reportFindings("locks", locks.next(lock));
     }, 0);
     add(500, async () => {
       if (locksOutReplica(options)) await administration.makeRoom();
     }, 0);
     add(30_000, async () => {
-      if (!config.witness) await certificates?.read();
-      found("certificates", [...checkCertificates(certificates?.known ?? [], date())]);
+      if (!protocol.witness) await certificates?.read();
+      reportFindings("certificates", [...checkCertificates(certificates?.known ?? [], date())]);
     }, 0);
   }
 
@@ -60,8 +63,10 @@ export class HealthProbes {
 }
 
 /** Whether this node is the leader, and a replica reports that it gets no connection here. */
-function locksOutReplica({ config, state }: Options): boolean {
+function locksOutReplica({ protocol, state }: Options): boolean {
   const current = state();
   return current.role === "leader" &&
-    answering(config, current).some((id) => current.replies[id]?.trouble === "receiver_locked_out");
+    answering(protocol, current).some((id) =>
+      current.replies[id]?.trouble === "receiver_locked_out"
+    );
 }

@@ -3,21 +3,21 @@ import type { Database } from "../../base/ports.ts";
 import type { LeaderScope } from "../../../mysql/database_types.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { Traffic } from "./traffic.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface DemotionParts {
+export interface DemotionParts extends Pick<Context, "config"> {
   readonly database: Pick<Database, "demote">;
   readonly vip: Pick<VirtualIp, "hold" | "part" | "stay" | "flush">;
   readonly traffic: Traffic;
-  readonly drainMs: () => number;
 }
 
 /** Makes the server read-only and closes its application sessions. Returns `gtid_executed`. */
 export async function drainAndDemote(
-  { database, vip, traffic, drainMs }: DemotionParts,
+  { database, vip, traffic, config }: DemotionParts,
   deadlineMs: number,
   scope: LeaderScope,
 ): Promise<string> {
-  const timeoutMs = drainMs();
+  const timeoutMs = config.clients.drainMs;
   async function holdConnections(): Promise<void> {
     if (timeoutMs === 0) return vip.part();
     // At least half of the time is left for the transactions of the last connections.

@@ -2,24 +2,21 @@
  * The health checks `/primary?drain&wait=`, `/replica?max-lag=`, `/reader` and `/drained`. Like the
  * plain ones in `status/endpoints.ts`, they never wait for MySQL or for another node.
  */
-import type { Clock } from "../../../lib/clock.ts";
 import {
   HttpError,
   type HttpReply,
   type HttpRequest,
   jsonReply,
 } from "../../transport/http/route.ts";
-import type { Peers } from "../../base/ports.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { type ShownNode, whyNoPrimary, whyNoReplica } from "../status/endpoints.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import type { Traffic } from "./traffic.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface HealthCheckOptions {
+export interface HealthCheckOptions extends Pick<Context, "clock" | "peers"> {
   readonly node: ShownNode;
   readonly traffic: Traffic;
-  readonly peers: Peers;
-  readonly clock: Clock;
 }
 
 type CheckRequest = Pick<HttpRequest, "url" | "headers" | "remote">;
@@ -63,7 +60,7 @@ export class HealthChecks {
         : "no switchover has drained this node";
     }
     const lagMax = secondsOf(url, "max-lag") ?? Infinity;
-    if (url.pathname === "/replica" || !this.#options.node.open()) {
+    if (url.pathname === "/replica" || !this.#options.node.isWritable()) {
       return whyNoReplica(this.#ownStatus(), lagMax);
     }
     const replica = this.#replicaStatuses().find((one) => whyNoReplica(one, lagMax) === null);

@@ -19,7 +19,11 @@ class Stage {
   readonly #checks = new HealthChecks({
     clock: this.clock,
     traffic: this.traffic,
-    node: { open: () => this.primary, status: () => statusOf("a:1", this.lag), leader: () => null },
+    node: {
+      isWritable: () => this.primary,
+      status: () => statusOf("a:1", this.lag),
+      leader: () => null,
+    },
     peers: { call: () => Promise.resolve({ ok: statusOf("b:1", this.lag) }) },
   });
 

@@ -1,20 +1,16 @@
 /** Assembles the dashboard's login and the samples for its charts. */
-import type { Clock } from "../../../lib/clock.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import type { Tokens } from "../auth/tokens.ts";
-import type { Config } from "../../base/config/config_shape.ts";
 import { type Grant, linkMs, Sessions } from "./sessions.ts";
-import type { Node } from "../../assembly/node.ts";
 import type { Result } from "../../base/schemas/methods.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { sampleEveryMs, Samples } from "../status/samples.ts";
 import type { Security } from "../../transport/tls/security.ts";
+import type { Context, RunningNode } from "../../base/context.ts";
 
-export interface DashboardParts {
-  readonly config: Config;
-  readonly clock: Clock;
+export interface DashboardParts extends Pick<Context, "config" | "clock"> {
   readonly security: Pick<Security, "secret" | "otherSecrets">;
-  readonly node: Pick<Node, "status">;
+  readonly node: RunningNode;
 }
 
 export function openDashboard({ config, clock, security, node }: DashboardParts, tokens: Tokens) {

@@ -5,13 +5,14 @@ import { has } from "../../../mysql/capabilities.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { RewindCheck, ServerSettingFacts } from "../checks/host_facts.ts";
 import { checkLogAccess } from "../rewind/offline_binlog.ts";
-import { openServer, type ServerLocation } from "../server/server.ts";
+import { openServer } from "../server/server.ts";
+import type { ServerLocation } from "../../base/ports.ts";
 import { rewindFiles, whyNoRewind } from "../rewind/stopped_server.ts";
 
 /** Null if rewinds are switched off. */
 export async function checkRewind(
   config: Config,
-  place: ServerLocation,
+  location: ServerLocation,
   { facts, variables }: ServerSettingFacts,
 ): Promise<RewindCheck | null> {
   const running = directoriesOf(variables);
@@ -25,13 +26,13 @@ export async function checkRewind(
   if (variables.get("binlog_encryption") === "ON") {
     return { kind: "unsupported", because: "the binary log is encrypted" };
   }
-  const server = openServer(config, place, null);
+  const server = openServer(config, location, null);
   try {
-    const files = await rewindFiles(server, place);
+    const files = await rewindFiles(server, location);
     const [configured, used] = await Promise.all([logPath(files.directories), logPath(running)]);
     if (configured !== used) return { kind: "elsewhere", configured, used };
     const binaryLog = await checkLogAccess(files.directories);
-    const because = await whyNoRewind(server, { ...files, ...place, binaryLog, killed: false });
+    const because = await whyNoRewind(server, { ...files, ...location, binaryLog, killed: false });
     return because === null ? { kind: "ready", binaryLog } : { kind: "refused", because };
   } catch (error) {
     return { kind: "inaccessible", because: messageOf(error) };

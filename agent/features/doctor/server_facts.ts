@@ -13,7 +13,8 @@ import {
   type StartedBy,
 } from "../../../mysql/server/server_location.ts";
 import { type Survey, survey } from "../../../mysql/facts/survey.ts";
-import { chooseRunning, type ServerLocation } from "../server/server.ts";
+import { chooseRunning } from "../server/server.ts";
+import type { ServerLocation } from "../../base/ports.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { connectAsAgent } from "../server/database.ts";
 

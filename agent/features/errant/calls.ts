@@ -5,19 +5,17 @@ import type { Checksum } from "../../../mysql/errant/table_checksums.ts";
 import { missingAcknowledgers } from "../../../mysql/replication/acknowledgers.ts";
 import { emptySet, formatLine, fromInterval, parse, union } from "../../../mysql/gtid.ts";
 import { hasMarker } from "../../../raft/state.ts";
-import type { Clock } from "../../base/ports.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { lookUp } from "./lookup.ts";
 import * as record from "../../base/schemas/errant_record.ts";
-import type { ErrantTracker, TrackerOptions } from "./tracker.ts";
+import type { ErrantTracker } from "./tracker.ts";
 import * as wire from "../../base/schemas/errant.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ErrantCallsOptions extends Pick<TrackerOptions, "state" | "log"> {
-  readonly clock: Clock;
+export interface ErrantCallsOptions extends Pick<Context, "config" | "state" | "log" | "clock"> {
   readonly administration: { readonly errant: ErrantServer };
-  readonly reconcilesErrant: () => boolean;
   readonly tracker: ErrantTracker;
   /** Polls the server and classifies what is new. */
   readonly refresh: () => Promise<void>;
@@ -83,10 +81,10 @@ export class ErrantCalls {
   }
 
   async #commit({ gtids, node, automatic }: Params<"errant.commit">) {
-    const { administration: { errant: server }, reconcilesErrant, tracker, log } = this.#options;
+    const { administration: { errant: server }, config, tracker, log } = this.#options;
     const { term, cluster } = this.#leadership();
     let has = await server.gtids();
-    const wanted = automatic && !reconcilesErrant() ? "" : gtids;
+    const wanted = automatic && !config.raft.reconcileErrant ? "" : gtids;
     const batch = batchOf(record.minus(wanted, has.executed, has.owned));
     if (record.ownPart(batch, cluster) !== "") throw new Error("term markers cannot be accepted");
     if (batch !== "") {

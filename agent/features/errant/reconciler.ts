@@ -10,7 +10,6 @@ import { extraTransactions } from "../../../raft/heartbeat.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import type { Follower, KnownLeader } from "../../../raft/state.ts";
 import type { Position } from "../../../raft/types.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { batchOf, ErrantCalls } from "./calls.ts";
 import { lookUp } from "./lookup.ts";
@@ -18,12 +17,11 @@ import * as record from "../../base/schemas/errant_record.ts";
 import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
 import { atMost } from "../../../lib/clock.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ErrantReconcilerOptions extends TrackerOptions {
-  readonly clock: Clock;
-  readonly peers: Peers;
+export interface ErrantReconcilerOptions
+  extends TrackerOptions, Pick<Context, "config" | "clock" | "peers"> {
   readonly administration: { readonly errant: ErrantServer };
-  readonly reconcilesErrant: () => boolean;
 }
 
 /** The minimum time between two rounds. */
@@ -68,7 +66,7 @@ export class ErrantReconciler {
 
   /** Why this node must not take over. It polls first, because other replicas connect to it before it leads. */
   async beforeSwitchover(): Promise<Reason | null> {
-    const { id: node } = this.#options.config;
+    const { id: node } = this.#options.protocol;
     await this.#refresh();
     const transactions = record.diverged(this.tracker.known);
     if (transactions !== "") return { name: "diverged", node, transactions };
@@ -87,29 +85,29 @@ export class ErrantReconciler {
   async skip(skip: Position, { executed, received }: ServerFacts): Promise<boolean> {
     const missing = record.minus(skip, executed);
     if (missing === "") return true;
-    const { administration, log, hurry } = this.#options;
+    const { administration, log, pollNow } = this.#options;
     const batch = batchOf(missing);
     await this.tracker.change((known) => record.skipping(known, record.minus(batch, received)));
     await administration.errant.commitEmpty(parse(batch));
     log.write("info", `Skipped the leader's errant transactions ${batch} with empty ones`, {});
-    hurry();
+    pollNow();
     return false;
   }
 
   /** Updates the record, if the server responds in time. */
   #refresh(): Promise<void> {
-    const { clock, config, hurry } = this.#options;
+    const { clock, protocol, pollNow } = this.#options;
     const work = async () => {
       // The first poll may have begun before this call.
       for (let polls = 0; polls < 2; polls++) {
         const next = this.#nextPoll.promise;
-        hurry();
+        pollNow();
         await next;
       }
       await this.#running;
       await this.#round();
     };
-    return config.witness ? Promise.resolve() : atMost(refreshMs, clock, work());
+    return protocol.witness ? Promise.resolve() : atMost(refreshMs, clock, work());
   }
 
   #round(): Promise<void> {
@@ -168,7 +166,7 @@ export class ErrantReconciler {
     if (durable.lastLeader?.term !== term || durable.membership === null) return "";
     const confirmed = this.#primary.term === term ? this.#primary.executed : "";
     const rest = record.minus(facts.executed, this.tracker.known.errant, facts.received, confirmed);
-    return extraTransactions(this.#options.config, rest, {
+    return extraTransactions(this.#options.protocol, rest, {
       base,
       cluster: durable.membership.cluster,
     });
@@ -179,15 +177,15 @@ export class ErrantReconciler {
    * `skip`.
    */
   #reconcilable({ serverUuid, executed }: ServerFacts): string {
-    if (!this.#options.reconcilesErrant()) return "";
+    if (!this.#options.config.raft.reconcileErrant) return "";
     const { errant, errantRecord: { harmless, memory, skipped } } = this.tracker.known;
     const own = record.ownPart(record.plus(harmless, memory), serverUuid);
     return record.both(record.plus(own, skipped), record.both(errant, executed));
   }
 
   async #askPrimary({ id }: KnownLeader, gtids: string) {
-    const { peers, config } = this.#options;
-    const params = { gtids, node: config.id, automatic: true };
+    const { peers, protocol } = this.#options;
+    const params = { gtids, node: protocol.id, automatic: true };
     const answer = await callPeer(peers, id, {
       method: "errant.commit",
       params,

@@ -9,23 +9,15 @@ import {
 } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { memberOf } from "../../../raft/quorum.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Config, ServerView } from "../../../raft/types.ts";
-import type { Log } from "../../base/ports.ts";
-import type { Store } from "../../base/state/store.ts";
-import type { Finding } from "../../base/schemas/checks.ts";
+import type { ServerView } from "../../../raft/types.ts";
 import * as record from "../../base/schemas/errant_record.ts";
 import { errantWarnings } from "./warnings.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface TrackerOptions {
-  readonly config: Config;
-  readonly store: Store;
-  readonly log: Log;
-  readonly state: () => State;
-  readonly found: (finder: string, troubles: readonly Finding[]) => void;
-  /** Requests a poll, so that the Raft core learns of a changed record. */
-  readonly hurry: () => void;
-}
+export type TrackerOptions = Pick<
+  Context,
+  "reportFindings" | "protocol" | "log" | "store" | "state" | "pollNow"
+>;
 
 /** The errant transactions of one node. */
 export class ErrantTracker {
@@ -52,10 +44,10 @@ export class ErrantTracker {
    * progress.
    */
   seen(facts: ServerFacts, following: boolean): string {
-    const { config, state, log } = this.#options;
+    const { protocol, state, log } = this.#options;
     const before = this.known;
     const { role, durable } = state();
-    const leads = role === "leader" || memberOf(durable.membership, config.id) === undefined;
+    const leads = role === "leader" || memberOf(durable.membership, protocol.id) === undefined;
     const duty = leads ? "primary" : following && facts.superReadOnly ? "replica" : "between";
     const known = this.#withoutVanished(record.polled(before, facts, duty), facts);
     const found = known.errant === before.errant ? "" : record.minus(known.errant, before.errant);
@@ -68,7 +60,7 @@ export class ErrantTracker {
       });
     }
     const conflict = facts.replication !== null && applierHasFailed(facts.replication);
-    this.#options.found("errant", errantWarnings({ id: config.id, conflict }, known));
+    this.#options.reportFindings("errant", errantWarnings({ id: protocol.id, conflict }, known));
     if (found !== "") {
       log.write("warning", `Found errant transactions on this replica: ${found}`, {});
     }
@@ -87,7 +79,7 @@ export class ErrantTracker {
     const known = how(before);
     if (known === before) return;
     await this.#options.store.remember(known);
-    this.#options.hurry();
+    this.#options.pollNow();
   }
 
   /** A vote must not count an errant transaction that no poll has seen yet. */
@@ -97,7 +89,7 @@ export class ErrantTracker {
       received: this.facts?.received ?? "",
     });
     if (found === "") return;
-    this.#options.hurry();
+    this.#options.pollNow();
     throw new Error(`the errant transactions ${found} have only just appeared`);
   }
 

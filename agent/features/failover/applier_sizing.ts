@@ -13,19 +13,15 @@ import {
   restoreApplier,
 } from "../../../mysql/plans/plan_applier.ts";
 import type { Version } from "../../../mysql/version.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Administration, Clock, Log } from "../../base/ports.ts";
+import type { Administration, Clock } from "../../base/ports.ts";
 import type { Store } from "../../base/state/store.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ApplierSizingOptions {
+export interface ApplierSizingOptions extends Pick<Context, "config" | "log" | "state"> {
   readonly clock: Pick<Clock, "now">;
-  readonly log: Log;
   readonly store: Pick<Store, "current" | "remember">;
   readonly administration: Pick<Administration, "changeReplication">;
   readonly readSettings: (version: Version) => Promise<ApplierSettings>;
-  /** 0 disables sizing. */
-  readonly workers: number;
-  readonly state: () => State;
   /** Whether an election, a promotion or a job is using the server. */
   readonly busy: () => boolean;
 }
@@ -45,10 +41,10 @@ export class ApplierSizing {
 
   /** Called after a poll of a member. Returns true if the facts are outdated. Never rejects. */
   async seen(facts: ServerFacts): Promise<boolean> {
-    const { clock, log, store, workers } = this.#options;
+    const { clock, log, store, config } = this.#options;
     const run = runOf(facts);
     if (this.#attempts.run !== run) {
-      const done = workers === 0 || store.current.memory.applier?.run === run;
+      const done = config.mysql.applierWorkers === 0 || store.current.memory.applier?.run === run;
       this.#attempts = { run, done, failures: 0, nextAt: -Infinity };
     }
     const attempts = this.#attempts;
@@ -79,10 +75,10 @@ export class ApplierSizing {
   }
 
   async #resize(facts: ServerFacts): Promise<boolean> {
-    const { administration, readSettings, store, log, workers } = this.#options;
+    const { administration, readSettings, store, log, config } = this.#options;
     const attempts = this.#attempts;
     const settings = await readSettings(facts.version);
-    const changes = applierChanges(facts.version, settings, workers);
+    const changes = applierChanges(facts.version, settings, config.mysql.applierWorkers);
     attempts.done = changes.length === 0;
     if (attempts.done || settings.hasTemporaryTables) return false;
     let planned = false;

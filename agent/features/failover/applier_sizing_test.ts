@@ -4,6 +4,7 @@ import type { State } from "../../../raft/state.ts";
 import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import { freshMemory, type Stored } from "../../base/state/store.ts";
 import { ApplierSizing } from "./applier_sizing.ts";
+import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
@@ -44,7 +45,7 @@ class Replica {
           explicit: new Set(),
           hasTemporaryTables: this.hasTemporaryTables,
         }),
-      workers: 16,
+      config: fakeConfig(),
       state: () => {
         const { leader, membership } = this;
         return { role: "follower", leader, durable: { membership } } as unknown as State;

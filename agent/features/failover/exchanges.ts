@@ -2,18 +2,15 @@
 import { verdict } from "../../../raft/common.ts";
 import type { Event } from "../../../raft/event.ts";
 import type { Envelope, Message } from "../../../raft/message.ts";
-import type { State } from "../../../raft/state.ts";
 import { transferCandidate } from "../../../raft/transfer.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
-import type { Config, NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../raft/types.ts";
 import { LeaderChecks, type LeaderChecksOptions } from "./leader_checks.ts";
 import type { Health } from "../checks/health.ts";
 import type { Counters } from "../status/counters.ts";
-import type { Clock, Log, Peers } from "../../base/ports.ts";
 import { AutoEnable } from "../operations/auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
-import type { Store } from "../../base/state/store.ts";
 import { disabledMessages } from "../status/disabled.ts";
 import { abbreviate, BaselineCache, restore } from "../../transport/rpc/heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
@@ -21,17 +18,15 @@ import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Params, Report } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { serve } from "../../transport/rpc/serve.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ExchangesOptions extends LeaderChecksOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly date: () => number;
-  readonly log: Log;
-  readonly store: Store;
-  readonly peers: Peers;
+type ExchangesContext = Pick<
+  Context,
+  "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state" | "post"
+>;
+
+export interface ExchangesOptions extends LeaderChecksOptions, ExchangesContext {
   readonly counters: Counters;
-  readonly state: () => State;
-  readonly post: (event: Event) => void;
   readonly health: Pick<Health, "upgradeBlocker">;
 }
 
@@ -77,10 +72,10 @@ export class Exchanges {
 
   /** Delivers a message from a peer or from this node, and returns Raft's reply. */
   async ask(envelope: Envelope): Promise<Message> {
-    const { clock, config, post } = this.#options;
+    const { clock, protocol, post } = this.#options;
     const limitMs = envelope.message.kind === "takeover"
-      ? config.transferMs + operatorExtraMs
-      : config.electionMs;
+      ? protocol.transferMs + operatorExtraMs
+      : protocol.electionMs;
     try {
       return await this.replies.wait(limitMs, (request) => {
         post({ kind: "received", at: clock.now(), envelope, request });
@@ -92,8 +87,8 @@ export class Exchanges {
 
   /** Posts an operator's command and waits for the result. */
   operator(event: (request: number, at: number) => Event): Promise<OperatorAnswer> {
-    const { clock, config, post } = this.#options;
-    const limitMs = 2 * config.transferMs + operatorExtraMs;
+    const { clock, protocol, post } = this.#options;
+    const limitMs = 2 * protocol.transferMs + operatorExtraMs;
     return this.answers.wait(limitMs, (request) => post(event(request, clock.now())));
   }
 
@@ -115,9 +110,9 @@ export class Exchanges {
   }
 
   #envelope(to: NodeId, message: Message): Envelope {
-    const { config, store } = this.#options;
+    const { protocol, store } = this.#options;
     const { membership, member } = store.current.durable;
-    return { cluster: membership?.cluster ?? null, from: config.id, member, to, message };
+    return { cluster: membership?.cluster ?? null, from: protocol.id, member, to, message };
   }
 
   async #command(event: (request: number, at: number) => Event, done: string): Promise<Report> {
@@ -163,10 +158,10 @@ export class Exchanges {
 
   /** Disabling the leader starts a switchover, so the check commands of both nodes must allow it. */
   async #checkSwitchover(): Promise<void> {
-    const { clock, config, state, peers } = this.#options;
+    const { clock, protocol, state, peers } = this.#options;
     const now = state();
     if (now.role !== "leader") return;
-    const found = transferCandidate(config, now, clock.now());
+    const found = transferCandidate(protocol, now, clock.now());
     if (!("id" in found)) return;
     refuseFor(await this.checks.beforeSwitchover(found.id));
     const answer = await callPeer(peers, found.id, {

@@ -1,18 +1,13 @@
 /** Fences the server: by SQL if that works in time, otherwise with SIGKILL. */
-import type { Millis } from "../../../raft/types.ts";
-import type { Clock, Database, Log, Server } from "../../base/ports.ts";
+import type { Database, Server } from "../../base/ports.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface FencerOptions {
-  readonly clock: Clock;
+export interface FencerOptions extends Pick<Context, "config" | "clock" | "log"> {
   readonly database: Pick<Database, "fence" | "poll">;
   readonly server: Pick<Server, "identify" | "checkProcess" | "kill">;
   readonly watch: Pick<Watch, "identity">;
-  readonly log: Log;
-  readonly fenceMs: Millis;
-  /** The poll timeout. */
-  readonly requestMs: () => Millis;
 }
 
 /** At agent startup, the time allowed for fencing by SQL before the server is killed. */
@@ -67,7 +62,8 @@ export class Fencer {
    * agent's statements, so it is retried for a few seconds.
    */
   async #fenceBySql(gone: () => boolean): Promise<Awaited<ReturnType<Database["fence"]>>> {
-    const { database, clock, fenceMs } = this.#options;
+    const { database, clock, config } = this.#options;
+    const { fenceMs } = config.raft;
     if (this.hasLed) return await database.fence(fenceMs);
     const endsAt = clock.now() + bootFenceMs;
     const giveUpAt = clock.now() + bootCommitsMs;
@@ -85,7 +81,7 @@ export class Fencer {
    * Neither is a reason to kill it, nor is a late response from a replica on an overloaded host.
    */
   async #isHarmless(): Promise<boolean> {
-    const poll = await this.#options.database.poll(this.#options.requestMs());
+    const poll = await this.#options.database.poll(this.#options.config.rpc.requestMs);
     if (poll.kind === "failed") {
       return ["refused", "unreachable", "denied", "entering"].includes(poll.reason);
     }

@@ -3,64 +3,55 @@
  * operations are only started, and report their result as an event.
  */
 import type { Effect, Following, Promotion } from "../../../raft/effect.ts";
-import type { Event, OperationDone } from "../../../raft/event.ts";
+import type { OperationDone } from "../../../raft/event.ts";
 import type { Message } from "../../../raft/message.ts";
 import { ackers, replicaOf, replicas } from "../../../raft/quorum.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import { sameRun } from "../../../raft/restart.ts";
-import type { Config, Millis, Position, Replica } from "../../../raft/types.ts";
+import type { Position, Replica } from "../../../raft/types.ts";
 import { drainAndDemote } from "../clients/demotion.ts";
 import type { Traffic } from "../clients/traffic.ts";
 import { type LeaderChecks, Vetoed } from "./leader_checks.ts";
 import { hookFacts, LeaderHooks } from "./leader_hooks.ts";
-import type {
-  Clock,
-  Database,
-  HistoryRecorder,
-  Hooks,
-  Log,
-  Peers,
-  Server,
-  ServerIdentity,
-} from "../../base/ports.ts";
+import type { HistoryRecorder, ServerIdentity } from "../../base/ports.ts";
 import type { LeaderScope } from "../../../mysql/database_types.ts";
 import { position } from "../../base/schemas/positions.ts";
 import type { OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
 import { RaftSender } from "../../transport/rpc/raft_sender.ts";
 import { Fencer } from "./fencer.ts";
-import type { Store } from "../../base/state/store.ts";
 import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip/vip.ts";
 import { incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { atMost, wait } from "../../../lib/clock.ts";
 import type { ErrantTracker } from "../errant/tracker.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface InterpreterOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly store: Store;
-  readonly peers: Peers;
-  readonly database: Database;
-  readonly server: Server;
+type InterpreterContext = Pick<
+  Context,
+  | "config"
+  | "jobs"
+  | "protocol"
+  | "clock"
+  | "log"
+  | "store"
+  | "peers"
+  | "hooks"
+  | "database"
+  | "server"
+  | "post"
+>;
+
+export interface InterpreterOptions extends InterpreterContext {
   readonly watch: Watch;
   readonly errants: Pick<ErrantTracker, "demandSeen" | "promoting" | "promoted">;
-  readonly hooks: Hooks;
   readonly checks: Pick<LeaderChecks, "beforeOpening">;
   readonly vip: VirtualIp;
   readonly traffic: Traffic;
-  readonly drainMs: () => Millis;
-  readonly log: Log;
   readonly replies: Requests<Message>;
   readonly answers: Requests<OperatorAnswer>;
-  readonly fenceMs: Millis;
-  /** The timeout for a heartbeat reply. */
-  readonly requestMs: () => Millis;
-  /** Why a job controls the server, or null. */
-  readonly apart: () => string | null;
   readonly historyRecorder?: Pick<HistoryRecorder, "promotes">;
-  readonly post: (event: Event) => void;
 }
 
 /** After a failed promotion, the node is ineligible for this many election timeouts. */
@@ -122,7 +113,7 @@ export class Interpreter {
         });
       case "follow":
         this.#following = effect.following;
-        return this.#options.watch.hurry();
+        return this.#options.watch.pollNow();
       case "log":
         return this.#options.log.write("info", effect.sentence, {});
       case "freeze":
@@ -168,24 +159,24 @@ export class Interpreter {
       watch.changed();
       post(event);
       // Otherwise the status would show a writable primary as read-only.
-      if (event.kind === "promoted") watch.hurry();
+      if (event.kind === "promoted") watch.pollNow();
     });
   }
 
   async #freeze(op: number, until: Position): Promise<OperationDone> {
-    const { database, clock, config, watch, store } = this.#options;
-    const apart = this.#options.apart();
+    const { database, clock, protocol, watch, store } = this.#options;
+    const apart = this.#options.jobs().apart;
     if (apart !== null) throw new Error(`Cannot stop the receiver: ${apart}`);
     const incarnation = incarnationOf(watch.identity);
-    const all = await database.freeze({ until, untilMs: config.electionMs });
+    const all = await database.freeze({ until, untilMs: protocol.electionMs });
     this.#options.errants.demandSeen(all);
     const { errant } = store.current.memory;
-    const held = config.positions.subtract(position(all), position(errant));
+    const held = protocol.positions.subtract(position(all), position(errant));
     return { kind: "frozen", at: clock.now(), op, held, incarnation };
   }
 
   async #promote(op: number, promotion: Promotion): Promise<OperationDone> {
-    const { database, clock, log, watch, config, vip, errants } = this.#options;
+    const { database, clock, log, watch, protocol, vip, errants } = this.#options;
     const staysClosed = promotion.staysClosed === true;
     this.#beginLeadership(promotion.term, staysClosed);
     const scope = this.#scope();
@@ -229,7 +220,7 @@ export class Interpreter {
       if (!scope.signal.aborted) {
         const failed = { name: "last_promotion_failed", because: messageOf(error) } as const;
         const unfit = error instanceof Vetoed ? error.reason : failed;
-        watch.unfitFor(unfitElections * config.electionMs, unfit);
+        watch.unfitFor(unfitElections * protocol.electionMs, unfit);
       }
       throw error;
     }
@@ -273,18 +264,18 @@ export class Interpreter {
    * sockets stay open until the kernel has freed its memory, which can take seconds.
    */
   async #fence(op: number, why: Reason): Promise<OperationDone> {
-    const { clock, fenceMs, server, vip, watch, config } = this.#options;
+    const { clock, config, server, vip, watch, protocol } = this.#options;
     this.#leadership.abort(new Error(reasonMessage(why)));
     // Its unacknowledged transactions make it look like the best candidate, but it would block
     // again.
     if (why.name === "replicas_unconnected") {
-      watch.unfitFor(unfitElections * config.electionMs, why);
+      watch.unfitFor(unfitElections * protocol.electionMs, why);
     }
     this.#hooks.stop();
     vip.part();
     const fence = this.#fencer.fence();
     const serverDied = this.#elected !== null && server.checkProcess(this.#elected) === "dead";
-    if (vip.holds() && !serverDied) await atMost(fenceMs + killedMs, clock, fence);
+    if (vip.holds() && !serverDied) await atMost(config.raft.fenceMs + killedMs, clock, fence);
     await Promise.all([this.#dropAddress(op, { serverDied }), fence]);
     return { kind: "fenced", at: clock.now(), op };
   }
@@ -296,12 +287,12 @@ export class Interpreter {
    */
   async abandon(why: string): Promise<void> {
     if (!this.#fencer.hasLed) return;
-    const { vip, log, fenceMs, clock } = this.#options;
+    const { vip, log, config, clock } = this.#options;
     log.write("error", `Fencing MySQL because the agent cannot continue: ${why}`, {});
     this.#leadership.abort(new Error(why));
     this.#hooks.stop();
     const closed = Promise.allSettled([vip.drop(), this.#fencer.fence()]);
-    await atMost(2 * fenceMs + killedMs, clock, closed);
+    await atMost(2 * config.raft.fenceMs + killedMs, clock, closed);
   }
 
   /** Reports the release immediately, so that a successor need not wait for the lease to expire. */
@@ -318,21 +309,21 @@ export class Interpreter {
   }
 
   async #close(op: number): Promise<OperationDone> {
-    const { database, clock, config, watch, store, vip } = this.#options;
-    const closed = await drainAndDemote(this.#options, config.electionMs, this.#scope());
+    const { database, clock, protocol, watch, store, vip } = this.#options;
+    const closed = await drainAndDemote(this.#options, protocol.electionMs, this.#scope());
     // Not earlier: leader-stop-command may remove an address that the last replies still need.
     this.#hooks.stop();
     // Remove the virtual IP last, so that clients receive the disconnect. The "closed" event
     // promises that the address is free, so a failure here must lead to a fence.
     await vip.drop();
     const { errant } = store.current.memory;
-    const held = config.positions.subtract(position(closed), position(errant));
+    const held = protocol.positions.subtract(position(closed), position(errant));
     const incarnation = incarnationOf(watch.identity);
     // Abort the remaining operations of this leadership. The server stays read-only.
     this.#leadership.abort(new Error("leadership was transferred"));
     this.#fencer.hasLed = false;
     // Replication cannot be set up until this is done, so poll as soon as it is.
-    void database.release().then(() => watch.hurry());
+    void database.release().then(() => watch.pollNow());
     return { kind: "closed", at: clock.now(), op, held, incarnation };
   }
 
@@ -348,10 +339,10 @@ export class Interpreter {
 
   /** The other voters that acknowledge. */
   #staying(): readonly Replica[] {
-    const { config, store } = this.#options;
+    const { protocol, store } = this.#options;
     const { membership } = store.current.durable;
     if (membership === null) return [];
-    return ackers(membership).filter(({ id }) => id !== config.id).map(replicaOf);
+    return ackers(membership).filter(({ id }) => id !== protocol.id).map(replicaOf);
   }
 
   #replicas(): readonly Replica[] {

@@ -9,6 +9,7 @@ import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import { Interpreter, type InterpreterOptions } from "./interpreter.ts";
 import { Vetoed } from "./leader_checks.ts";
 import { type Claim, kernelLateMs, type VipRelease } from "../vip/vip.ts";
+import { fakeConfig, noJobs } from "../../../tests/fakes/context.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 const leaseMs = 1_000;
@@ -55,14 +56,14 @@ class Stage {
   /** Runs for each command: "start" or "stop". */
   command: (name: string) => Promise<void> = () => Promise.resolve();
   readonly interpreter = new Interpreter({
-    config: {
+    protocol: {
       id: "a",
       electionMs: 1_000,
       source: { host: "a", port: 3306 },
       positions: { subtract: (held: string) => held },
     },
     clock: this.clock,
-    requestMs: () => 500,
+    config: fakeConfig(),
     errants: { demandSeen: () => {}, promoting: async () => {}, promoted: async () => {} },
     store: {
       current: { durable: { membership: null }, memory: { errant: "" } },
@@ -122,10 +123,8 @@ class Stage {
       },
     },
     log: { write: (_level: string, sentence: string) => void this.said.push(sentence) },
-    fenceMs: 250,
-    drainMs: () => 1_000,
     traffic: new Traffic(this.clock),
-    apart: () => null,
+    jobs: () => noJobs,
     post: (event: Event) => void this.posted.push(event),
   } as unknown as InterpreterOptions);
 
@@ -136,7 +135,7 @@ class Stage {
         return current();
       },
       changed: () => {},
-      hurry: () => void this.done.push("look"),
+      pollNow: () => void this.done.push("look"),
       unfitFor: (_ms: number, reason: unknown) => void this.unfit.push(reason),
     };
   }

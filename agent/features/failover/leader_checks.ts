@@ -5,19 +5,15 @@
 import { transferRefusal } from "../../../raft/transfer.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Config, NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../raft/types.ts";
 import { hookFacts } from "./leader_hooks.ts";
-import type { Clock, Hooks, Log } from "../../base/ports.ts";
+import type { Hooks } from "../../base/ports.ts";
 import type { VirtualIp } from "../vip/vip.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface LeaderChecksOptions {
-  readonly config: Config;
+export interface LeaderChecksOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
   readonly hooks: Pick<Hooks, "check">;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly vip: Pick<VirtualIp, "address">;
-  readonly state: () => State;
   readonly errants: { beforeSwitchover(): Promise<Reason | null> };
 }
 
@@ -45,11 +41,11 @@ export class LeaderChecks {
 
   /** On the leader, before writes are stopped: why the switchover is refused, or null. */
   async beforeSwitchover(successor: NodeId): Promise<Reason | null> {
-    const { config, clock, hooks, log, state } = this.#options;
+    const { protocol, clock, hooks, log, state } = this.#options;
     const now = state();
     // The Raft core refuses this request.
     if (now.role !== "leader") return null;
-    const refused = transferRefusal(config, now, { candidate: successor, at: clock.now() });
+    const refused = transferRefusal(protocol, now, { candidate: successor, at: clock.now() });
     if (refused !== null) return refused;
     if (this.#successor !== null) return { name: "handover_pending", node: this.#successor };
     this.#successor = successor;

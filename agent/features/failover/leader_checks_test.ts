@@ -13,7 +13,7 @@ class Stage {
   answer: () => Promise<string | null> = () => Promise.resolve(null);
   role = "leader";
   readonly checks = new LeaderChecks({
-    config: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
+    protocol: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
     vip: { address: "192.0.2.9" },
     clock: this.clock,
     errants: { beforeSwitchover: () => Promise.resolve(null) },

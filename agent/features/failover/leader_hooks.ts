@@ -9,16 +9,16 @@ import { messageOf } from "../../../lib/message_of.ts";
 
 /** The environment variables of every hook command. */
 export function hookFacts(
-  { config, vip }: { readonly config: Config; readonly vip: { readonly address: string } },
+  { protocol, vip }: { readonly protocol: Config; readonly vip: { readonly address: string } },
   { role, term }: { readonly role: "leader" | "follower"; readonly term: number },
 ): Readonly<Record<string, string>> {
   return {
     XENON_ROLE: role,
     XENON_TERM: String(term),
-    XENON_NODE: config.id,
+    XENON_NODE: protocol.id,
     // A resigning leader does not know its successor.
-    XENON_LEADER: role === "leader" ? config.id : "",
-    XENON_MYSQL: formatEndpoint(config.source),
+    XENON_LEADER: role === "leader" ? protocol.id : "",
+    XENON_MYSQL: formatEndpoint(protocol.source),
     XENON_ADDRESS: vip.address,
   };
 }

@@ -2,23 +2,16 @@
  * After a missed heartbeat, a follower probes the leader's port. A refused connection proves that
  * the agent is down, so the election can start before the timer expires.
  */
-import type { State } from "../../../raft/state.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
+import type { Context } from "../../base/context.ts";
 
 /** The probe interval. Only one probe runs at a time. */
 const probeEveryMs = 50;
 /** The probe timeout. A timeout proves nothing. */
 const probeMs = 200;
 
-export interface LeaderProbeOptions {
-  readonly clock: Clock;
-  readonly peers: Peers;
-  readonly heartbeatMs: number;
-  readonly state: () => State;
-  readonly gone: (peer: NodeId) => void;
-}
+export type LeaderProbeOptions = Pick<Context, "config" | "post" | "clock" | "peers" | "state">;
 
 /** Active from the first heartbeat until `stop`. */
 export class LeaderProbe {
@@ -58,9 +51,9 @@ export class LeaderProbe {
 
   /** Time until the next heartbeat is overdue. */
   #untilOverdueMs(): number {
-    const { clock, heartbeatMs, state } = this.#options;
+    const { clock, config, state } = this.#options;
     const { leaderHeardAt } = state();
-    return leaderHeardAt === null ? 0 : leaderHeardAt + 1.5 * heartbeatMs - clock.now();
+    return leaderHeardAt === null ? 0 : leaderHeardAt + 1.5 * config.raft.heartbeatMs - clock.now();
   }
 
   #leader(): NodeId | null {
@@ -69,7 +62,7 @@ export class LeaderProbe {
   }
 
   async #probe(): Promise<void> {
-    const { peers, gone } = this.#options;
+    const { clock, peers, post } = this.#options;
     const id = this.#leader();
     if (id === null || this.#untilOverdueMs() > 0) return;
     const answer = await callPeer(peers, id, {
@@ -77,6 +70,8 @@ export class LeaderProbe {
       params: {},
       deadlineMs: probeMs,
     });
-    if ("failed" in answer && answer.failed.kind === "refused" && !this.#stopped) gone(id);
+    if ("failed" in answer && answer.failed.kind === "refused" && !this.#stopped) {
+      post({ kind: "peerGone", at: clock.now(), peer: id });
+    }
   }
 }

@@ -3,6 +3,7 @@ import type { State } from "../../../raft/state.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { Peers } from "../../base/ports.ts";
 import { LeaderProbe } from "./leader_probe.ts";
+import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 Deno.test("the leader is probed after a missed heartbeat, and not without a leader", async () => {
   const clock = new FakeClock();
@@ -16,9 +17,9 @@ Deno.test("the leader is probed after a missed heartbeat, and not without a lead
   const probe = new LeaderProbe({
     clock,
     peers: { call: () => Promise.resolve({ failed: { kind: "refused" } }) } as unknown as Peers,
-    heartbeatMs: 200,
+    config: fakeConfig(),
     state: () => state as State,
-    gone: (peer) => gone.push(peer),
+    post: (event) => event.kind === "peerGone" && gone.push(event.peer),
   });
   probe.heard();
   await clock.advance(299);

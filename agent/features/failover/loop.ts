@@ -7,8 +7,8 @@ import type { Effect } from "../../../raft/effect.ts";
 import type { Event } from "../../../raft/event.ts";
 import type { State } from "../../../raft/state.ts";
 import { nextDeadline, start, step } from "../../../raft/step.ts";
-import type { Config, Durable } from "../../../raft/types.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { Durable } from "../../../raft/types.ts";
+import type { Context } from "../../base/context.ts";
 
 /**
  * The queue grows this long only if the disk stalls. New events are then dropped if that is safe.
@@ -33,13 +33,8 @@ const neverDropped: ReadonlySet<Event["kind"]> = new Set(
   ] as const,
 );
 
-export interface LoopOptions {
-  readonly config: Config;
+export interface LoopOptions extends Pick<Context, "protocol" | "clock" | "date" | "seed"> {
   readonly durable: Durable;
-  readonly seed: number;
-  readonly clock: Clock;
-  /** The wall clock. */
-  readonly date: () => number;
   /** Resolves when the effect is done, or, for an operation, when it has begun. */
   readonly interpret: (effect: Effect) => Promise<void> | void;
   /** Called after every event, before its effects. */
@@ -62,7 +57,7 @@ export class Loop {
   constructor(options: LoopOptions) {
     this.#options = options;
     const begin = { at: options.clock.now(), date: options.date(), seed: options.seed };
-    [this.#state, this.#first] = start(options.config, options.durable, begin);
+    [this.#state, this.#first] = start(options.protocol, options.durable, begin);
   }
 
   get state(): State {
@@ -88,12 +83,12 @@ export class Loop {
    * and the waiting events are dropped.
    */
   restart(decide: (state: State) => Promise<Durable | null>): Promise<void> {
-    const { config, clock, date, seed, changed } = this.#options;
+    const { protocol, clock, date, seed, changed } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     this.#between.push(async () => {
       const durable = await decide(this.#state).catch(reject);
       if (durable) {
-        const [next, effects] = start(config, durable, { at: clock.now(), date: date(), seed });
+        const [next, effects] = start(protocol, durable, { at: clock.now(), date: date(), seed });
         this.#queue.length = 0;
         this.#state = next;
         changed(next);
@@ -115,7 +110,7 @@ export class Loop {
       while (this.#between.length > 0) await this.#between.shift()?.();
       const event = this.#queue.shift() ?? await this.#sleep();
       if (event === null) continue;
-      const [next, effects] = step(this.#options.config, this.#state, event);
+      const [next, effects] = step(this.#options.protocol, this.#state, event);
       this.#state = next;
       this.#options.changed(next);
       await this.#perform(effects);
@@ -129,9 +124,9 @@ export class Loop {
 
   /** Sleeps until the next event or deadline. Returns a tick for a deadline. */
   async #sleep(): Promise<Event | null> {
-    const { clock, config } = this.#options;
+    const { clock, protocol } = this.#options;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const waitMs = Math.max(0, nextDeadline(config, this.#state) - clock.now());
+    const waitMs = Math.max(0, nextDeadline(protocol, this.#state) - clock.now());
     const cancel = Number.isFinite(waitMs) ? clock.after(waitMs, resolve) : () => {};
     this.#wake = resolve;
     await promise;

@@ -11,7 +11,7 @@ const id = "a:8801" as NodeId;
 Deno.test("a full queue drops repeating events, but never operation results", () => {
   const dropped: Event["kind"][] = [];
   const loop = new Loop({
-    config: {
+    protocol: {
       id,
       source: { id, host: "a", port: 3306 },
       heartbeatMs: 250,

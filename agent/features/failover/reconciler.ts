@@ -5,31 +5,21 @@
 import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import {
-  acceptsWrites,
-  hasMarker,
-  isManaged,
-  type Leader,
-  type State,
-} from "../../../raft/state.ts";
+import { acceptsWrites, hasMarker, isManaged, type Leader } from "../../../raft/state.ts";
 import { quorum, replicas } from "../../../raft/quorum.ts";
 import { isHeld, relayLogReplacement } from "../../../raft/held.ts";
 import { format } from "../../../mysql/gtid.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { mayForget } from "../../../raft/receipt.ts";
-import type { Config, ServerView } from "../../../raft/types.ts";
-import {
-  acknowledgementsAwaited,
-  CommittedRecord,
-  type CommittedRecordOptions,
-} from "./committed_record.ts";
+import type { ServerView } from "../../../raft/types.ts";
+import { acknowledgementsAwaited, CommittedRecord } from "./committed_record.ts";
 import type { ApplierSizing } from "./applier_sizing.ts";
 import type { Throttle } from "./throttle.ts";
 import { HeldReplica } from "./held_replica.ts";
 import type { Interpreter } from "./interpreter.ts";
-import type { Clock, Database, Log } from "../../base/ports.ts";
-import { SourceMonitor, type SourceMonitorOptions } from "./source_monitor.ts";
+import { SourceMonitor } from "./source_monitor.ts";
 import type { ErrantReconciler } from "../errant/reconciler.ts";
+import type { Context } from "../../base/context.ts";
 
 /** The interval between no-op commits, and the timeout of each. */
 const noopCommitMs = 2_000;
@@ -38,18 +28,15 @@ const raisesMax = 8;
 /** The retry interval for an applier that stopped on a temporary error. */
 const resumeMs = 10_000;
 
-export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitorOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly database: Database;
-  readonly log: Log;
+export interface ReconcilerOptions extends
+  Pick<
+    Context,
+    "store" | "takesConnections" | "protocol" | "clock" | "log" | "database" | "state"
+  > {
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
   readonly throttle: Pick<Throttle, "adjust">;
   readonly applier: Pick<ApplierSizing, "seen">;
-  readonly state: () => State;
-  /** Whether the primary's semi-sync settings are repaired. */
-  readonly repair: () => boolean;
 }
 
 /** Runs one round at a time. */
@@ -125,7 +112,7 @@ export class Reconciler {
     const { database, interpreter } = this.#options;
     const state = this.#options.state();
     const replaceRelayLog = isHeld(state.server)
-      ? relayLogReplacement(this.#options.config, state, position(format(unapplied(facts))))
+      ? relayLogReplacement(this.#options.protocol, state, position(format(unapplied(facts))))
       : null;
     // A diverged replica has had no source since its receiver was stopped.
     const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;
@@ -192,7 +179,7 @@ export class Reconciler {
       this.#prepared = run;
     }
     if (!hasMarker(state) || state.change !== null) return null;
-    const k = this.#options.repair() ? quorum(membership).k : null;
+    const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
     const staysClosed = !acceptsWrites(state);
     const all = replicas(membership);
     const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };

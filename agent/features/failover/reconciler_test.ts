@@ -4,6 +4,7 @@ import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
+import { fakeStore } from "../../../tests/fakes/context.ts";
 
 const lookMs = 200;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
@@ -52,7 +53,7 @@ class Stage {
       handover: this.handover,
       durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
     }),
-    repair: () => true,
+    store: fakeStore(),
   } as unknown as ReconcilerOptions);
 
   async pass(seconds: number): Promise<void> {

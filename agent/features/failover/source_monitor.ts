@@ -7,13 +7,12 @@
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
-import type { Clock, Log, TakesConnections } from "../../base/ports.ts";
+import type { Clock, TakesConnections } from "../../base/ports.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface SourceMonitorOptions {
-  readonly config: Pick<Config, "heartbeatMs">;
+export interface SourceMonitorOptions extends Pick<Context, "log" | "takesConnections"> {
+  readonly protocol: Pick<Config, "heartbeatMs">;
   readonly clock: Pick<Clock, "now">;
-  readonly log: Log;
-  readonly takesConnections: TakesConnections;
 }
 
 /** Including the probes, this stays well below the 3 s after which a receiver can reconnect. */
@@ -46,12 +45,12 @@ export class SourceMonitor {
 
   /** True while both the leader's agent and the source are unreachable. Call it at every poll. */
   isGone(state: State, { replication }: ServerFacts): boolean {
-    const { config, clock } = this.#options;
+    const { protocol, clock } = this.#options;
     const { leaderHeardAt: heardAt } = state;
     const silentMs = clock.now() - (heardAt ?? -Infinity);
     // During a pause no vote is expected, and the primary may accept writes without its agent.
     const watched = replication !== null && state.durable.membership !== null && !state.paused;
-    if (!watched || silentMs < Math.max(silentMsMin, 1.5 * config.heartbeatMs)) {
+    if (!watched || silentMs < Math.max(silentMsMin, 1.5 * protocol.heartbeatMs)) {
       this.#silence = null;
       return false;
     }

@@ -11,16 +11,13 @@ import {
 } from "../../../mysql/plans/plan_throttle.ts";
 import { inTransitMax } from "../../../raft/priority.ts";
 import { acceptsWrites, type Leader, type State } from "../../../raft/state.ts";
-import type { Clock, Database, Log } from "../../base/ports.ts";
+import type { Clock, Database } from "../../base/ports.ts";
 import { type Backlog, openingMs } from "../status/downtime.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ThrottleOptions {
+export interface ThrottleOptions extends Pick<Context, "config" | "log" | "state"> {
   readonly clock: Pick<Clock, "now">;
-  readonly log: Log;
   readonly database: Pick<Database, "throttleCommits">;
-  readonly state: () => State;
-  /** 0 for no budget. */
-  readonly budgetMs: () => number;
   /** What a failover would wait for; null if there could be none. */
   readonly backlog: () => Pick<Backlog, "ms" | "left"> | null;
 }
@@ -64,7 +61,7 @@ export class Throttle {
   /** The note for the status message, or null. */
   note(facts: ServerFacts | null): string | null {
     if (this.#step === 0 || facts === null || facts.commitDelayMicros === 0) return null;
-    const budget = `the downtime budget of ${this.#options.budgetMs()} ms`;
+    const budget = `the downtime budget of ${this.#options.config.raft.downtimeBudgetMs} ms`;
     return isOperatorDelay(facts.commitDelayMicros)
       ? `${budget} cannot be enforced: set binlog_group_commit_sync_delay to 0`
       : `commits are delayed by ${(facts.commitDelayMicros / 1_000).toFixed(1)} ms for ${budget}`;
@@ -72,16 +69,17 @@ export class Throttle {
 
   /** Aims at half of the allowed catch-up time, because the feedback is late. */
   #updateStep(state: State): void {
-    const { clock, budgetMs } = this.#options;
+    const { clock, config } = this.#options;
+    const budgetMs = config.raft.downtimeBudgetMs;
     const now = clock.now();
-    const applies = budgetMs() > 0 && acceptsWrites(state) && !state.paused;
+    const applies = budgetMs > 0 && acceptsWrites(state) && !state.paused;
     const backlog = applies ? this.#options.backlog() : null;
     if (backlog === null) {
       this.#step = 0;
       return;
     }
     // Fewer commits would not shorten one large transaction.
-    const share = backlog.left <= inTransitMax ? 0 : backlog.ms / (budgetMs() - openingMs);
+    const share = backlog.left <= inTransitMax ? 0 : backlog.ms / (budgetMs - openingMs);
     if (share > 0.25) this.#calmSince = now;
     if (share > 0.5 && now - this.#raisedAt >= raiseEveryMs) {
       this.#step = Math.min(this.#step + (share > 1 ? 2 : 1), throttleSteps.length - 1);
@@ -96,7 +94,8 @@ export class Throttle {
     micros: number,
     { facts, switchover }: { readonly facts: ServerFacts; readonly switchover: boolean },
   ): Promise<void> {
-    const { database, log, clock, budgetMs } = this.#options;
+    const { database, log, clock, config } = this.#options;
+    const budgetMs = config.raft.downtimeBudgetMs;
     await database.throttleCommits(micros, facts);
     const wasForSwitchover = this.#forSwitchover;
     this.#forSwitchover = switchover;
@@ -104,11 +103,11 @@ export class Throttle {
     if (switchover) {
       info("Throttling commits for the switchover so that the successor can catch up");
     } else if (micros === 0) {
-      const byBudget = !wasForSwitchover && budgetMs() > 0 && acceptsWrites(this.#options.state());
+      const byBudget = !wasForSwitchover && budgetMs > 0 && acceptsWrites(this.#options.state());
       if (!byBudget) info("Commits are no longer throttled");
     } else if (clock.now() - this.#loggedAt >= logEveryMs) {
       this.#loggedAt = clock.now();
-      info(`Throttling commits while replicas lag, for the downtime budget of ${budgetMs()} ms`);
+      info(`Throttling commits while replicas lag, for the downtime budget of ${budgetMs} ms`);
     }
   }
 }

@@ -3,6 +3,7 @@ import { throttleMicros } from "../../../mysql/plans/plan_throttle.ts";
 import type { State } from "../../../raft/state.ts";
 import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import { Throttle } from "./throttle.ts";
+import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 const pollMs = 200;
 
@@ -33,7 +34,7 @@ class Primary {
       };
       return state as unknown as State;
     },
-    budgetMs: () => this.budgetMs,
+    config: fakeConfig(() => ({ raft: { downtimeBudgetMs: this.budgetMs } })),
     backlog: () => this.catchUpMs === null ? null : { ms: this.catchUpMs, left: this.left },
   });
 

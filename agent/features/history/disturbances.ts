@@ -12,7 +12,7 @@ import type { Disturbance, DisturbanceKind } from "../../base/schemas/history.ts
 const reportedMsMin = 500;
 
 export interface DisturbanceRecorderOptions {
-  readonly config: Config;
+  readonly protocol: Config;
   readonly date: () => string;
   /** Time since the start of this process. */
   readonly uptimeMs: () => number;
@@ -33,7 +33,7 @@ export class DisturbanceRecorder {
 
   /** Called after every Raft event. */
   changed(state: State, at: Millis): void {
-    const { config, uptimeMs } = this.#options;
+    const { protocol, uptimeMs } = this.#options;
     if (state.durable.term !== this.#term) this.#normalAt.clear();
     this.#term = state.durable.term;
     const wasSuspended = at - this.#calledAt > this.#thresholdMs;
@@ -42,7 +42,7 @@ export class DisturbanceRecorder {
       this.#normal("heartbeats", state.leaderHeardAt);
     }
     if (!acceptsWrites(state)) return;
-    const confirmedAt = leaseEnd(config, state) - config.leaseMs;
+    const confirmedAt = leaseEnd(protocol, state) - protocol.leaseMs;
     if (Number.isFinite(confirmedAt)) this.#normal("quorum", confirmedAt);
     else this.#normalAt.delete("quorum");
     if (state.resumed && confirmedAt > -Infinity && !this.#restartRecorded) {
@@ -65,7 +65,7 @@ export class DisturbanceRecorder {
 
   /** More than one heartbeat must be missing. */
   get #thresholdMs(): Millis {
-    return Math.max(reportedMsMin, 2.5 * this.#options.config.heartbeatMs);
+    return Math.max(reportedMsMin, 2.5 * this.#options.protocol.heartbeatMs);
   }
 
   #normal(kind: DisturbanceKind, at: Millis): void {
@@ -75,7 +75,7 @@ export class DisturbanceRecorder {
   }
 
   #record(kind: DisturbanceKind, ms: Millis): void {
-    const { config, date, record } = this.#options;
-    record({ at: date(), node: config.id, term: this.#term, kind, durationMs: Math.round(ms) });
+    const { protocol, date, record } = this.#options;
+    record({ at: date(), node: protocol.id, term: this.#term, kind, durationMs: Math.round(ms) });
   }
 }

@@ -3,7 +3,7 @@ import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import { DisturbanceRecorder } from "./disturbances.ts";
 
-const config = { id: "a", heartbeatMs: 200, leaseMs: 2_450 } as Config;
+const protocol = { id: "a", heartbeatMs: 200, leaseMs: 2_450 } as Config;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
 
 function leader(at: number, { confirmedAt = at, polledAt = at, health = "alive" } = {}) {
@@ -24,7 +24,7 @@ function follower(leaderHeardAt: number, term: number) {
 function recorded(stateAt: (at: number, disturbed: boolean) => object | null): string[] {
   const found: string[] = [];
   const recorder = new DisturbanceRecorder({
-    config,
+    protocol,
     date: () => "",
     uptimeMs: () => 700,
     record: ({ kind, durationMs }) => found.push(`${kind} ${durationMs}`),

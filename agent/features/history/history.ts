@@ -6,7 +6,7 @@
 import * as v from "valibot";
 import { isRecord, parseJson } from "../../base/schemas/json.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Clock, Files, Log } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
 import {
   type Disturbance,
   disturbancesSchema,
@@ -14,6 +14,7 @@ import {
   type Part,
   readParts,
 } from "../../base/schemas/history.ts";
+import type { Context } from "../../base/context.ts";
 
 /** Raise it when older agents must not write the file. Files of this version must stay readable. */
 const historyVersion = 1;
@@ -21,11 +22,9 @@ const historyVersion = 1;
 const saveAfterMs = 500;
 const disturbancesMax = 200;
 
-export interface HistoryOptions {
-  readonly files: Files;
+export interface HistoryOptions extends Pick<Context, "log" | "files"> {
   readonly path: string;
   readonly clock: Pick<Clock, "after">;
-  readonly log: Log;
 }
 
 export class History {

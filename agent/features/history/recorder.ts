@@ -19,7 +19,7 @@ import {
 } from "../../base/schemas/history.ts";
 
 export interface RecorderOptions {
-  readonly config: Pick<Config, "id" | "positions">;
+  readonly protocol: Pick<Config, "id" | "positions">;
   /** Wall-clock time in ISO 8601, for display. */
   readonly date: () => string;
   /** The records of earlier changes. */
@@ -72,7 +72,7 @@ export class Recorder {
   tookBack(before: Position, held: Position): void {
     const lost = this.#lost ?? this.#lostBefore();
     if (lost === null) return;
-    const givenUp = truncateSet(this.#options.config.positions.subtract(before, held)) ?? "";
+    const givenUp = truncateSet(this.#options.protocol.positions.subtract(before, held)) ?? "";
     this.#recordLost({ ...lost, givenUp });
   }
 
@@ -83,7 +83,7 @@ export class Recorder {
   #lostBefore(): (Lost & { readonly since: Millis }) | null {
     const { durable } = this.#former ?? {};
     const { lastLeader = null, membership = null } = durable ?? {};
-    const { config: { id: node }, known, date } = this.#options;
+    const { protocol: { id: node }, known, date } = this.#options;
     if (lastLeader?.id !== node || membership === null) return null;
     const { cluster } = membership;
     const { term } = lastLeader;
@@ -141,7 +141,7 @@ export class Recorder {
     const { durable: { membership, term }, votes } = state;
     this.#campaign ??= { at, date: this.#options.date(), stood: "founding", steps: [] };
     const granted = Object.entries(votes).filter(([, vote]) => vote.granted !== "no");
-    const voters = [this.#options.config.id, ...granted.map(([id]) => id)];
+    const voters = [this.#options.protocol.id, ...granted.map(([id]) => id)];
     this.#step("elected", `elected by ${voters.join(", ")}`, at);
     const cluster = membership?.cluster ?? "";
     const before = former.durable.lastLeader ?? this.#lastLeader(cluster);
@@ -151,7 +151,7 @@ export class Recorder {
       kind: "won",
       cluster,
       term,
-      node: this.#options.config.id,
+      node: this.#options.protocol.id,
       at: this.#campaign.date,
       revision: 0,
       before,
@@ -187,7 +187,7 @@ export class Recorder {
       kind: "lost",
       cluster: membership?.cluster ?? "",
       term,
-      node: this.#options.config.id,
+      node: this.#options.protocol.id,
       at: begun.date,
       revision: 0,
       reasons: truncateReasons(chain(why)),

@@ -13,7 +13,7 @@ const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
 function member(id: string, known: readonly Part[] = []) {
   let parts = known;
   const recorder = new Recorder({
-    config: { id: id as NodeId, positions: gtidPositions },
+    protocol: { id: id as NodeId, positions: gtidPositions },
     date: () => "2026-07-31T15:58:00.000Z",
     known: () => parts,
     told: (part) => parts = joinParts(parts, [part]),

@@ -5,16 +5,7 @@
 import { describeEnd, type ProcessResult } from "../../../lib/process_end.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import type { Hooks } from "../../base/ports.ts";
-
-export interface HookSettings {
-  /** Null for none. */
-  readonly start: string | null;
-  readonly stop: string | null;
-  readonly limitMs: number;
-  /** The commands that can veto a promotion or switchover. `checkMs` is their timeout. */
-  readonly checks: { readonly leader: string | null; readonly handover: string | null };
-  readonly checkMs: number;
-}
+import type { Config } from "../../base/config/config_shape.ts";
 
 /** A short grace period after SIGTERM, because writes may be down until the check ends. */
 const checkTermMs = 300;
@@ -23,22 +14,23 @@ const checkTermMs = 300;
  * Runs each command with a timeout. A nonzero exit code is an error that includes the last output
  * line.
  */
-export function createHooks(settings: () => HookSettings): Hooks {
+export function createHooks(config: Config): Hooks {
   return {
     check: async (about, environment, scope) => {
-      const { checks: { [about]: text }, checkMs: limitMs } = settings();
+      const { leaderCheckCommand, switchoverCheckCommand, checkCommandMs: limitMs } = config.raft;
+      const text = about === "leader" ? leaderCheckCommand : switchoverCheckCommand;
       if (text === null) return null;
       const result = await shell(text, { environment, limitMs, termMs: checkTermMs, scope });
       return succeeded(result) ? null : describeFailure(result);
     },
     leaderStart: async (environment, scope) => {
-      const { start, limitMs } = settings();
+      const { leaderStartCommand: start, leaderCommandMs: limitMs } = config.raft;
       if (start !== null) {
         await command("leader-start-command", start, { environment, limitMs, scope });
       }
     },
     leaderStop: async (environment) => {
-      const { stop, limitMs } = settings();
+      const { leaderStopCommand: stop, leaderCommandMs: limitMs } = config.raft;
       if (stop !== null) await command("leader-stop-command", stop, { environment, limitMs });
     },
   };

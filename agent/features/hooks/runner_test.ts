@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import { createHooks } from "./runner.ts";
 import { BackgroundChild } from "../../../tests/fakes/background_child.ts";
 import { FrozenTime } from "../../../tests/fakes/frozen_time.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 const limitMs = 60_000;
 const shortMs = 200;
-const unchecked = { checks: { leader: null, handover: null }, checkMs: 10_000 };
-const none = { start: null, stop: null, limitMs };
 const scope = () => ({ signal: new AbortController().signal });
 
 Deno.test("a command gets its values from the environment, whatever they contain", async () => {
   const file = await Deno.makeTempFile();
   const start = `printf '%s %s' "$XENON_ROLE" "$XENON_NODE" > ${file}`;
-  const hooks = createHooks(() => ({ ...unchecked, start, stop: null, limitMs }));
+  const hooks = hooksWith({ leaderStartCommand: start });
   const node = '$(touch /tmp/never); "1"';
   await hooks.leaderStart({ XENON_ROLE: "leader", XENON_NODE: node }, scope());
   assert.equal(await Deno.readTextFile(file), `leader ${node}`);
@@ -22,7 +22,7 @@ Deno.test("a command gets its values from the environment, whatever they contain
 
 Deno.test("a command that fails is an error with its last line", async () => {
   const failing = "echo no route table >&2; exit 3";
-  const hooks = createHooks(() => ({ ...unchecked, start: failing, stop: failing, limitMs }));
+  const hooks = hooksWith({ leaderStartCommand: failing, leaderStopCommand: failing });
   const said = /leader-start-command failed: no route table \(exit code 3\)$/;
   await assert.rejects(hooks.leaderStart({}, scope()), said);
   await assert.rejects(hooks.leaderStop({}), /leader-stop-command failed: .*exit code 3/);
@@ -42,10 +42,7 @@ Deno.test("shell diagnostics are never reported, because they quote the command"
     "set -x; test -z s3cret",
   ];
   for (const text of wrong) {
-    const hooks = createHooks(() => ({
-      ...{ start: text, stop: null, limitMs },
-      ...{ checks: { leader: text, handover: null }, checkMs: limitMs },
-    }));
+    const hooks = hooksWith({ leaderStartCommand: text, leaderCheckCommand: text });
     const because = await hooks.check("leader", {}) ?? "yes";
     assert.match(
       because,
@@ -56,23 +53,14 @@ Deno.test("shell diagnostics are never reported, because they quote the command"
   }
   await Deno.remove(script);
   const leader = "echo no backup; s3cret; exit 1";
-  const hooks = createHooks(() => ({
-    ...none,
-    checks: { leader, handover: null },
-    checkMs: limitMs,
-  }));
+  const hooks = hooksWith({ leaderCheckCommand: leader });
   assert.equal(await hooks.check("leader", {}), "no backup (exit code 1)");
 });
 
 Deno.test("a command that times out is killed with all its children", async () => {
   using time = new FrozenTime();
   using child = new BackgroundChild();
-  const hooks = createHooks(() => ({
-    ...unchecked,
-    ...none,
-    stop: child.command,
-    limitMs: shortMs,
-  }));
+  const hooks = hooksWith({ leaderStopCommand: child.command, leaderCommandMs: shortMs });
   const stopping = hooks.leaderStop({});
   await child.started();
   await assert.rejects(time.advanceUntil(stopping), /was still running after 200 ms/);
@@ -81,17 +69,17 @@ Deno.test("a command that times out is killed with all its children", async () =
 
 Deno.test("a start command is killed when its leadership ends", async () => {
   const leadership = new AbortController();
-  const hooks = createHooks(() => ({ ...unchecked, start: "sleep 60", stop: null, limitMs }));
+  const hooks = hooksWith({ leaderStartCommand: "sleep 60" });
   const started = hooks.leaderStart({}, { signal: leadership.signal });
   leadership.abort(new Error("over"));
   await assert.rejects(started, /was canceled/);
 });
 
 Deno.test("a hook without a command succeeds, and does not run the other hook's command", async () => {
-  const noStart = createHooks(() => ({ ...unchecked, ...none, stop: "exit 3" }));
+  const noStart = hooksWith({ leaderStopCommand: "exit 3" });
   await assert.doesNotReject(noStart.leaderStart({}, scope()));
   await assert.rejects(noStart.leaderStop({}), /exit code 3/);
-  const noStop = createHooks(() => ({ ...unchecked, ...none, start: "exit 4" }));
+  const noStop = hooksWith({ leaderStartCommand: "exit 4" });
   await assert.doesNotReject(noStop.leaderStop({}));
   await assert.rejects(noStop.leaderStart({}, scope()), /exit code 4/);
 });
@@ -99,11 +87,10 @@ Deno.test("a hook without a command succeeds, and does not run the other hook's 
 Deno.test("a check vetoes by its exit code, and reports its last line but not the command", async () => {
   const leader = "echo one >&2; printf 'month end\\033 runs\\n' >&2; exit 3 # password";
   const handover = "echo frozen until Monday; exit 1";
-  const hooks = createHooks(() => ({ ...none, checks: { leader, handover }, checkMs: limitMs }));
+  const hooks = hooksWith({ leaderCheckCommand: leader, switchoverCheckCommand: handover });
   assert.equal(await hooks.check("leader", {}), "month end  runs (exit code 3)");
   assert.equal(await hooks.check("handover", {}), "frozen until Monday (exit code 1)");
-  const yes = { leader: 'test "$XENON_TERM" = 7', handover: null };
-  const willing = createHooks(() => ({ ...none, checks: yes, checkMs: limitMs }));
+  const willing = hooksWith({ leaderCheckCommand: 'test "$XENON_TERM" = 7' });
   assert.equal(await willing.check("leader", { XENON_TERM: "7" }), null);
   assert.equal(await willing.check("leader", { XENON_TERM: "8" }), "exit code 1");
   assert.equal(await willing.check("handover", {}), null);
@@ -112,9 +99,16 @@ Deno.test("a check vetoes by its exit code, and reports its last line but not th
 Deno.test("a check that times out is a veto, and leaves no process", async () => {
   using time = new FrozenTime();
   using child = new BackgroundChild({ ignoresTerm: true });
-  const checks = { leader: child.command, handover: null };
-  const veto = createHooks(() => ({ ...none, checks, checkMs: shortMs })).check("leader", {});
+  const veto = hooksWith({ leaderCheckCommand: child.command, checkCommandMs: shortMs }).check(
+    "leader",
+    {},
+  );
   await child.started();
   assert.match(await time.advanceUntil(veto) ?? "", /^it was still running after 200 ms/);
   await child.stopped();
 });
+
+function hooksWith(keys: Partial<Config["raft"]>) {
+  const raft = { leaderCommandMs: limitMs, checkCommandMs: limitMs, ...keys };
+  return createHooks(fakeConfig(() => ({ raft })));
+}

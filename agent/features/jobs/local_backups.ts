@@ -2,9 +2,7 @@
 import { backupKind, restoreKind } from "./job_kinds.ts";
 import type { Config as FileConfig } from "../../base/config/config_shape.ts";
 import type { JobKind } from "./jobs.ts";
-import type { Clock, Log, Peers } from "../../base/ports.ts";
 import { isolateScratch } from "./scratch_keyring.ts";
-import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { Sender } from "./sender.ts";
 import { createXtrabackupMethod } from "./xtrabackup_method.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
@@ -20,20 +18,15 @@ import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts
 import { startOnce } from "../../../backup/start_once.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import type { ServerLocation } from "../server/server.ts";
+import type { ServerLocation } from "../../base/ports.ts";
+import type { AgentContext } from "../../base/context.ts";
 
 /** Enough memory to start a prepared backup, without burdening the production server. */
 const checkMemoryBytes = 128 * 1024 ** 2;
 
 /** The donor's side. Processes and files left by an interrupted stream are removed first. */
 export async function createSender(
-  { config, secrets, clock, log, place }: {
-    readonly config: FileConfig;
-    readonly secrets: LoadedSecrets;
-    readonly place: ServerLocation;
-    readonly clock: Clock;
-    readonly log: Log;
-  },
+  { config, secrets, clock, log, location }: AgentContext,
 ): Promise<Sender> {
   const { mysql, raft } = config;
   for (const problem of await removeOldSends(raft.stateDirectory)) {
@@ -50,7 +43,7 @@ export async function createSender(
     server: { user: mysql.admin, host: mysql.host, port: mysql.port, socket: mysql.socket },
     password: () => secrets.mysqlPassword.reveal(),
     transport: mysql.transport,
-    defaultsFile: place.defaultsFile,
+    defaultsFile: location.defaultsFile,
     parentDirectory: raft.stateDirectory,
   });
   return new Sender({ clock, log, tools });
@@ -58,11 +51,7 @@ export async function createSender(
 
 /** The receiving side. */
 export function createXtrabackup(
-  { config, peers, clock }: {
-    readonly config: FileConfig;
-    readonly peers: Peers;
-    readonly clock: Clock;
-  },
+  { config, peers, clock }: AgentContext,
 ): CopyMethod {
   const { sshUser, sshHost, sshPort, xtrabackupDirectory } = config.backup;
   return createXtrabackupMethod({
@@ -77,27 +66,27 @@ export function createXtrabackup(
 /** The backup and restore jobs, which use the same ports as a rebuild. */
 export function backupKinds(
   config: FileConfig,
-  place: ServerLocation,
+  location: ServerLocation,
   ports: () => RebuildOptions,
 ): Readonly<Record<string, JobKind>> {
   return {
-    backup: backupKind((task) => takeBackup(backupOptions(config, place, ports()), task)),
+    backup: backupKind((task) => takeBackup(backupOptions(config, location, ports()), task)),
     restore: restoreKind((task) =>
-      restore({ ...ports(), serverVersion: () => serverVersion(place) }, task)
+      restore({ ...ports(), serverVersion: () => serverVersion(location) }, task)
     ),
   };
 }
 
 export function backupOptions(
   config: FileConfig,
-  place: ServerLocation,
+  location: ServerLocation,
   ports: RebuildOptions,
 ): BackupOptions {
-  const { mysqld } = place;
+  const { mysqld } = location;
   return {
     ...ports,
     retention: config.backup,
-    serverVersion: () => serverVersion(place),
+    serverVersion: () => serverVersion(location),
     now: () => new Date(),
     startOnce: async ({ owner, settings, ...copy }) => {
       const variables = await ports.host.variables();

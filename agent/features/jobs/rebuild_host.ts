@@ -28,7 +28,7 @@ export interface RebuildHostOptions {
   readonly status: () => NodeStatus;
   /** Whether the replica has caught up and is not an uncertain voter. */
   readonly inStep: () => boolean;
-  readonly hurry: () => void;
+  readonly pollNow: () => void;
   readonly peers: Peers;
   readonly calls: CopyCalls;
   readonly tools: RebuildTools;
@@ -39,11 +39,11 @@ const statusMs = 2_000;
 
 /** Implements a rebuild's `Host` port with a running node. */
 export function createRebuildHost(options: RebuildHostOptions): Host {
-  const { status, inStep, hurry, tools, calls } = options;
+  const { status, inStep, pollNow, tools, calls } = options;
   return {
     ...tools,
     self: status().id,
-    hurry,
+    pollNow,
     local: () => localOf(status(), inStep()),
     survey: (from) => survey(options, from),
     dataBytes: (donor) => calls.size(donor),

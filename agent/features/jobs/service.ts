@@ -1,10 +1,14 @@
 /** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
-import type { Config as FileConfig } from "../../base/config/config_shape.ts";
-import { CLONE_USER, type CloneAccount, cloneAccount, createCopyCalls } from "./copy_calls.ts";
+import {
+  CLONE_USER,
+  type CloneAccount,
+  cloneAccount,
+  copyCallMethods,
+  createCopyCalls,
+} from "./copy_calls.ts";
 import { JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs } from "./jobs.ts";
-import type { Node } from "../../assembly/node.ts";
-import type { Clock, Log, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
 import { list, read, remove, writeDurably } from "../../base/host/files.ts";
 import { createRebuildTools } from "./rebuild_tools.ts";
 import { forward } from "./forwarder.ts";
@@ -18,42 +22,31 @@ import { realDirectories } from "../../../backup/files/real_directories.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
 import type { Ticker } from "../../../backup/ports.ts";
 import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
-import type { Endpoint } from "../../../mysql/client/client.ts";
-import type { MysqlServer } from "../../../mysql/server/server.ts";
 import { backupKinds, createXtrabackup } from "./local_backups.ts";
-import { localTime, type ServerLocation } from "../server/server.ts";
+import { localTime } from "../server/server.ts";
 import { waitUnless } from "../../../lib/clock.ts";
-
-export interface JobParts {
-  readonly config: FileConfig;
-  readonly secrets: LoadedSecrets;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly peers: Peers;
-  readonly server: MysqlServer;
-  readonly place: ServerLocation;
-  /** The agent's account on the local server. */
-  readonly endpoint: Endpoint;
-  /** The node, or null until it has been built. */
-  readonly node: () => Node | null;
-}
+import type { AgentContext, RunningNode } from "../../base/context.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
 
 /** The data directory of the distribution packages, and the configuration's default. */
 const packagedDirectory = "/var/lib/mysql";
 
 /** Opens the journal and registers every job kind. No job runs before `resume`. */
 export async function openJobs(
-  parts: JobParts,
+  context: AgentContext,
   more: Readonly<Record<string, JobKind>>,
 ): Promise<Jobs> {
   return await Jobs.open({
-    journal: new JobJournal({ read, writeDurably, list, remove }, parts.config.raft.stateDirectory),
-    clock: parts.clock,
-    log: parts.log,
+    journal: new JobJournal(
+      { read, writeDurably, list, remove },
+      context.config.raft.stateDirectory,
+    ),
+    clock: context.clock,
+    log: context.log,
     date: localTime,
     kinds: {
-      rebuild: rebuildKind(() => rebuildOptions(parts)),
-      ...backupKinds(parts.config, parts.place, () => rebuildOptions(parts)),
+      rebuild: rebuildKind(() => rebuildOptions(context)),
+      ...backupKinds(context.config, context.location, () => rebuildOptions(context)),
       ...more,
     },
   });
@@ -62,15 +55,15 @@ export async function openJobs(
 /**
  * Rebuilds an INVALID node automatically if that is configured. Returns a function that stops this.
  */
-export function startRejoin(parts: JobParts, jobs: Jobs): () => void {
-  const { config, clock, log } = parts;
+export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
+  const { config, clock, log } = context;
   if (config.raft.witness) return () => {};
   return watchRejoin({
     clock,
     log,
     wanted: () => config.raft.rejoin === "rebuild",
     look: () => {
-      const status = parts.node()?.status();
+      const status = context.node()?.status();
       return {
         role: status?.role ?? "",
         leader: status?.leader ?? "",
@@ -96,22 +89,43 @@ export function copyAccount(secrets: LoadedSecrets): CloneAccount {
   };
 }
 
-export function rebuildOptions(parts: JobParts): RebuildOptions {
-  const { config, clock, peers, server, place, endpoint } = parts;
+/** The donor's side of a clone. */
+export function donorMethods(
+  { self, secrets, peers, node }: AgentContext,
+  server: Parameters<typeof copyCallMethods>[0]["server"],
+): RpcMethods {
+  return copyCallMethods({
+    server,
+    account: copyAccount(secrets),
+    self,
+    // Outside a cluster the account is created here, if this server is writable.
+    leader: () => {
+      const status = node()?.status();
+      return status?.cluster === null ? status.id : status?.leader ?? "";
+    },
+    calls: createCopyCalls(peers),
+  });
+}
+
+export function rebuildOptions(context: AgentContext): RebuildOptions {
+  const { config, clock, peers, mysqlServer: server, location, endpoint } = context;
   const { backup, mysql } = config;
   const tools = createRebuildTools({
-    ...place,
+    ...location,
     server,
     basedir: mysql.basedir,
     endpoint,
     savedDirectory: config.raft.stateDirectory,
   });
-  const node = nodeOf(parts);
+  const node = nodeOf(context);
   return {
     host: createRebuildHost({
       status: () => node.status(),
-      inStep: () => node.inStep(),
-      hurry: () => node.hurry(),
+      inStep: () => {
+        const { role, server, durable } = node.state;
+        return role === "follower" && server.inStep && durable.uncertain === null;
+      },
+      pollNow: () => node.pollNow(),
       peers,
       calls: createCopyCalls(peers),
       tools,
@@ -119,7 +133,7 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
     markSuspect: (serverUuid, donor) => node.markSuspect(serverUuid, donor),
     directories: realDirectories,
     ticker: tickerOf(clock),
-    methods: copyMethods(parts, tools),
+    methods: copyMethods(context, tools),
     limits: {
       parallel: backup.parallel,
       iopsMax: backup.iopsMax,
@@ -133,12 +147,12 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
 }
 
 /** The rebuild methods, in order of preference. */
-function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[] {
-  const { config, secrets, peers, place } = parts;
+function copyMethods(context: AgentContext, tools: RebuildTools): readonly CopyMethod[] {
+  const { config, secrets, peers, location } = context;
   const calls = createCopyCalls(peers);
   return [
     createClone({
-      mysqld: place.mysqld,
+      mysqld: location.mysqld,
       directories: realDirectories,
       ownDirectory: config.raft.stateDirectory,
       account: copyAccount(secrets),
@@ -148,11 +162,11 @@ function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[
       isolate: async (request) => isolateScratch(await tools.variables(), request),
       forward,
     }),
-    createXtrabackup(parts),
+    createXtrabackup(context),
   ];
 }
 
-function nodeOf({ node }: JobParts): Node {
+function nodeOf({ node }: AgentContext): RunningNode {
   const built = node();
   if (built === null) throw new Error("Cannot run a job before the node is built");
   return built;

@@ -1,7 +1,7 @@
 /** What every stage of `cluster add` works with: its context, its result and the info of all nodes. */
 import type { Envelope, Message } from "../../../raft/message.ts";
-import type { NodeId, Position } from "../../../raft/types.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
+import type { Position } from "../../../raft/types.ts";
+import type { Clock } from "../../base/ports.ts";
 import type { PreflightNodes } from "./preflight.ts";
 import { wait } from "../../../lib/clock.ts";
 import {
@@ -10,22 +10,20 @@ import {
   type NodeReply,
   type NodeUnreachable,
 } from "../status/node_info.ts";
+import type { Context } from "../../base/context.ts";
 
 /** An agent that has just started is polled for up to five seconds. */
 const startingEveryMs = 100;
 const startingAsksMax = 50;
 
-export interface FormationOptions {
-  readonly self: NodeId;
+export interface FormationOptions extends Pick<Context, "newUuid" | "peers" | "self"> {
   /** The current leader; empty if unknown. */
   readonly leader: () => string;
-  readonly peers: Peers;
   readonly introduce: () => NodeInfo;
   /** Delivers a bootstrap step to this node. */
   readonly own: (envelope: Envelope) => Promise<Message>;
   /** Runs the preflight, and returns the problems. */
   readonly prove: (company: PreflightNodes) => Promise<readonly string[]>;
-  readonly newUuid: () => string;
   readonly clock: Pick<Clock, "after">;
   readonly deadlineMs: number;
 }

@@ -1,12 +1,9 @@
 /** Sends a Raft message for an operator's command, to another member or to this node. */
 import type { Envelope, Message } from "../../../raft/message.ts";
-import type { NodeId } from "../../../raft/types.ts";
-import type { Peers } from "../../base/ports.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface AskOptions {
-  readonly self: NodeId;
-  readonly peers: Peers;
+export interface AskOptions extends Pick<Context, "peers" | "self"> {
   /** Delivers a message to this node. */
   readonly own: (envelope: Envelope) => Promise<Message>;
   readonly deadlineMs: number;

@@ -14,9 +14,8 @@ import {
 import { quorum } from "../../../raft/quorum.ts";
 import { chain, type Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
-import type { Config, Durable, Membership, NodeId } from "../../../raft/types.ts";
+import type { Durable, Membership, NodeId } from "../../../raft/types.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Log, Peers } from "../../base/ports.ts";
 import type { Exchanges } from "../failover/exchanges.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Store } from "../../base/state/store.ts";
@@ -24,12 +23,10 @@ import { askMember, type MemberReply } from "./ask_member.ts";
 import type { FailoverSurvey } from "../../base/schemas/cluster.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface FailoverOptions {
-  readonly config: Config;
+export interface FailoverOptions extends Pick<Context, "protocol" | "log" | "peers"> {
   readonly store: Pick<Store, "current">;
-  readonly peers: Peers;
-  readonly log: Log;
   /** Access to the local Raft node. */
   readonly exchanges: Pick<Exchanges, "ask" | "operator">;
 }
@@ -59,7 +56,7 @@ export class FailoverCalls {
 
   /** Asks the members of the local list, then any others that appear in newer lists. */
   async #survey(): Promise<Survey> {
-    const { config, store } = this.#options;
+    const { protocol, store } = this.#options;
     const answers = new Map<NodeId, MemberReply>();
     let asked = idsOf(store.current.durable.membership);
     while (asked.length > 0) {
@@ -70,7 +67,7 @@ export class FailoverCalls {
     }
     refuseUnclear(answers);
     const surveyed = repliesOf(answers);
-    const assessment = assess(config, config.id, surveyed);
+    const assessment = assess(protocol, protocol.id, surveyed);
     if (assessment === null) throw refusal({ name: "no_cluster" });
     const silence = new Map(
       [...answers].flatMap(([id, one]): [NodeId, string][] =>
@@ -81,9 +78,9 @@ export class FailoverCalls {
   }
 
   #report({ surveyed, assessment, silence }: Survey): FailoverSurvey {
-    const { config } = this.#options;
+    const { protocol } = this.#options;
     const { membership, silent, electable, refused } = assessment;
-    const own = surveyed.get(config.id);
+    const own = surveyed.get(protocol.id);
     const replies = [...surveyed.values()];
     const lastLeader = replies.flatMap((reply) => reply.lastLeader ?? [])
       .reduce<Durable["lastLeader"]>(
@@ -94,7 +91,7 @@ export class FailoverCalls {
     const silences = [...surveyed].flatMap(([id, reply]) =>
       reply.lastLeader?.id === id ? [] : reply.leaderSilentMs ?? []
     );
-    const next = listWithout(config.id, assessment, surveyed);
+    const next = listWithout(protocol.id, assessment, surveyed);
     const held = own?.held ?? "";
     return {
       cluster: membership.cluster,
@@ -106,9 +103,9 @@ export class FailoverCalls {
       lastLeader,
       silentMs: silences.length === 0 ? null : Math.min(...silences),
       held,
-      lost: own === undefined ? "" : config.positions.union(
-        config.positions.subtract(own.promised, own.held),
-        committedLost(config, own.held, { membership, surveyed }),
+      lost: own === undefined ? "" : protocol.positions.union(
+        protocol.positions.subtract(own.promised, own.held),
+        committedLost(protocol, own.held, { membership, surveyed }),
       ),
       next: { members: idsOf(next), ...quorum(next) },
     };
@@ -116,22 +113,22 @@ export class FailoverCalls {
 
   /** Repeats the survey, because the operator may have taken minutes to confirm. */
   async #forceQuorum({ without }: Params<"cluster.failover">): Promise<unknown> {
-    const { config, log, exchanges } = this.#options;
+    const { protocol, log, exchanges } = this.#options;
     const { surveyed, assessment } = await this.#survey();
     const { membership, silent, refused } = assessment;
     if (refused !== null) throw refusal(refused);
     const changed = silent.filter((id) => !without.includes(id))
       .concat(without.filter((id): id is NodeId => !silent.includes(id as NodeId)));
     if (changed.length > 0) throw refusal({ name: "survivors_changed", nodes: changed });
-    const list = listWithout(config.id, assessment, surveyed);
+    const list = listWithout(protocol.id, assessment, surveyed);
     const evicted = without.join(", ");
     log.write("warning", `Forced failover: an operator evicts ${evicted} without a quorum`, {});
     const { term = 0, epoch } = membership;
     const message = { kind: "override", membership: list, before: { term, epoch } } as const;
     // If this node refuses the list, no other node stores it.
-    await this.#store([config.id], message);
+    await this.#store([protocol.id], message);
     try {
-      await this.#store(idsOf(list).filter((id) => id !== config.id), message);
+      await this.#store(idsOf(list).filter((id) => id !== protocol.id), message);
     } catch (error) {
       const begun =
         `the eviction of ${evicted} has begun and stays in effect even if they return: ` +
@@ -139,10 +136,12 @@ export class FailoverCalls {
       throw new RpcError("refused", `${messageOf(error)}; ${begun}`);
     }
     // A former leader campaigns by itself, once its server is fenced and has restarted if necessary.
-    if (surveyed.get(config.id)?.leader === config.id) return { sentences: [`Evicted ${evicted}`] };
+    if (surveyed.get(protocol.id)?.leader === protocol.id) {
+      return { sentences: [`Evicted ${evicted}`] };
+    }
     const elected = await exchanges.operator((request, at) => ({ kind: "stand", at, request }));
     if (elected.refused !== null) throw new RpcError("refused", elected.refused);
-    return { sentences: [`${config.id} is now the leader, without ${evicted}`] };
+    return { sentences: [`${protocol.id} is now the leader, without ${evicted}`] };
   }
 
   async #store(ids: readonly NodeId[], message: Message): Promise<void> {
@@ -164,11 +163,11 @@ export class FailoverCalls {
     ids: readonly NodeId[],
     message: Message,
   ): Promise<ReadonlyMap<NodeId, MemberReply>> {
-    const { config, store, peers, exchanges } = this.#options;
+    const { protocol, store, peers, exchanges } = this.#options;
     const { membership, member } = store.current.durable;
     const own = (envelope: Envelope) => exchanges.ask(envelope);
-    const options = { self: config.id, peers, own, deadlineMs };
-    const envelope = { cluster: membership?.cluster ?? null, from: config.id, member, message };
+    const options = { self: protocol.id, peers, own, deadlineMs };
+    const envelope = { cluster: membership?.cluster ?? null, from: protocol.id, member, message };
     return new Map(
       await Promise.all(ids.map(async (to) => {
         return [to, await askMember(options, { ...envelope, to })] as const;

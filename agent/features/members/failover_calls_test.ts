@@ -54,7 +54,7 @@ class Named {
 
   async call(method: string, params: unknown = {}): Promise<unknown> {
     const found = new FailoverCalls({
-      config: { id: c, positions: gtidPositions } as unknown as Config,
+      protocol: { id: c, positions: gtidPositions } as unknown as Config,
       store: { current: { durable: { membership, member: `member-${c}` } } } as never,
       peers: { call: (to, { params }) => Promise.resolve(this.#peer(to, params as Envelope)) },
       log: { write: () => {} } as never,

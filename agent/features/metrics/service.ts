@@ -3,23 +3,26 @@ import process from "node:process";
 import { backupMetrics } from "./backup_metrics.ts";
 import type { BackupService } from "../backup/service.ts";
 import type { Jobs } from "../jobs/jobs.ts";
-import { ChangeCounts, lastChangeMetrics } from "./change_metrics.ts";
+import { ChangeCounts, type DisturbanceLengths, lastChangeMetrics } from "./change_metrics.ts";
 import { counter, expose, gauge, type Metric } from "../../transport/http/exposition.ts";
 import { jobMetrics } from "./job_metrics.ts";
 import { LoopDelay } from "./loop_delay.ts";
 import { nodeMetrics } from "./node_metrics.ts";
-import type { Node } from "../../assembly/node.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Certificates } from "../checks/server.ts";
 import type { VirtualIp } from "../vip/vip.ts";
-import type { OpenHistory } from "../../assembly/history.ts";
+import type { RunningNode } from "../../base/context.ts";
+import type { Change } from "../history/changes.ts";
 
 export interface MetricSources {
-  readonly node: Node;
+  readonly node: RunningNode;
   readonly clock: Clock;
   readonly jobs: Pick<Jobs, "list">;
   readonly backups: Pick<BackupService, "status">;
-  readonly history: Pick<OpenHistory, "changes" | "disturbanceLengths">;
+  readonly history: {
+    changes(cluster: string): readonly Change[];
+    readonly disturbanceLengths: DisturbanceLengths;
+  };
   readonly vip: Pick<VirtualIp, "address" | "holds">;
   readonly certificates?: Pick<Certificates, "known">;
 }
@@ -42,7 +45,7 @@ export function openMetrics(
       const changes = history.changes(status.cluster ?? "");
       counts.seen(status.cluster, changes, clock.now());
       return expose([
-        ...nodeMetrics({ status, state: node.state, open: node.open() }),
+        ...nodeMetrics({ status, state: node.state, open: node.isWritable() }),
         addressMetric(vip),
         certificateMetric(certificates?.known ?? []),
         counts.metric,

@@ -1,14 +1,8 @@
 /** Re-enables a node when `raft disable --for` expires, even after an agent restart. */
-import type { Clock, Log } from "../../base/ports.ts";
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
-import type { Store } from "../../base/state/store.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface AutoEnableOptions {
-  readonly clock: Clock;
-  /** Wall-clock time, because the host may reboot meanwhile. */
-  readonly date: () => number;
-  readonly store: Store;
-  readonly log: Log;
+export interface AutoEnableOptions extends Pick<Context, "clock" | "date" | "log" | "store"> {
   readonly enable: () => Promise<OperatorAnswer>;
 }
 

@@ -6,29 +6,21 @@ import type { Statement } from "../../../mysql/plans/plan.ts";
 import { clearDelay, resumeApplier } from "../../../mysql/plans/plan_hold.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Config } from "../../../raft/types.ts";
-import type { Administration, Database, Log } from "../../base/ports.ts";
+import type { Administration, Database } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import type { Store } from "../../base/state/store.ts";
 import type { Watch } from "../watch/watch.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { threadStatement } from "../../../mysql/plans/statements.ts";
+import type { Context } from "../../base/context.ts";
 
 const pollMs = 3_000;
 
-export interface HoldOptions {
-  readonly config: Config;
-  readonly date: () => number;
-  readonly store: Store;
-  readonly log: Log;
+export interface HoldOptions
+  extends Pick<Context, "jobs" | "protocol" | "date" | "log" | "store" | "state"> {
   readonly database: Pick<Database, "poll">;
   readonly administration: Pick<Administration, "changeReplication">;
-  readonly watch: Pick<Watch, "hurry">;
-  readonly state: () => State;
-  /** Why a job controls the server, or null. */
-  readonly held: () => string | null;
+  readonly watch: Pick<Watch, "pollNow">;
 }
 
 export function holdMethods(options: HoldOptions): RpcMethods {
@@ -89,18 +81,20 @@ async function release(options: HoldOptions, request: Params<"mysql.release">) {
     hold: null,
     threads: threads === null ? null : { ...threads, receiver, applier, ...delay },
   });
-  options.watch.hurry();
+  options.watch.pollNow();
   const done = `replication is released${clears ? ", and its delay is removed" : ""}`;
   log.write("warning", `Operator change: ${done}`, {});
   return { sentences: [`The relay log is being applied: ${done}`, ...stays] };
 }
 
-async function replicaFacts({ config, state, database, held }: HoldOptions): Promise<ServerFacts> {
-  if (config.witness) throw refusal("a witness has no MySQL server");
-  if (memberOf(state().durable.membership, config.id) === undefined) {
+async function replicaFacts(
+  { protocol, state, database, jobs }: HoldOptions,
+): Promise<ServerFacts> {
+  if (protocol.witness) throw refusal("a witness has no MySQL server");
+  if (memberOf(state().durable.membership, protocol.id) === undefined) {
     throw refusal("this node is not in a cluster, so the agent does not manage its replication");
   }
-  const job = held();
+  const job = jobs().holds;
   if (job !== null) throw refusal(job);
   const look = await database.poll(pollMs);
   if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.because}`);
@@ -116,7 +110,7 @@ async function change(
   } catch (error) {
     throw refusal(messageOf(error));
   }
-  watch.hurry();
+  watch.pollNow();
 }
 
 function refusal(because: string): RpcError {

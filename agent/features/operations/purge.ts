@@ -21,29 +21,18 @@ import {
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Membership } from "../../../raft/types.ts";
-import type { Administration, Clock, Log, Peers } from "../../base/ports.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface PurgeOptions {
+type PurgeContext = Pick<
+  Context,
+  "config" | "store" | "state" | "clock" | "date" | "log" | "peers" | "administration" | "facts"
+>;
+
+export interface PurgeOptions extends PurgeContext {
   readonly self: string;
-  readonly intervalMs: () => number;
-  readonly retentionMs: () => number;
-  /** Retention is left to MySQL's own expiry settings: nothing is purged, however full the disk. */
-  readonly leftToMysql: () => boolean;
-  readonly archiveHold?: () => ArchiveHold | null;
-  readonly date: () => number;
-  /** The timeout for one member's status. */
-  readonly requestMs: () => number;
-  readonly clock: Clock;
-  readonly peers: Peers;
-  readonly administration: Administration;
-  readonly log: Log;
-  readonly enabled: () => boolean;
-  readonly membership: () => Membership | null;
-  /** The latest poll of the local server; null while it is not responding. */
-  readonly facts: () => ServerFacts | null;
-  /** This server's errant transactions. */
-  readonly errant: () => string;
+  /** Null without a backup repository. */
+  readonly archiveHold: () => ArchiveHold | null;
 }
 
 /** One member's reported position. */
@@ -88,8 +77,10 @@ export class BinlogPurger {
 
   /** A warning for the status, for as long as the binary logs do not cover the retention. */
   get notes(): readonly string[] {
-    const { clock, retentionMs } = this.#options;
-    return clock.now() - this.#purgedEarlyAt < retentionMs() ? [purgedEarly] : [];
+    const { clock, config } = this.#options;
+    return clock.now() - this.#purgedEarlyAt < config.raft.purgeBinlogRetentionMs
+      ? [purgedEarly]
+      : [];
   }
 
   start(): void {
@@ -106,8 +97,8 @@ export class BinlogPurger {
   }
 
   #startRounds(): void {
-    const { clock, intervalMs, log } = this.#options;
-    this.#cancel = clock.after(intervalMs(), () => {
+    const { clock, config, log } = this.#options;
+    this.#cancel = clock.after(config.raft.purgeBinlogIntervalMs, () => {
       this.round().catch((error) => {
         const because = messageOf(error);
         log.write("warning", `Cannot remove binary logs: ${because}`, {});
@@ -130,7 +121,7 @@ export class BinlogPurger {
   async pollAgain(): Promise<void> {
     const id = this.#unreachable;
     if (id === null) return;
-    const members = this.#options.membership()?.members ?? [];
+    const members = this.#options.state().durable.membership?.members ?? [];
     const gone = !members.some((member) => member.id === id);
     const answers = gone || (await this.#askMember(id)).executed !== null;
     if (answers && this.#unreachable === id) this.#keep(null);
@@ -140,19 +131,22 @@ export class BinlogPurger {
    * Finds the removable files, and purges those that were already removable in the previous round.
    */
   async round(): Promise<void> {
-    const { enabled, leftToMysql, membership, facts, log, administration } = this.#options;
+    const { config, store, state, facts, log, administration } = this.#options;
     const own = facts();
-    const members = membership();
+    const members = state().durable.membership;
     const member = members?.members.some(({ id }) => id === this.#options.self) === true;
-    if (!enabled() || members === null || !member || own === null) return this.#keep(null);
-    if (leftToMysql()) return this.#keep(null);
+    const operatorChoice = store.current.memory.purge;
+    const enabled = operatorChoice ?? config.raft.purgeBinlog;
+    if (!enabled || members === null || !member || own === null) return this.#keep(null);
+    // An adopted cluster leaves retention to MySQL's own expiry settings, however full the disk.
+    if (members.adoptedPrimary !== undefined && operatorChoice !== true) return this.#keep(null);
     const reports = await this.#ask(members, own);
     if (reports.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
     const { expired, removable: unheld, forSpace } = await this.#retention(logs);
     const { archived, released } = releasable(
       logs,
-      this.#options.archiveHold?.() ?? null,
+      this.#options.archiveHold(),
       own.purged,
     );
     // Free disk space matters more than a complete archive.
@@ -164,7 +158,7 @@ export class BinlogPurger {
       // The plan always keeps the last two files that it is given.
       logs: logs.slice(0, removable + 2),
       purged: own.purged,
-      errant: this.#options.errant(),
+      errant: store.current.memory.errant,
       members: reports,
     });
     if (plan.kind !== "purge") {
@@ -196,7 +190,7 @@ export class BinlogPurger {
   }
 
   async #retention(logs: readonly BinaryLog[]): Promise<Retention & { readonly forSpace: number }> {
-    const { date, retentionMs, administration } = this.#options;
+    const { date, config, administration } = this.#options;
     const now = date();
     this.#closedAt = new Map(
       logs.slice(0, -1).map(({ name }) => [name, this.#closedAt.get(name) ?? now]),
@@ -206,7 +200,7 @@ export class BinlogPurger {
         bytes,
         ageMs: Math.max(0, now - writtenAt),
       })),
-      retentionMs: retentionMs(),
+      retentionMs: config.raft.purgeBinlogRetentionMs,
       disk: await administration.binaryLogDisk(),
     };
     const forSpace = planRetention({ ...facts, retentionMs: Infinity }).removable;
@@ -232,12 +226,12 @@ export class BinlogPurger {
   }
 
   async #askMember(id: string): Promise<MemberReport> {
-    const { peers, requestMs } = this.#options;
+    const { peers, config } = this.#options;
     const unknown = (because: string) => ({ id, executed: null, because, copying: false });
     const answer = await callPeer(peers, id, {
       method: "node.status",
       params: {},
-      deadlineMs: requestMs(),
+      deadlineMs: config.rpc.requestMs,
     });
     if ("failed" in answer) return unknown(answer.failed.because);
     const { mysql, backup } = answer.ok;

@@ -3,10 +3,11 @@ import type { ArchiveHold } from "../../../backup/archive/purge_hold.ts";
 import { fakeStatus } from "../../../tests/fakes/status.ts";
 import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import type { BinaryLog } from "../../../mysql/plans/plan_purge.ts";
-import type { Membership } from "../../../raft/types.ts";
+import type { Membership, NodeId } from "../../../raft/types.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { Administration, PeerAnswer } from "../../base/ports.ts";
 import { BinlogPurger } from "./purge.ts";
+import { fakeConfig, fakeStore, memberState } from "../../../tests/fakes/context.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 const intervalMs = 300_000;
@@ -26,20 +27,26 @@ class World {
   membership: Membership | null = membershipOf("a", "b", "c");
   readonly rounds = new BinlogPurger({
     self: "a",
-    intervalMs: () => intervalMs,
-    retentionMs: () => this.retentionMs,
-    leftToMysql: () => this.leftToMysql,
+    config: fakeConfig(() => ({
+      raft: {
+        purgeBinlog: this.enabled,
+        purgeBinlogIntervalMs: intervalMs,
+        purgeBinlogRetentionMs: this.retentionMs,
+      },
+    })),
     archiveHold: () => this.hold,
     date: () => this.clock.now(),
-    requestMs: () => 500,
     clock: this.clock,
     peers: { call: (id) => Promise.resolve(this.#answer(id)) },
     administration: this.#administration(),
     log: { write: (_level, sentence) => this.logged.push(sentence) },
-    enabled: () => this.enabled,
-    membership: () => this.membership,
+    state: () =>
+      memberState(
+        this.membership &&
+          { ...this.membership, ...this.leftToMysql && { adoptedPrimary: "a" as NodeId } },
+      ),
     facts: () => followerWith({ executed: `${uuid}:1-45`, replication: null }),
-    errant: () => "",
+    store: fakeStore(),
   });
 
   #answer(id: string): PeerAnswer {

@@ -5,26 +5,18 @@
  */
 import { successorsOf } from "../../../raft/transfer.ts";
 import { formatDuration, reasonMessage } from "../../../raft/reason_messages.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Config } from "../../../raft/types.ts";
-import type { Clock, Log, Peers } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import type { ScheduledSwitchover, Store } from "../../base/state/store.ts";
+import type { ScheduledSwitchover } from "../../base/state/store.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { describeSchedule, isoOf, shownOrder } from "../status/notes.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface SwitchoverSchedulerOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  /** This host's wall clock decides when the time has come. */
-  readonly date: () => number;
-  readonly store: Store;
-  readonly peers: Peers;
-  readonly log: Log;
-  readonly state: () => State;
-}
+export type SwitchoverSchedulerOptions = Pick<
+  Context,
+  "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state"
+>;
 
 /** The longest sleep, because the wall clock may be changed. */
 const checkMsMax = 10_000;
@@ -61,7 +53,7 @@ export class SwitchoverScheduler {
   }
 
   async #order({ at, to }: Params<"raft.orderSwitchover">) {
-    const { config, clock, date, state, store, log } = this.#options;
+    const { protocol, clock, date, state, store, log } = this.#options;
     const now = state();
     if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
     const leftMs = at - date();
@@ -74,7 +66,7 @@ export class SwitchoverScheduler {
     if (leftMs > aheadMsMax) {
       throw new RpcError("refused", `that is in ${formatDuration(leftMs)}; the limit is 7 days`);
     }
-    const successors = successorsOf(config, now, clock.now());
+    const successors = successorsOf(protocol, now, clock.now());
     if (to !== null && !successors.some(({ id }) => id === to)) {
       throw new RpcError("refused", `${to} is not another voter with a MySQL server`);
     }
@@ -136,10 +128,12 @@ export class SwitchoverScheduler {
    * reason for a failure.
    */
   async #switchOver({ to }: ScheduledSwitchover): Promise<string | null> {
-    const { config, clock, state, peers, log } = this.#options;
+    const { protocol, clock, state, peers, log } = this.#options;
     const now = state();
     if (now.role !== "leader") return "this node was no longer the leader";
-    const all = successorsOf(config, now, clock.now()).filter(({ id }) => to === null || id === to);
+    const all = successorsOf(protocol, now, clock.now()).filter(({ id }) =>
+      to === null || id === to
+    );
     const successor = all.find(({ refused }) => refused === null);
     if (successor === undefined) {
       const reasons = all.flatMap(({ refused }) =>

@@ -59,7 +59,7 @@ class Stage {
       contains: () => true,
     };
     const order = new SwitchoverScheduler({
-      config: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
+      protocol: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
       clock: this.clock,
       date: this.clock.now,
       store,

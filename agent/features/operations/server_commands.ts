@@ -6,17 +6,8 @@
  * persisted, so that neither the monitor nor a restarted agent starts the server again.
  */
 import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
-import type {
-  Administration,
-  Clock,
-  Database,
-  Log,
-  Peers,
-  Server,
-  ServerIdentity,
-} from "../../base/ports.ts";
+import type { ServerIdentity } from "../../base/ports.ts";
 import { ServerWork, type WorkPage } from "./server_work.ts";
-import type { Store } from "../../base/state/store.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { UnitStop } from "./unit_stop.ts";
@@ -24,6 +15,7 @@ import { wait } from "../../../lib/clock.ts";
 import type { Report } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { serve } from "../../transport/rpc/serve.ts";
+import type { Context } from "../../base/context.ts";
 
 /** The node's leadership, as these commands need it. */
 export interface Leadership {
@@ -50,21 +42,15 @@ export interface WatchedServer {
   startNow(): Promise<void>;
 }
 
-export interface ServerCommandsOptions {
-  readonly witness: boolean;
-  readonly clock: Clock;
-  readonly store: Store;
-  readonly server: Server;
-  readonly database: Database;
-  readonly administration: Administration;
-  readonly peers: Peers;
-  readonly log: Log;
+type ServerCommandsContext = Pick<
+  Context,
+  "config" | "jobs" | "clock" | "log" | "store" | "peers" | "database" | "administration" | "server"
+>;
+
+export interface ServerCommandsOptions extends ServerCommandsContext {
   readonly watch: WatchedServer;
   readonly leadership: Leadership;
   readonly monitored: () => boolean;
-  /** Why a job controls the server, or null. */
-  readonly held: () => string | null;
-  readonly fenceMs: number;
   /** Whether this node is in a cluster. */
   readonly member: () => boolean;
   readonly unitStop: Pick<UnitStop, "record">;
@@ -106,14 +92,16 @@ export class ServerCommands {
   }
 
   #needServer(): void {
-    if (this.#options.witness) throw new RpcError("refused", "a witness has no MySQL server");
+    if (this.#options.config.raft.witness) {
+      throw new RpcError("refused", "a witness has no MySQL server");
+    }
   }
 
   /** Refuses while a job controls the server, because the two would interfere. */
   #needFreeServer(): void {
     this.#needServer();
-    const held = this.#options.held();
-    if (held !== null) throw new RpcError("refused", held);
+    const job = this.#options.jobs().holds;
+    if (job !== null) throw new RpcError("refused", job);
   }
 
   #start(): WorkPage {
@@ -179,13 +167,13 @@ export class ServerCommands {
    * agent itself may be stopping the unit.
    */
   async #prestop(pid: number): Promise<string> {
-    const { member, watch, server, store, held, leadership, unitStop, log } = this.#options;
+    const { member, watch, server, store, jobs, leadership, unitStop, log } = this.#options;
     const { identity } = watch;
     if (!member()) return "Nothing to do: this node is not in a cluster";
     if (identity === null || server.belongsTo?.(identity, pid) !== true) {
       return `Nothing to do: process ${pid} is not the server of this agent`;
     }
-    if (!leadership.leads() && (store.current.memory.stopped || held() !== null)) {
+    if (!leadership.leads() && (store.current.memory.stopped || jobs().holds !== null)) {
       return "Nothing to do: xenon already controls this stop";
     }
     const report = (sentence: string) => log.write("info", sentence, {});
@@ -235,10 +223,10 @@ export class ServerCommands {
     report: (sentence: string) => void,
     stop: () => Promise<void>,
   ): Promise<void> {
-    const { database, server, fenceMs } = this.#options;
+    const { database, server, config } = this.#options;
     // The fence would interrupt a running operation.
     await database.finish();
-    const fenced = await database.fence(Math.max(fenceMs, fenceMsMin));
+    const fenced = await database.fence(Math.max(config.raft.fenceMs, fenceMsMin));
     await this.#refuseLeading();
     if (fenced.kind === "mustKill") {
       report(`Killing mysqld ${identity.pid} because it cannot be fenced: ${fenced.because}`);

@@ -13,6 +13,7 @@ import { switchMethods } from "./switches.ts";
 import { UnitStop } from "./unit_stop.ts";
 import { Store } from "../../base/state/store.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
+import { fakeConfig, noJobs } from "../../../tests/fakes/context.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
@@ -49,7 +50,7 @@ class World {
     const commands = new ServerCommands({
       member: () => true,
       unitStop: this.unitStop,
-      witness: false,
+      config: fakeConfig(),
       clock: this.clock,
       store: this.store,
       server: this.#server(),
@@ -62,8 +63,7 @@ class World {
       watch: new Watched(this),
       leadership: this.#leadership(),
       monitored: () => true,
-      held: () => null,
-      fenceMs: 250,
+      jobs: () => noJobs,
       ...change,
     });
     const methods = commands.methods();
@@ -327,7 +327,7 @@ Deno.test("settings are parsed before they are sent, and the primary's are prote
 
 Deno.test("a witness refuses server commands", async () => {
   const world = new World();
-  const call = await world.commands({ witness: true });
+  const call = await world.commands({ config: fakeConfig(() => ({ raft: { witness: true } })) });
   for (const method of ["mysql.start", "mysql.shutdown", "mysql.kill"]) {
     await assert.rejects(call(method), /a witness has no MySQL server/);
   }
@@ -336,15 +336,15 @@ Deno.test("a witness refuses server commands", async () => {
 Deno.test("start and shutdown change nothing while a job controls the server", async () => {
   const world = new World();
   const held = 'job 2 (rebuild) controls the server: "xenon jobs cancel 2"';
-  const call = await world.commands({ held: () => held });
+  const call = await world.commands({ jobs: () => ({ ...noJobs, holds: held }) });
   for (const method of ["mysql.start", "mysql.shutdown", "mysql.kill"]) {
     await assert.rejects(call(method), /job 2 \(rebuild\) controls the server/);
   }
   const switches = switchMethods({
-    witness: false,
+    config: fakeConfig(),
     store: world.store,
     log: { write: () => {} },
-    held: () => held,
+    jobs: () => ({ ...noJobs, holds: held }),
   });
   const turn = (name: string) =>
     switches["node.switch"]?.({ name, on: false }, {
@@ -384,7 +384,11 @@ Deno.test("a stop by systemd fences a primary whose switchover is refused", asyn
 });
 
 Deno.test("a stop by systemd changes nothing outside a cluster, in a job, or for another server", async () => {
-  const cases = [[{ member: () => false }, 7], [{ held: () => "job 1" }, 7], [{}, 8]] as const;
+  const cases = [
+    [{ member: () => false }, 7],
+    [{ jobs: () => ({ ...noJobs, holds: "job 1" }) }, 7],
+    [{}, 8],
+  ] as const;
   for (const [change, pid] of cases) {
     const world = new World();
     await (await world.commands(change))("mysql.prestop", { pid });

@@ -1,17 +1,11 @@
 /** A node's persistent switches: the monitor, binary log purging and the semi-sync check. */
-import type { Log } from "../../base/ports.ts";
-import type { NodeMemory, Store } from "../../base/state/store.ts";
+import type { NodeMemory } from "../../base/state/store.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface SwitchesOptions {
-  readonly witness: boolean;
-  readonly store: Store;
-  readonly log: Log;
-  /** Why a job controls the server, or null. */
-  readonly held: () => string | null;
-}
+export type SwitchesOptions = Pick<Context, "config" | "jobs" | "log" | "store">;
 
 type SwitchName = Params<"node.switch">["name"];
 
@@ -38,11 +32,11 @@ const sentences: Readonly<Record<SwitchName, { readonly on: string; readonly off
   },
 };
 
-export function switchMethods({ witness, store, log, held }: SwitchesOptions): RpcMethods {
+export function switchMethods({ config, store, log, jobs }: SwitchesOptions): RpcMethods {
   return serve({
     "node.switch": async ({ name, on }) => {
-      if (witness) throw new RpcError("refused", "a witness has no MySQL server");
-      const because = name === "monitor" ? held() : null;
+      if (config.raft.witness) throw new RpcError("refused", "a witness has no MySQL server");
+      const because = name === "monitor" ? jobs().holds : null;
       if (because !== null) throw new RpcError("refused", because);
       await store.remember({ [keys[name]]: on });
       const sentence = sentences[name][on ? "on" : "off"];

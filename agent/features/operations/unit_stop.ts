@@ -4,15 +4,13 @@
  * start or boot.
  */
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Clock, Log, Server, ServerIdentity } from "../../base/ports.ts";
-import type { Store } from "../../base/state/store.ts";
+import type { Clock, Server, ServerIdentity } from "../../base/ports.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface UnitStopOptions {
+export interface UnitStopOptions extends Pick<Context, "log" | "store"> {
   readonly clock: Pick<Clock, "after">;
-  readonly store: Store;
   readonly server: Pick<Server, "bootId">;
   readonly watch: { readonly identity: ServerIdentity | null };
-  readonly log: Log;
 }
 
 const checkEveryMs = 250;

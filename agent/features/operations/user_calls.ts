@@ -4,23 +4,20 @@
  */
 import { type AccountRequest, shownAccount } from "../../../mysql/accounts/users.ts";
 import { noLeaderError } from "./no_leader.ts";
-import type { Administration, Log, Peers } from "../../base/ports.ts";
 import { type RpcContext, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { MethodCall, MethodName, Report, Result } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface UserCallsOptions {
+export interface UserCallsOptions extends Pick<Context, "log" | "peers" | "administration"> {
   readonly self: string;
-  readonly peers: Peers;
-  readonly administration: Administration;
-  readonly log: Log;
   /** Id of the current leader; empty if there is none. */
   readonly leader: () => string;
   /** Whether this node is in a cluster. */
   readonly member: () => boolean;
   /** Whether this node is the writable primary. */
-  readonly open: () => boolean;
+  readonly isWritable: () => boolean;
 }
 
 /** Covers forwarding to the leader, the change and its acknowledgements. */
@@ -54,10 +51,10 @@ export class UserCalls {
     { from }: RpcContext,
     here: () => Promise<Own>,
   ): Promise<Own | Result<M>> {
-    const { self, peers, leader, open } = this.#options;
+    const { self, peers, leader, isWritable } = this.#options;
     const id = leader();
     if (id === self) {
-      if (open()) return await here();
+      if (isWritable()) return await here();
       throw new RpcError("refused", `the leader ${self} is not writable yet; try again`);
     }
     if (id === "") throw new RpcError("refused", noLeaderError(this.#options.member()));

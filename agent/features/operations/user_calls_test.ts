@@ -39,7 +39,7 @@ function node(
   const calls = new UserCalls({
     self: "a",
     leader: () => leader,
-    open: () => open,
+    isWritable: () => open,
     member: () => member,
     peers: {
       call(endpoint, question) {

@@ -4,16 +4,8 @@
  * and then repeated, because a request of a former leader may still have been in transit.
  */
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Finding } from "../../base/schemas/checks.ts";
-import type { Clock, Log } from "../../base/ports.ts";
 import type { PublishStatus } from "../../base/schemas/publish.ts";
-
-export interface PublishSettings {
-  readonly command: string | null;
-  readonly timeoutMs: number;
-  /** 0 does not repeat a successful command. */
-  readonly intervalMs: number;
-}
+import type { Context } from "../../base/context.ts";
 
 /** A leadership whose server is or will be writable. */
 export interface Mandate {
@@ -32,16 +24,13 @@ export interface PublishRun {
   readonly signal: AbortSignal;
 }
 
-export interface PublisherOptions {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly settings: () => PublishSettings;
+export interface PublisherOptions
+  extends Pick<Context, "config" | "reportFindings" | "clock" | "log"> {
   /** Null unless this node should be the published one. */
   readonly mandate: () => Mandate | null;
   readonly environment: (term: number) => Readonly<Record<string, string>>;
   /** Resolves to null on success, otherwise to the reason. */
   readonly run: (run: PublishRun) => Promise<string | null>;
-  readonly found: (findings: readonly Finding[]) => void;
 }
 
 const retryMsMin = 500;
@@ -92,8 +81,8 @@ export class Publisher {
    * serve as the timer.
    */
   update(): void {
-    const { clock, settings, mandate } = this.#options;
-    const { command } = settings();
+    const { clock, config, mandate } = this.#options;
+    const { command } = config.publish;
     const current = command === null ? null : mandate();
     if (this.#series?.term !== current?.term || this.#series?.command !== command) this.stop();
     if (current === null || command === null) return;
@@ -109,18 +98,18 @@ export class Publisher {
     if (this.#series === null) return;
     this.#series.ended.abort();
     this.#series = null;
-    this.#options.found([]);
+    this.#options.reportFindings("publish", []);
   }
 
   async #attempt(series: Series): Promise<void> {
-    const { clock, settings, mandate, environment, run } = this.#options;
+    const { clock, config, mandate, environment, run } = this.#options;
     const { term, command, ended: { signal } } = series;
     const leaseLeftMs = () => {
       const current = mandate();
       return current?.term === term ? current.leaseEndsAt - clock.now() : 0;
     };
     series.running = true;
-    const { timeoutMs } = settings();
+    const { timeoutMs } = config.publish;
     const error = await run({
       command,
       timeoutMs,
@@ -136,25 +125,25 @@ export class Publisher {
   }
 
   #succeeded(series: Series): void {
-    const { clock, log, settings, found } = this.#options;
+    const { clock, log, config, reportFindings } = this.#options;
     if (series.tookMs === null || series.error !== null) {
       log.write("info", "Published the address of the primary", { term: series.term });
     }
-    const { intervalMs } = settings();
+    const { intervalMs } = config.publish;
     const repeatMs = Math.min(firstRepeatMs * 2 ** series.successes++, intervalMs);
     series.nextAt = intervalMs === 0 ? Infinity : clock.now() + repeatMs;
     series.tookMs ??= Math.round(clock.now() - series.startedAt);
     series.failures = 0;
     series.error = null;
-    found([]);
+    reportFindings("publish", []);
   }
 
   #failed(series: Series, error: string): void {
-    const { clock, found } = this.#options;
+    const { clock, reportFindings } = this.#options;
     series.nextAt = clock.now() + Math.min(retryMsMin * 2 ** series.failures++, retryMsMax);
     series.error = error;
     this.#failuresTotal++;
-    found([{
+    reportFindings("publish", [{
       name: "publish_failed",
       sentence: `clients may not find this primary, because publish.command failed: ${error}`,
       fix: "correct the cause; the agent keeps retrying",

@@ -5,6 +5,7 @@ import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { mandateOf } from "./mandate.ts";
 import { type Mandate, Publisher, type PublishRun } from "./publisher.ts";
+import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 class Leader {
   readonly clock = new FakeClock();
@@ -17,14 +18,16 @@ class Leader {
   readonly publisher = new Publisher({
     clock: this.clock,
     log: { write: () => {} },
-    settings: () => ({ command: this.command, timeoutMs: 1_000, intervalMs: this.intervalMs }),
+    config: fakeConfig(() => ({
+      publish: { command: this.command, timeoutMs: 1_000, intervalMs: this.intervalMs },
+    })),
     mandate: () => this.mandate,
     environment: (term) => ({ XENON_TERM: String(term) }),
     run: (run) => {
       this.runs.push(run);
       return this.result;
     },
-    found: (findings) => this.findings = findings,
+    reportFindings: (_source, findings) => this.findings = findings,
   });
 
   /** Returns the number of runs that started in this time. */

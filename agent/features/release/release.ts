@@ -4,7 +4,6 @@
  */
 import * as v from "valibot";
 import { messageOf } from "../../../lib/message_of.ts";
-import type { MysqlServer } from "../../../mysql/server/server.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { freshDurable } from "../../../raft/types.ts";
 import {
@@ -22,20 +21,19 @@ import {
   releaseRecordSchema,
   type StepParams,
 } from "../../base/schemas/release.ts";
-import type { Node } from "../../assembly/node.ts";
-import type { NodeOptions } from "../../assembly/options.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
 import { parseJson } from "../../base/schemas/json.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../../base/state/store.ts";
-import { probeServer, runStep, type StepParts } from "./steps.ts";
+import { probeServer, runStep } from "./steps.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
+import type { AgentContext, Context, RunningNode } from "../../base/context.ts";
+import type { VirtualIp } from "../vip/vip.ts";
 
-export interface ReleaseParts extends StepParts {
-  readonly options: NodeOptions;
-  readonly jobParts: { readonly server: Pick<MysqlServer, "start"> };
+export interface ReleaseParts extends AgentContext, Pick<Context, "jobs"> {
+  readonly vip: VirtualIp;
 }
 
 const inspectMs = 3_000;
@@ -63,17 +61,14 @@ export class Release {
     return release;
   }
 
-  /** The node's options: a released server is started with its own settings, and keeps its role. */
-  get options(): NodeOptions {
-    const { options, jobParts: { server } } = this.#parts;
-    const start = () => server.start({ closed: this.#record() === null });
-    const { mysql, settings } = options;
-    const monitored = () => settings.monitored() && !(this.#detached && this.#record() !== null);
-    return {
-      ...options,
-      mysql: { ...mysql, server: { ...mysql.server, start } },
-      settings: { ...settings, monitored },
-    };
+  /** A released server is started with its own settings, and keeps its role. */
+  startServer(): Promise<unknown> {
+    return this.#parts.mysqlServer.start({ closed: this.#record() === null });
+  }
+
+  /** Whether this process has returned the running server to the operator. */
+  get released(): boolean {
+    return this.#detached && this.#record() !== null;
   }
 
   shown(node: ShownNode): ShownNode {
@@ -81,7 +76,7 @@ export class Release {
   }
 
   /** Guards the RPC methods in `others` and adds those of a release. */
-  methods(node: Node, others: RpcMethods): RpcMethods {
+  methods(node: RunningNode, others: RpcMethods): RpcMethods {
     const shown = this.shown(node);
     return {
       ...guardMethods(others, () => this.#record()),
@@ -101,7 +96,7 @@ export class Release {
    * since.
    */
   #record(): ReleaseRecord | null {
-    const { durable } = this.#parts.options.store.current;
+    const { durable } = this.#parts.store.current;
     return this.#stored?.member === durable.member && !isManaged(durable) ? this.#stored : null;
   }
 
@@ -111,8 +106,8 @@ export class Release {
     throw new RpcError("refused", `it has not left cluster ${plan.cluster}`);
   }
 
-  #inspect(node: Node): Inspection {
-    const { config, jobs } = this.#parts.options;
+  #inspect(node: RunningNode): Inspection {
+    const { protocol, jobs } = this.#parts;
     const { membership, term } = node.state.durable;
     const job = jobs().holds;
     return {
@@ -124,22 +119,22 @@ export class Release {
         leader: node.status().leader,
         blocker: memberBlocker(node.state) ?? job,
       },
-      witness: config.witness,
-      source: { host: config.source.host, port: config.source.port },
+      witness: protocol.witness,
+      source: { host: protocol.source.host, port: protocol.source.port },
     };
   }
 
   /** The record is written before the state, and counts only once the state is written too. */
-  async #detach(node: Node, plan: ReleasePlan): Promise<void> {
-    const { config, store, vip, newUuid, log } = this.#parts.options;
+  async #detach(node: RunningNode, plan: ReleasePlan): Promise<void> {
+    const { protocol, store, vip, newUuid, log } = this.#parts;
     await node.detach(async (state) => {
       if (this.#record()?.plan.cluster === plan.cluster) return null;
-      const refusal = detachRefusal(config.id, state, plan);
+      const refusal = detachRefusal(protocol.id, state, plan);
       if (refusal !== null) throw new Error(refusal);
       const durable = freshDurable(newUuid());
       const { voters } = node.status();
       await this.#save({ plan, member: durable.member, finished: false, voters: [...voters] });
-      if (config.id === plan.primary) await vip.keep();
+      if (protocol.id === plan.primary) await vip.keep();
       this.#detached = true;
       log.write(
         "info",
@@ -155,7 +150,7 @@ export class Release {
   }
 
   async #step(params: StepParams): Promise<ChangeReport> {
-    const { vip, log } = this.#parts.options;
+    const { vip, log } = this.#parts;
     const { step, dryRun } = params;
     const address = step === "primary" && vip.address !== "";
     // The stored plan decides, and a finished release changes nothing more.
@@ -181,15 +176,15 @@ export class Release {
 
   /** The agent asks the members itself, because the command may be of an older version. */
   async #requireNoQuorum(record: ReleaseRecord): Promise<void> {
-    const { config, peers } = this.#parts.options;
+    const { protocol, peers } = this.#parts;
     const call = { method: "release.inspect", params: {}, deadlineMs: inspectMs } as const;
     const others = await Promise.all(
-      record.plan.members.filter((id) => id !== config.id).map(async (id) => {
+      record.plan.members.filter((id) => id !== protocol.id).map(async (id) => {
         const answer = await callPeer(peers, id, call);
         return "ok" in answer && answer.ok.member?.cluster !== record.plan.cluster ? [id] : [];
       }),
     );
-    const refusal = quorumRefusal(record, [config.id, ...others.flat()]);
+    const refusal = quorumRefusal(record, [protocol.id, ...others.flat()]);
     if (refusal !== null) throw new RpcError("refused", refusal);
   }
 

@@ -88,9 +88,9 @@ export function shownAfterRelease(node: ShownNode, record: () => ReleaseRecord |
       const status = node.status();
       return record()?.finished === false ? { ...status, sentence: unfinished } : status;
     },
-    open() {
+    isWritable() {
       const plan = record()?.plan;
-      if (plan === undefined) return node.open();
+      if (plan === undefined) return node.isWritable();
       const { id, mysql } = node.status();
       return id === plan.primary && mysql.option === "READWRITE" && !mysql.receiverRunning;
     },

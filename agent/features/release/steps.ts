@@ -19,15 +19,12 @@ import { pause, TimeLeft } from "../../../lib/real_clock.ts";
 import { channelSummary } from "../adoption/topology_text.ts";
 import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../../base/schemas/release.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { copyAccount } from "../jobs/service.ts";
 import { readServerLocation } from "../server/server.ts";
 import { ServerSession } from "../server/server_changes.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface StepParts {
-  readonly config: Config;
-  readonly secrets: LoadedSecrets;
-}
+export type StepParts = Pick<Context, "secrets" | "config">;
 
 const loginMs = 15_000;
 const connectMs = 15_000;

@@ -12,18 +12,17 @@ import { plural } from "../../../lib/plural.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { usualStartMsMax } from "../../../mysql/server/restart.ts";
 import { acknowledgedPart } from "../../../raft/committed.ts";
-import type { Event } from "../../../raft/event.ts";
 import { extraTransactions } from "../../../raft/heartbeat.ts";
 import { otherVoters, quorum } from "../../../raft/quorum.ts";
 import { hasReusedGtids, type KnownLeader, type State } from "../../../raft/state.ts";
 import type { Config, Position } from "../../../raft/types.ts";
-import type { Clock, Log, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { readerName } from "../../base/schemas/readers.ts";
-import type { NodeMemory } from "../../base/state/store.ts";
 import { readersWarning } from "../../base/schemas/rewind.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
+import type { Context } from "../../base/context.ts";
 
 /** The binary log of a stopped server. */
 export interface OfflineBinlog {
@@ -38,23 +37,11 @@ export interface OfflineBinlog {
   cut(cut: Extract<Cut, { readonly kind: "cut" }>, readers?: readonly string[]): Promise<string>;
 }
 
-export interface RewindOptions {
-  /** Whether rewinds are enabled. A change applies from the next start of the server. */
-  readonly rewinds: () => boolean;
-  readonly config: Config;
+export interface RewindOptions
+  extends Pick<Context, "config" | "store" | "protocol" | "log" | "peers" | "state" | "post"> {
   readonly clock: Pick<Clock, "now">;
-  readonly log: Log;
-  readonly state: () => State;
-  readonly peers: Peers;
-  /** Known errant GTIDs, which the Raft core ignores. */
-  readonly errant: () => string;
-  /** Lists the readers outside the cluster, which may have received the rewound transactions. */
-  readonly store: { readonly current: { readonly memory: Pick<NodeMemory, "readers"> } };
-  /** False while an operator has disabled the semi-sync check. */
-  readonly checksSemiSync: () => boolean;
   /** Rejects if the log cannot be read, or if clients may have seen its transactions committed. */
   readonly open: () => Promise<OfflineBinlog>;
-  readonly post: (event: Event) => void;
 }
 
 /** If the others have not elected a leader after this many timeouts, they need this server. */
@@ -104,22 +91,22 @@ interface Waited {
  * what it lacked.
  */
 export function laterLeader(
-  config: Config,
+  protocol: Config,
   state: State,
   before: KnownLeader | null,
 ): KnownLeader | null {
   const { lastLeader } = state.durable;
-  if (lastLeader?.id !== config.id) return null;
+  if (lastLeader?.id !== protocol.id) return null;
   const present = state.role === "follower" ? state.leader : null;
   const newest = present ?? (state.server.health === "dead" ? before : null);
   return newest !== null && newest.term > lastLeader.term ? newest : null;
 }
 
 /** Whether the stopped server may start now. Pure. */
-export function mayStart(config: Config, state: State, seen: Others & Waited): MayStart {
+export function mayStart(protocol: Config, state: State, seen: Others & Waited): MayStart {
   const { deadMs, ableMs = deadMs, heard, able = heard, restarting = [], led = false } = seen;
   const { lastLeader, membership, term } = state.durable;
-  if (membership === null || lastLeader?.id !== config.id) return "start";
+  if (membership === null || lastLeader?.id !== protocol.id) return "start";
   // After a forced failover, the later leader may lack transactions that clients saw committed.
   if (lastLeader.term < (membership.override?.term ?? 0)) return "start";
   if (hasReusedGtids(state.durable)) return "start";
@@ -127,8 +114,8 @@ export function mayStart(config: Config, state: State, seen: Others & Waited): M
   // Without semi-sync there are no unacknowledged transactions.
   if (k === 0) return "start";
   // The leader need not be writable yet: with a witness, its promotion needs this server.
-  if (laterLeader(config, state, seen.later ?? null) !== null) return "rewind";
-  const others = otherVoters(membership, config.id);
+  if (laterLeader(protocol, state, seen.later ?? null) !== null) return "rewind";
+  const others = otherVoters(membership, protocol.id);
   const reachable = others.filter((id) => heard.includes(id)).length;
   // This server is needed only if it completes a majority. A later term shows that a majority
   // exists.
@@ -137,7 +124,7 @@ export function mayStart(config: Config, state: State, seen: Others & Waited): M
   // During a pause no other node is elected, so this one must lead again.
   if (state.paused) return "start";
   const votes = others.filter((id) => able.includes(id)).length;
-  if (votes >= q) return ableMs < electionsMax * config.electionMs ? "wait" : "start";
+  if (votes >= q) return ableMs < electionsMax * protocol.electionMs ? "wait" : "start";
   // The others could elect a leader during this server's start, which would commit transactions
   // that they lack.
   const soon = others.filter((id) => restarting.includes(id)).length;
@@ -163,27 +150,27 @@ export class Rewind {
 
   /** Called with every state, because a leader may come and go between two start attempts. */
   changed(state: State): void {
-    this.#later = laterLeader(this.#options.config, state, this.#later);
+    this.#later = laterLeader(this.#options.protocol, state, this.#later);
     // The server may have been started outside the agent.
     if (state.server.health === "alive") this.#deadSince = null;
   }
 
   /** Why the server must not start yet, or null. An operator's start does not wait. */
   async startBlocker(requested: boolean): Promise<string | null> {
-    const { config, clock, state, log, rewinds } = this.#options;
-    if (!rewinds()) return null;
+    const { protocol, clock, state, log, config } = this.#options;
+    if (config.raft.rejoin === "manual") return null;
     const now = clock.now();
     this.#deadSince ??= now;
     const deadMs = now - this.#deadSince;
     let known = state();
-    let verdict = mayStart(config, known, { deadMs, heard: [], later: this.#later });
+    let verdict = mayStart(protocol, known, { deadMs, heard: [], later: this.#later });
     if (verdict === "wait" && !requested) {
       const others = this.#withRecent(await this.#pollVoters(), now - deadMs);
       known = state();
       const { membership } = known.durable;
       if (membership !== null && others.able.length < quorum(membership).q) this.#tooFewAt = now;
       const ableMs = Math.min(deadMs, now - this.#tooFewAt);
-      verdict = mayStart(config, known, { deadMs, ableMs, later: this.#later, ...others });
+      verdict = mayStart(protocol, known, { deadMs, ableMs, later: this.#later, ...others });
       if (verdict === "wait") return waiting;
     }
     this.#deadSince = null;
@@ -208,7 +195,7 @@ export class Rewind {
 
   /** A note for the node's status message, or null. */
   get note(): string | null {
-    if (!this.#options.rewinds()) return null;
+    if (this.#options.config.raft.rejoin === "manual") return null;
     const state = this.#options.state();
     if (state.role !== "follower" || state.invalid?.kind !== "extra") return this.#note;
     return this.#refused === null
@@ -222,22 +209,22 @@ export class Rewind {
    * timeout. If even its first reply is late, that timeout counts from `deadSince`.
    */
   #withRecent({ late, ...others }: Polled, deadSince: number): Required<Others> {
-    const { clock, config } = this.#options;
+    const { clock, protocol } = this.#options;
     const now = clock.now();
     for (const id of [...others.able, ...others.restarting]) this.#expectedAt.set(id, now);
     for (const id of late) if (!this.#expectedAt.has(id)) this.#expectedAt.set(id, deadSince);
     const recent = [...this.#expectedAt].flatMap(([id, at]) =>
-      now - at < config.electionMs && !others.able.includes(id) ? id : []
+      now - at < protocol.electionMs && !others.able.includes(id) ? id : []
     );
     return { ...others, restarting: recent };
   }
 
   /** Polls the other voters, because no heartbeats arrive while there is no leader. */
   async #pollVoters(): Promise<Polled> {
-    const { config, peers, state } = this.#options;
+    const { protocol, peers, state } = this.#options;
 
     const { membership, lastLeader } = state().durable;
-    const others = otherVoters(membership, config.id);
+    const others = otherVoters(membership, protocol.id);
     const late: string[] = [];
     const answers = await Promise.all(others.map(async (id) => {
       const answer = await callPeer(peers, id, {
@@ -265,29 +252,30 @@ export class Rewind {
   }
 
   async #rewind(known: State): Promise<void> {
-    const { clock, config, log, open, errant, checksSemiSync, post } = this.#options;
-    const leader = laterLeader(config, known, this.#later);
+    const { clock, protocol, log, open, store, post } = this.#options;
+    const leader = laterLeader(protocol, known, this.#later);
     const { membership } = known.durable;
     if (leader === null || membership === null) throw new Error("no later leader is known");
     const dead = await open();
     const all = position(formatLine(dead.held));
-    const before = config.positions.subtract(all, position(errant()));
-    const { extra, markers } = lacking(config, before, {
+    const before = protocol.positions.subtract(all, position(store.current.memory.errant));
+    const { extra, markers } = lacking(protocol, before, {
       base: leader.base,
       cluster: membership.cluster,
     });
     if (isEmpty(extra)) return;
-    const acknowledged = acknowledgedPart(config, known.durable, position(formatLine(extra)));
+    const acknowledged = acknowledgedPart(protocol, known.durable, position(formatLine(extra)));
     if (acknowledged !== "") throw new Error(`clients saw ${acknowledged} committed`);
-    if (!checksSemiSync()) throw new Error(unchecked);
+    if (!store.current.memory.semiSyncCheck) throw new Error(unchecked);
     const end = await dead.end(Number(count(extra) + count(markers)));
     const cut = cutOf(end, extra, markers);
     if (cut.kind === "nothing") return;
     if (cut.kind === "refused") throw new Error(cut.because);
-    const readers = (this.#options.store.current.memory.readers ?? []).map(readerName);
+    // Readers outside the cluster may have received the rewound transactions.
+    const readers = (store.current.memory.readers ?? []).map(readerName);
     const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
-    const held = config.positions.subtract(before, position(gtids));
+    const held = protocol.positions.subtract(before, position(gtids));
     post({ kind: "tookBack", at: clock.now(), before, held });
     const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
     const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
@@ -299,14 +287,14 @@ export class Rewind {
 
 /** The server's transactions and term markers that the later leader lacks. */
 function lacking(
-  config: Config,
+  protocol: Config,
   held: Position,
   { base, cluster }: { readonly base: KnownLeader["base"]; readonly cluster: string },
 ): Readonly<Record<"extra" | "markers", GtidSet>> {
-  const beyond = config.positions.subtract(held, base.position);
+  const beyond = protocol.positions.subtract(held, base.position);
   return {
-    extra: parse(extraTransactions(config, held, { base, cluster })),
-    markers: parse(config.positions.ofOrigin(beyond, cluster)),
+    extra: parse(extraTransactions(protocol, held, { base, cluster })),
+    markers: parse(protocol.positions.ofOrigin(beyond, cluster)),
   };
 }
 

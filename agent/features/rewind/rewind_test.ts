@@ -8,8 +8,9 @@ import { FakeClock } from "../../../tests/fakes/clock.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import { laterLeader, mayStart, Rewind } from "./rewind.ts";
 import { fakeStatus } from "../../../tests/fakes/status.ts";
+import { fakeConfig, fakeStore } from "../../../tests/fakes/context.ts";
 
-const config = { id: "a", electionMs: 1_000, positions: gtidPositions } as unknown as Config;
+const protocol = { id: "a", electionMs: 1_000, positions: gtidPositions } as unknown as Config;
 const own = "11111111-1111-1111-1111-111111111111";
 const second = "22222222-2222-2222-2222-222222222222";
 const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
@@ -46,10 +47,10 @@ function stateOf(
 
 Deno.test("mayStart() waits for a later leader, unless the election needs this server", () => {
   const at = (state: State, deadMs: number, heard: readonly string[]) =>
-    mayStart(config, state, { deadMs, heard });
+    mayStart(protocol, state, { deadMs, heard });
   const both = ["b", "c"];
   const twoDead = { deadMs: 0, heard: both, able: ["c"] };
-  assert.equal(mayStart(config, stateOf({}), twoDead), "start", "the next one's server died too");
+  assert.equal(mayStart(protocol, stateOf({}), twoDead), "start", "the next one's server died too");
   assert.equal(at(stateOf({ leader: { term: 4, opened: true } }), 0, both), "rewind");
   assert.equal(at(stateOf({ leader: { term: 4, opened: false } }), 0, both), "rewind");
   const afterLoss = stateOf({ leader: { term: 105, opened: true }, givenUpIn: 104 });
@@ -58,7 +59,7 @@ Deno.test("mayStart() waits for a later leader, unless the election needs this s
   assert.equal(at(stateOf({}), 2_000, both), "wait", "the others elect somebody");
   assert.equal(at(stateOf({}), 4_000, both), "start", "they cannot without this server");
   const elected = { deadMs: 4_000, heard: both, led: true };
-  assert.equal(mayStart(config, stateOf({}), elected), "wait", "they have, and it is heard soon");
+  assert.equal(mayStart(protocol, stateOf({}), elected), "wait", "they have, and it is heard soon");
   assert.equal(at(stateOf({}), 0, ["b"]), "start", "one alone elects nobody");
   assert.equal(at(stateOf({}), 60_000, []), "wait", "cut off: nobody needs it");
   assert.equal(at(stateOf({}), 700_000, []), "start");
@@ -69,22 +70,25 @@ Deno.test("mayStart() waits for a later leader, unless the election needs this s
 Deno.test("mayStart() waits in a minority of five, unless an election has begun", () => {
   const five = stateOf({ members: [..."abcde"] });
   const hearing = (state: State, heard: string) =>
-    mayStart(config, state, { deadMs: 60_000, heard: [...heard] });
+    mayStart(protocol, state, { deadMs: 60_000, heard: [...heard] });
   assert.equal(hearing(five, "b"), "wait");
   assert.equal(hearing(five, "bc"), "start");
   assert.equal(hearing({ ...five, durable: { ...five.durable, term: 4 } }, "b"), "start");
 });
 
 Deno.test("laterLeader() remembers a failed leader only while the server is down", () => {
-  const heard = laterLeader(config, stateOf({ leader: { term: 4, opened: true } }), null);
+  const heard = laterLeader(protocol, stateOf({ leader: { term: 4, opened: true } }), null);
   assert.equal(heard?.term, 4);
-  assert.equal(laterLeader(config, stateOf({}), heard), heard);
+  assert.equal(laterLeader(protocol, stateOf({}), heard), heard);
   const twoDead = { deadMs: 0, heard: ["b", "c"], able: ["c"], later: heard };
-  assert.equal(mayStart(config, stateOf({}), twoDead), "rewind");
-  assert.equal(mayStart(config, stateOf({ givenUpIn: 104 }), twoDead), "start");
-  assert.equal(laterLeader(config, stateOf({ leader: { term: 5, opened: true } }), heard)?.term, 5);
-  assert.equal(laterLeader(config, stateOf({ health: "alive" }), heard), null);
-  assert.equal(laterLeader(config, stateOf({ led: "b" }), heard), null, "it has followed since");
+  assert.equal(mayStart(protocol, stateOf({}), twoDead), "rewind");
+  assert.equal(mayStart(protocol, stateOf({ givenUpIn: 104 }), twoDead), "start");
+  assert.equal(
+    laterLeader(protocol, stateOf({ leader: { term: 5, opened: true } }), heard)?.term,
+    5,
+  );
+  assert.equal(laterLeader(protocol, stateOf({ health: "alive" }), heard), null);
+  assert.equal(laterLeader(protocol, stateOf({ led: "b" }), heard), null, "it has followed since");
 });
 
 Deno.test("Rewind waits a limited time for a restarting voter and then for the election", async () => {
@@ -98,9 +102,8 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
   const late = { failed: { kind: "timeout", because: "no answer" } } as const;
   let ofB: unknown = dead(true);
   const rewind = new Rewind({
-    rewinds: () => true,
-    store: { current: { memory: {} } },
-    config,
+    config: fakeConfig(),
+    protocol,
     clock,
     log: { write: () => {} },
     state: () => stateOf({}),
@@ -109,8 +112,7 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
         Promise.resolve(id === "b" && ofB === null ? late : { ok: id === "b" ? ofB : alive }),
     },
     post: () => {},
-    errant: () => "",
-    checksSemiSync: () => true,
+    store: fakeStore(),
     open: () => Promise.reject(new Error("no later leader is known")),
   });
   const waitsAfter = async (ms: number, status: unknown) => {
@@ -152,16 +154,14 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   let state = stateOf({});
   let checked = false;
   const rewind = new Rewind({
-    rewinds: () => true,
-    store: { current: { memory: {} } },
-    config,
+    config: fakeConfig(),
+    protocol,
     clock: new FakeClock(),
     log: { write: (_, sentence) => void said.push(sentence) },
     state: () => state,
     peers: { call: () => Promise.resolve({ ok: {} }) },
     post: (event) => void events.push(event),
-    errant: () => `${own}:6`,
-    checksSemiSync: () => checked,
+    store: fakeStore(() => ({ errant: `${own}:6`, semiSyncCheck: checked })),
     open: () => {
       // The later leader fails meanwhile, but it was elected, so it still counts.
       state = stateOf({});
@@ -201,16 +201,14 @@ Deno.test("Rewind reports why a diverged node was not rewound", async () => {
   const invalid = { kind: "extra", set: `${own}:6` };
   const state = { ...stateOf({ leader: { term: 4, opened: true } }), invalid } as State;
   const rewind = new Rewind({
-    rewinds: () => true,
-    store: { current: { memory: {} } },
-    config,
+    config: fakeConfig(),
+    protocol,
     clock: new FakeClock(),
     log: { write: () => {} },
     state: () => state,
     peers: { call: () => Promise.resolve({ ok: {} }) },
     post: () => {},
-    errant: () => "",
-    checksSemiSync: () => true,
+    store: fakeStore(),
     open: () => Promise.reject(new Error('"binlog.000001" is encrypted')),
   });
   assert.match(rewind.note ?? "", /^the server has committed them/);

@@ -13,21 +13,21 @@ import {
   temporaryTablespace,
 } from "../../../mysql/server/server_variables.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-import { localTime, type ServerLocation } from "../server/server.ts";
+import { localTime } from "../server/server.ts";
+import type { ServerLocation } from "../../base/ports.ts";
 import type { OfflineBinlog } from "./rewind.ts";
+import type { AgentContext } from "../../base/context.ts";
 
 /** The server is stopped, so the binary log is located from the option files alone. */
 export function offlineBinlog(
-  { raft }: Config,
-  place: ServerLocation,
-  server: MysqlServer,
+  { config: { raft }, location, mysqlServer: server }: AgentContext,
 ): (killed: boolean) => Promise<OfflineBinlog> {
   return async (killed) => {
-    const files = await rewindFiles(server, place);
+    const files = await rewindFiles(server, location);
     const refusal = async (binaryLog: string) => {
       const runs = await server.identify() !== null || server.stranger !== null;
       if (runs) return "the server was started meanwhile";
-      return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
+      return await whyNoRewind(server, { ...files, ...location, binaryLog, killed });
     };
     const { directories } = files;
     return await openOfflineBinlog({
@@ -47,9 +47,9 @@ interface RewindFiles {
 /** The files that a rewind works on. */
 export async function rewindFiles(
   server: MysqlServer,
-  place: ServerLocation,
+  location: ServerLocation,
 ): Promise<RewindFiles> {
-  const options = await server.variables(place.mysqld);
+  const options = await server.variables(location.mysqld);
   const directories = directoriesOf(options);
   if (directories === null) throw new Error("the option files name no data directory");
   return { options, directories };

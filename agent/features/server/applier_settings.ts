@@ -2,16 +2,15 @@
 import { applierQueries, type ApplierSettings } from "../../../mysql/plans/plan_applier.ts";
 import { integer, rowsOf, text } from "../../../mysql/sql/rows.ts";
 import type { Version } from "../../../mysql/version.ts";
-import type { Config } from "../../base/config/config_shape.ts";
 import { readFiles } from "./server_changes.ts";
+import type { Context } from "../../base/context.ts";
 
 export async function readApplierSettings(
-  config: Config,
+  { config, query }: Pick<Context, "config" | "query">,
   version: Version,
-  server: { ask(sql: string): Promise<unknown> },
 ): Promise<ApplierSettings> {
   const queries = applierQueries(version);
-  const rows = async (sql: string | null) => sql === null ? [] : rowsOf(await server.ask(sql));
+  const rows = async (sql: string | null) => sql === null ? [] : rowsOf(await query(sql));
   // The files may have been edited since the server started.
   const { written } = await readFiles(config, version);
   const { leaderSysvars, followerSysvars } = config.mysql;

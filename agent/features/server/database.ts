@@ -1,38 +1,29 @@
 /** Derives the MySQL connection settings and accounts from the configuration. */
 import type { Config } from "../../base/config/config_shape.ts";
-import type { Node } from "../../assembly/node.ts";
-import type { PurgeSettings } from "../operations/operations.ts";
-import type { Clock, Log } from "../../base/ports.ts";
 import { followCaFile } from "../../base/credentials/ca_file.ts";
-import { type LoadedSecrets, loadSource } from "../../base/credentials/secrets.ts";
-import type { Store } from "../../base/state/store.ts";
+import { loadSource } from "../../base/credentials/secrets.ts";
 import { ReplicationThreads, type ThreadMemory } from "../../../mysql/replication/threads.ts";
-import type { NodeId } from "../../../raft/types.ts";
 import { Connection, type ConnectOptions, type Endpoint } from "../../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../../mysql/database.ts";
 import type { Transport } from "../../../mysql/client/transport.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import { plainMode } from "../../../mysql/client/sessions.ts";
+import type { Context } from "../../base/context.ts";
 
 const loginMs = 15_000;
 const queryMs = 5_000;
 
-export interface DatabaseParts {
-  readonly config: Config;
-  readonly secrets: LoadedSecrets;
+export interface DatabaseOptions
+  extends
+    Pick<Context, "config" | "secrets" | "self" | "clock" | "date" | "log" | "store" | "node"> {
   /** Reads the MySQL password again. Returns true if it has changed. */
   readonly renewPassword: () => Promise<boolean>;
-  readonly clock: Pick<Clock, "now">;
-  readonly node: () => Pick<Node, "hurry"> | null;
-  readonly logger: Log;
-  readonly store: Store;
 }
 
 /** Settings that a reload can change are getters. */
-export async function databaseSettings(
-  { config, secrets, renewPassword, clock, node, logger, store }: DatabaseParts,
-): Promise<DatabaseSettings> {
+export async function databaseSettings(options: DatabaseOptions): Promise<DatabaseSettings> {
+  const { config, secrets, renewPassword, clock, node, log, store } = options;
   const { mysql, replication, raft } = config;
   const transport = followCaFile(await transportOf(config), mysql.transport.caFile);
   return {
@@ -49,9 +40,7 @@ export async function databaseSettings(
     },
     renewPassword,
     isMember: () => store.current.durable.membership !== null,
-    threads: new ReplicationThreads(
-      threadMemory({ id: config.server.id as NodeId, store, log: logger, date: Date.now }),
-    ),
+    threads: new ReplicationThreads(threadMemory(options)),
     replication: {
       user: replication.user,
       password: secrets.replicationPassword.reveal(),
@@ -77,17 +66,9 @@ export async function databaseSettings(
       return config.raft.rejoin === "manual" ? "released" : "killed";
     },
     now: clock.now,
-    warn: (sentence) => logger.write("warning", sentence, {}),
+    warn: (sentence) => log.write("warning", sentence, {}),
     // A closed connection may mean that the server is shutting down.
-    lost: () => node()?.hurry(),
-  };
-}
-
-export function purgeSettings({ raft }: Config): PurgeSettings {
-  return {
-    enabled: raft.purgeBinlog,
-    intervalMs: raft.purgeBinlogIntervalMs,
-    retentionMs: raft.purgeBinlogRetentionMs,
+    lost: () => node()?.pollNow(),
   };
 }
 
@@ -114,9 +95,7 @@ export async function transportOf({ mysql }: Config): Promise<Transport> {
 }
 
 /** The record of the replication threads, kept in the state file. */
-function threadMemory(
-  { id, store, log, date }: { id: NodeId; store: Store; log: Log; date: () => number },
-): ThreadMemory {
+function threadMemory({ self, store, log, date }: DatabaseOptions): ThreadMemory {
   return {
     read: () => store.current.memory.threads,
     write: (threads) =>
@@ -128,7 +107,7 @@ function threadMemory(
       if (hold === null || date() >= hold.until) return null;
       return { until: new Date(hold.until).toISOString(), reason: hold.reason };
     },
-    isMember: () => memberOf(store.current.durable.membership, id) !== undefined,
+    isMember: () => memberOf(store.current.durable.membership, self) !== undefined,
     log: (level, message) => log.write(level, message, {}),
   };
 }

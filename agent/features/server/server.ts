@@ -16,18 +16,7 @@ import { askServer, type IdentityQueryParts } from "../../../mysql/server/server
 import { readPaths } from "../../../mysql/server/server_location.ts";
 import { autoStartWarning, readUnit } from "../../../mysql/server/server_service.ts";
 import { firstNearlyFull, holdsNoData, isFull } from "../../../mysql/server/data_directory.ts";
-import type { Server } from "../../base/ports.ts";
-
-/** The locations of mysqld and its files, and how it is started. */
-export interface ServerLocation {
-  readonly mysqld: string;
-  readonly defaultsFile: string;
-  readonly dataDirectory: string;
-  /** The error log, or the file that receives standard error. */
-  readonly errorLog: string;
-  /** The systemd unit; null if the agent starts mysqld directly. */
-  readonly service: string | null;
-}
+import type { Server, ServerLocation } from "../../base/ports.ts";
 
 /** Paths below the MySQL base directory that distributions use. */
 const programs = ["sbin/mysqld", "libexec/mysqld", "bin/mysqld"];
@@ -81,10 +70,10 @@ export interface ServerContact {
 /** Without `contact`, the server is identified without logging in. */
 export function openServer(
   { mysql }: Config,
-  place: ServerLocation,
+  location: ServerLocation,
   contact: ServerContact | null,
 ): MysqlServer {
-  const { mysqld, defaultsFile, errorLog, service } = place;
+  const { mysqld, defaultsFile, errorLog, service } = location;
   const { pidFile } = mysql;
   const common = {
     pidFile,

@@ -9,7 +9,7 @@ import { wait } from "../../../lib/clock.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 
 export interface DisabledOptions {
-  readonly config: Config;
+  readonly protocol: Config;
   readonly state: State;
   readonly peers: Peers;
   readonly clock: Clock;
@@ -28,9 +28,9 @@ const pauseMs = 1_000;
  * never rejects.
  */
 export async function disabledMessages(options: DisabledOptions): Promise<readonly string[]> {
-  const { config, state, clock, forMs } = options;
+  const { protocol, state, clock, forMs } = options;
   const { membership } = state.durable;
-  const mine = memberOf(membership, config.id);
+  const mine = memberOf(membership, protocol.id);
   const k = membership === null || mine?.kind !== "voter" ? 0 : quorum(membership).k;
   let left = 0;
   for (let round = 0; round < roundsMax && left < k; round++) {
@@ -40,15 +40,15 @@ export async function disabledMessages(options: DisabledOptions): Promise<readon
   const span = forMs === null ? "" : `for ${formatDuration(forMs)}, or `;
   const said =
     `Disabled ${span}until "xenon raft enable": this node neither votes nor acknowledges`;
-  return [said, ...consequences(config, state, left)];
+  return [said, ...consequences(protocol, state, left)];
 }
 
 /** How many replicas other than this node report that they acknowledge. */
-async function acknowledging({ config, state, peers }: DisabledOptions): Promise<number> {
+async function acknowledging({ protocol, state, peers }: DisabledOptions): Promise<number> {
   const { membership } = state.durable;
   if (membership === null) return 0;
-  const leader = leaderOf(config, state);
-  const others = ackers(membership).filter(({ id }) => id !== config.id && id !== leader);
+  const leader = leaderOf(protocol, state);
+  const others = ackers(membership).filter(({ id }) => id !== protocol.id && id !== leader);
   const answers = await Promise.all(others.map(({ id }) => acknowledges(peers, id)));
   return answers.filter((yes) => yes).length;
 }
@@ -70,12 +70,12 @@ async function acknowledges(peers: Peers, id: NodeId): Promise<boolean> {
  * `left` other replicas acknowledge now. An idle member or a witness did not acknowledge before
  * either.
  */
-function consequences(config: Config, state: State, left: number): readonly string[] {
+function consequences(protocol: Config, state: State, left: number): readonly string[] {
   const { membership } = state.durable;
   if (membership === null) return [];
   const { n, q, k } = quorum(membership);
   const stays = `The cluster still has ${n} voters: an election needs ${q} of the others`;
-  if (k <= left || memberOf(membership, config.id)?.kind !== "voter") return [stays];
+  if (k <= left || memberOf(membership, protocol.id)?.kind !== "voter") return [stays];
   const needed = counted(k, "acknowledgement");
   const others = `${counted(left, "other replica")} can acknowledge now`;
   return [stays, `Writes are blocked: commits need ${needed}, and ${others}`];

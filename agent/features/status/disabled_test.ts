@@ -31,7 +31,7 @@ function answerOf(id: string, ids: readonly string[], facts: ServerFacts): unkno
   return snapshot({
     cooldown: null,
     memory: freshMemory,
-    config: { id, witness: false },
+    protocol: { id, witness: false },
     state: stateOf(ids),
     facts,
     factsAgeMs: 1,
@@ -69,8 +69,8 @@ async function warned(
       );
     },
   };
-  const config = { id: "b" } as unknown as Config;
-  const told = disabledMessages({ config, state: stateOf(ids), peers, clock, forMs: null });
+  const protocol = { id: "b" } as unknown as Config;
+  const told = disabledMessages({ protocol, state: stateOf(ids), peers, clock, forMs: null });
   await clock.advance(10_000);
   const sentences = await told;
   assert.equal(sentences[0], off);

@@ -6,14 +6,9 @@ import { expositionType } from "../../transport/http/exposition.ts";
 import { redactStatus } from "./redact.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import type { EndpointReply, Endpoints } from "../../transport/rpc/open_endpoints.ts";
+import type { RunningNode } from "../../base/context.ts";
 
-export interface ShownNode {
-  status(): NodeStatus;
-  /** The leader that this node knows, with the `host:port` of its agent and of its MySQL server. */
-  leader(): { readonly leader: string; readonly mysql: string; readonly term: number } | null;
-  /** True if this node is the primary and writable. */
-  open(): boolean;
-}
+export type ShownNode = Pick<RunningNode, "status" | "leader" | "isWritable">;
 
 /** `metrics` returns the text for Prometheus. */
 export function endpointsOf(node: ShownNode, metrics: () => string): Endpoints {
@@ -33,8 +28,8 @@ function leaderReply(node: ShownNode): EndpointReply {
   return leader === null ? json(503, { because: "no leader is known" }) : json(200, leader);
 }
 
-export function whyNoPrimary(node: Pick<ShownNode, "open">): string | null {
-  return node.open() ? null : "this node is not a writable primary";
+export function whyNoPrimary(node: Pick<ShownNode, "isWritable">): string | null {
+  return node.isWritable() ? null : "this node is not a writable primary";
 }
 
 /** Null for a replica whose threads are both running, and that is within the lag. */

@@ -17,7 +17,7 @@ Deno.test("each endpoint returns a status code for load balancers and a reason f
     [{}, "/status", 200, redactStatus(followed)],
     [{ leader: () => leader }, "/leader", 200, leader],
     [{}, "/leader", 503, { because: "no leader is known" }],
-    [{ open: () => true }, "/primary", 200, { ok: true }],
+    [{ isWritable: () => true }, "/primary", 200, { ok: true }],
     [{}, "/primary", 503, { ok: false, because: "this node is not a writable primary" }],
     [{}, "/replica", 200, { ok: true }],
     [{ status: () => stopped }, "/replica", 503, noReplica("FOLLOWER")],
@@ -28,7 +28,7 @@ Deno.test("each endpoint returns a status code for load balancers and a reason f
     [{ status: () => stopped }, "/health", 200, { ok: true }],
   ];
   for (const [node, path, status, body] of cases) {
-    const shown = { status: () => followed, leader: () => null, open: () => false, ...node };
+    const shown = { status: () => followed, leader: () => null, isWritable: () => false, ...node };
     const page = endpointsOf(shown, () => "").get(path)?.();
     assert.deepEqual([page?.status, page?.contentType], [status, "application/json"], path);
     assert.deepEqual(JSON.parse(page?.text ?? ""), body);
@@ -36,7 +36,7 @@ Deno.test("each endpoint returns a status code for load balancers and a reason f
 });
 
 Deno.test("/metrics has the content type that Prometheus expects", () => {
-  const shown = { status: () => followed, leader: () => null, open: () => false };
+  const shown = { status: () => followed, leader: () => null, isWritable: () => false };
   assert.deepEqual(endpointsOf(shown, () => "xenon_term 7\n").get("/metrics")?.(), {
     status: 200,
     contentType: "text/plain; version=0.0.4; charset=utf-8",

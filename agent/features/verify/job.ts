@@ -2,7 +2,7 @@
  * The job of `xenon cluster verify`. It compares table after table through the members' agents. After
  * any failure it looks at the cluster again, and continues from its checkpoint.
  */
-import { type Clock, waitUnless } from "../../../lib/clock.ts";
+import { waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { plural } from "../../../lib/plural.ts";
 import { compareTable, type Comparison } from "../../../mysql/verify/compare_table.ts";
@@ -24,11 +24,10 @@ import {
 } from "./report.ts";
 import { BadSelection, TableList } from "./table_list.ts";
 import type { Checkpoint, VerifySummary } from "../../base/schemas/verify.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface VerifyOptions {
+export interface VerifyOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
-  readonly clock: Clock;
-  readonly date: () => number;
   readonly maxLagMs: number;
 }
 

@@ -5,18 +5,12 @@
 import { messageOf } from "../../../lib/message_of.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import type { Log } from "../../base/ports.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
-import type { Store } from "../../base/state/store.ts";
 import type { MemberResult, Suspicion } from "../../base/schemas/verify.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface SuspicionOptions {
-  readonly store: Store;
-  readonly log: Log;
-  readonly date: () => number;
-  readonly found: (findings: readonly Finding[]) => void;
-}
+export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store">;
 
 export class SuspicionTracker {
   readonly #options: SuspicionOptions;
@@ -42,7 +36,10 @@ export class SuspicionTracker {
         this.#options.log.write("error", `Cannot write the state file: ${messageOf(error)}`, {})
       );
     }
-    this.#options.found(this.current === null ? [] : [findingOf(this.current)]);
+    this.#options.reportFindings(
+      "suspicion",
+      this.current === null ? [] : [findingOf(this.current)],
+    );
   }
 
   methods(): RpcMethods {

@@ -17,7 +17,12 @@ async function trackerAfter(polls: readonly ServerFacts[], disk = new Map<string
       Promise.resolve(void disk.set(path, text)),
   };
   const store = await Store.open(files, "state", { member: "m" });
-  const tracker = new SuspicionTracker({ store, log: { write() {} }, date: () => 0, found() {} });
+  const tracker = new SuspicionTracker({
+    store,
+    log: { write() {} },
+    date: () => 0,
+    reportFindings() {},
+  });
   for (const facts of polls) tracker.observe(facts);
   return tracker;
 }

@@ -5,27 +5,24 @@ import { createCluster } from "../cluster/agents.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { VerifyService } from "./service.ts";
 import { SessionCalls } from "./session_calls.ts";
-import type { JobParts } from "../jobs/service.ts";
+import type { AgentContext } from "../../base/context.ts";
 
 const connectMs = 10_000;
 
 export function openVerification(
-  parts: JobParts,
+  context: AgentContext,
   jobs: () => Jobs,
   resources: AsyncDisposableStack,
 ) {
-  const { config, clock, log, peers, endpoint, node } = parts;
+  const { self, clock, peers, endpoint, node } = context;
   // These are not the agent's own sessions, so a fence or a promotion kills them like any client.
   const connect = () => Connection.connect({ ...endpoint, connectMs, programName: "xenon-verify" });
   const sessions = resources.use(new SessionCalls(clock, () => ComparisonSession.open(connect)));
   const service = new VerifyService({
-    config,
-    clock,
-    log,
+    ...context,
     jobs,
-    date: Date.now,
-    cluster: createCluster(peers, config.server.id),
-    isPrimary: () => node()?.open() ?? false,
+    cluster: createCluster(peers, self),
+    isPrimary: () => node()?.isWritable() ?? false,
   });
   resources.use(service.startSchedule());
   return { kind: service.kind, methods: { ...sessions.methods(), ...service.methods() } };

@@ -4,14 +4,12 @@
  */
 import { describeResult, type ProcessResult, type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
-import type { Clock, Log } from "../../base/ports.ts";
 import { nextAnnouncementMs } from "./vip.ts";
 import { announceCommands, type Command, fixFor, helperCommands } from "./vip_commands.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface VipAnnouncerOptions {
+export interface VipAnnouncerOptions extends Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly runCommand: typeof run;
 }
 

@@ -4,7 +4,6 @@
  */
 import { type ProcessResult, type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
-import type { Clock, Log } from "../../base/ports.ts";
 import {
   admitCommand,
   closingCommand,
@@ -19,11 +18,10 @@ import {
 import type { Command, ListedAddress } from "./vip_commands.ts";
 import { wait } from "../../../lib/clock.ts";
 import { whyFailed } from "./announcer.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ClientResetOptions {
+export interface ClientResetOptions extends Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly runCommand: typeof run;
 }
 

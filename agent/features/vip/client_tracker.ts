@@ -9,16 +9,14 @@ import { wait } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
-import type { Clock, Log } from "../../base/ports.ts";
 import { unclosedCommand } from "./client_reset_commands.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
 import { parseConnections } from "./vip_commands.ts";
 import { sendTickles } from "./tickle.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface ClientTrackerOptions {
+export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly runCommand: typeof run;
   readonly holds: () => boolean;
   /** Sends the list to the other members in the background. */

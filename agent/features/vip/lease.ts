@@ -7,7 +7,6 @@
  */
 import { type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
-import type { Clock, Log } from "../../base/ports.ts";
 import {
   addressLifeMs,
   afterCommand,
@@ -34,12 +33,11 @@ import {
   whyNotFree,
 } from "./conflict_probe.ts";
 import { messageOf } from "../../../lib/message_of.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface VipLeaseOptions extends Pick<ClientTrackerOptions, "share" | "tickle"> {
+export interface VipLeaseOptions
+  extends Pick<ClientTrackerOptions, "share" | "tickle">, Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
-  /** A clock that keeps running while the host is suspended. */
-  readonly clock: Clock;
-  readonly log: Log;
   /** The leader's lease (`raft.leaseMs`), as opposed to the address's. */
   readonly leadershipMs: number;
   /** See `Leadership.confirmedAt`. */

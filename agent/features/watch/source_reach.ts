@@ -4,13 +4,10 @@
  * vote.
  */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import type { Clock, TakesConnections } from "../../base/ports.ts";
 import { type LeaderEnd, reaches } from "./view.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface SourceReachOptions {
-  readonly clock: Clock;
-  readonly takesConnections: TakesConnections;
-}
+export type SourceReachOptions = Pick<Context, "clock" | "takesConnections">;
 
 /** The receiver has stayed at one position, short of the end of the source's binary log. */
 interface Stall {

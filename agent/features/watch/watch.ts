@@ -30,6 +30,7 @@ import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
   incarnationOf,
+  type LeaderEnd,
   type StepMemory,
   unreachableView,
   viewOf,
@@ -37,7 +38,9 @@ import {
   watchStep,
   watchWaiting,
 } from "./view.ts";
-import type { WatchOptions } from "./watch_options.ts";
+import type { Cooldown } from "./cooldown.ts";
+import { isManaged } from "../../../raft/state.ts";
+import type { Context } from "../../base/context.ts";
 
 /** A longer interval between two process checks means that the agent itself did not run. */
 const suspendedMs = 500;
@@ -55,6 +58,36 @@ const processCheckEveryMs = 20;
 const replicaCheckEveryMs = 200;
 /** How often to search for mysqld while it is not running. */
 const searchEveryMs = 100;
+/** MySQL is polled once per heartbeat, but at least four times a second. */
+const pollEveryMsMax = 250;
+
+type WatchContext = Pick<
+  Context,
+  | "config"
+  | "store"
+  | "state"
+  | "jobs"
+  | "clock"
+  | "log"
+  | "database"
+  | "takesConnections"
+  | "server"
+>;
+
+export interface WatchOptions extends WatchContext {
+  readonly cooldown: () => Cooldown | null;
+  /** Whether a release has returned the running server to the operator. */
+  readonly released: () => boolean;
+  /** Processes a poll and returns the errant transactions. */
+  readonly errant: (facts: ServerFacts, following: boolean) => string;
+  /** Why the stopped server must not start yet, or null. See rewind.ts. */
+  readonly startBlocker: (requested: boolean) => Promise<string | null>;
+  /** Whether this node is a follower with no operation in progress. */
+  readonly following: () => boolean;
+  readonly leaderEnd: () => LeaderEnd | null;
+  /** Receives each new view. `facts` is null if the server did not respond. */
+  readonly report: (view: ServerView, facts: ServerFacts | null) => void;
+}
 
 /** `stop` ends all of its tasks. */
 export class Watch {
@@ -99,7 +132,7 @@ export class Watch {
       new Periodic({ clock: options.clock, run, intervalMs, onError });
     this.#tasks = {
       find: task(() => this.#findProcess(), null),
-      poll: task(() => this.#poll(), options.pollEveryMs),
+      poll: task(() => this.#poll(), Math.min(options.config.raft.heartbeatMs, pollEveryMsMax)),
       data: task(() => this.#checkData(), dataEveryMs),
       process: task(
         () => this.#checkProcess(),
@@ -122,9 +155,12 @@ export class Watch {
     return this.#starting && this.#view.health === "dead" && tookMs < usualStartMsMax;
   }
 
-  /** Whether the server is left to the process that started it, even after a crash. */
-  get observesOnly(): boolean {
-    return this.#startedBy === "other" && !this.#options.managed();
+  /** Whether the agent restarts MySQL after a crash. An operator's stored choice overrides the configuration. */
+  get restartsServer(): boolean {
+    const { config, store, state, released } = this.#options;
+    // Outside a cluster, a server is left to the process that started it.
+    if (this.#startedBy === "other" && !isManaged(state().durable)) return false;
+    return store.current.memory.monitor ?? (config.mysql.monitored && !released());
   }
 
   /** Monotonic time of the last successful poll. */
@@ -175,14 +211,14 @@ export class Watch {
   }
 
   /** Polls now. */
-  hurry(): void {
+  pollNow(): void {
     this.#tasks.poll.runNow();
   }
 
   #checkProcess(): void {
     if (this.#stopped) return;
     const identity = this.#identity;
-    const { clock, server, stoppedMs } = this.#options;
+    const { clock, server, config } = this.#options;
     this.#noticeSuspension();
     if (identity === null) {
       if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
@@ -195,7 +231,9 @@ export class Watch {
       return;
     }
     this.#stoppedSince ??= clock.now();
-    if (clock.now() - this.#stoppedSince >= stoppedMs() && this.#view.health !== "hung") {
+    if (
+      clock.now() - this.#stoppedSince >= config.mysql.stoppedMs && this.#view.health !== "hung"
+    ) {
       this.#reportUnavailable("hung", "the server process is stopped (SIGSTOP)");
     }
   }
@@ -238,11 +276,12 @@ export class Watch {
    * acknowledges.
    */
   async #checkData(): Promise<void> {
-    const { server, log, apart, managed } = this.#options;
+    const { server, log, jobs, state } = this.#options;
     const identity = this.#identity;
-    if (identity === null || !this.run.answered || apart() !== null || !managed()) return;
+    if (identity === null || !this.run.answered || jobs().apart !== null) return;
+    if (!isManaged(state().durable)) return;
     const directory = await server.emptyDataDirectory();
-    if (directory === null || identity !== this.#identity || apart() !== null) return;
+    if (directory === null || identity !== this.#identity || jobs().apart !== null) return;
     const why = `its data directory ${JSON.stringify(directory)} has been emptied`;
     log.write("error", `Killing the server because ${why}: it must not acknowledge anything`, {});
     server.kill(identity);
@@ -275,7 +314,7 @@ export class Watch {
 
   async #findOrStart(requested: boolean): Promise<void> {
     if (this.#identity !== null) return;
-    const { clock, server, log, monitor } = this.#options;
+    const { clock, server, log, store } = this.#options;
     this.#identity = await server.identify();
     this.#foreignServer = this.#identity === null ? server.stranger?.() ?? null : null;
     if (this.#identity !== null || this.#foreignServer !== null) this.#startedBy ??= "other";
@@ -287,7 +326,7 @@ export class Watch {
     if (failed !== null || this.#view.health !== "dead") {
       this.#reportUnavailable("dead", failed ?? "the server is not running");
     }
-    const apart = this.#options.apart();
+    const apart = this.#options.jobs().apart;
     if (apart !== null) {
       if (requested) throw new Error(`Cannot start the server: ${apart}`);
       return;
@@ -297,7 +336,8 @@ export class Watch {
     if (requested) {
       this.#restarts = noRestarts;
     } else {
-      if (clock.now() < this.#restartAt || !monitor() || this.observesOnly) return;
+      if (!this.restartsServer || store.current.memory.stopped) return;
+      if (clock.now() < this.#restartAt) return;
       if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#reportBackoff();
     }
     const blocker = await this.#options.startBlocker(requested);
@@ -330,18 +370,21 @@ export class Watch {
   }
 
   async #poll(): Promise<void> {
-    const { clock, database, hungMs, stillMs, apart } = this.#options;
-    if (this.#leftToJob(apart() ?? this.#foreignServer)) return;
+    const { clock, database, config, cooldown, state, jobs } = this.#options;
+    if (this.#leftToJob(jobs().apart ?? this.#foreignServer)) return;
     const generation = this.#generation;
     const begun = clock.now();
-    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestPollMs));
+    const hungMs = cooldown()?.patienceMs ?? config.mysql.hungMs;
+    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs, 20 * this.#slowestPollMs));
     const look = await database.poll(patienceMs);
     this.#noticeSuspension();
-    if (this.#stopped || generation !== this.#generation || apart() !== null) return;
+    if (this.#stopped || generation !== this.#generation || jobs().apart !== null) return;
     if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
     if (look.deadlocked) return this.#fail("hung", loginDeadlock);
     const log = this.#log;
-    const limits = { begun, now: clock.now(), patienceMs, stillMs: stillMs() };
+    // During a pause no node would take over, and a restarted server would wait for the same disk.
+    const stillMs = state().paused ? Infinity : config.mysql.stillMs;
+    const limits = { begun, now: clock.now(), patienceMs, stillMs };
     const { stuck, news, waitedMs } = log.see(look.facts, limits);
     if (stuck) this.#fail("slow", "its binary log is stalled: check its disk");
     if (news !== null) this.#options.log.write("warning", news, {});
@@ -386,8 +429,9 @@ export class Watch {
       // Another primary would wait for the same logins.
       blocked: waiting.blocked && !(replicasEnter && waitedMs < enteringMsMax),
       before: this.#view,
-      unfit: this.#options.unwanted() ??
-        (this.#factsAt < this.#unfit.until ? this.#unfit.because : null),
+      unfit: this.#options.store.current.memory.stopped
+        ? { name: "server_stopped" }
+        : (this.#factsAt < this.#unfit.until ? this.#unfit.because : null),
     });
     report(this.#view, facts);
   }

@@ -6,6 +6,7 @@ import type { Database } from "../../base/ports.ts";
 import type { PollResult } from "../../../mysql/database_types.ts";
 import { Watch } from "./watch.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { fakeConfig, fakeStore, memberState, noJobs } from "../../../tests/fakes/context.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
@@ -29,10 +30,7 @@ class Stage {
   look: PollResult = { kind: "failed", reason: "timeout", because: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(null),
-    pollEveryMs: 200,
-    hungMs: () => 1_000,
-    stoppedMs: () => 260,
-    stillMs: () => this.stillMs,
+    config: fakeConfig(() => ({ mysql: { stillMs: this.stillMs } })),
     clock: this.clock,
     database: {
       poll: async () => {
@@ -67,10 +65,11 @@ class Stage {
       scarceDataDirectory: () => Promise.resolve(null),
     },
     log: { write: (_, sentence) => void this.lines.push(sentence) },
-    monitor: () => true,
-    managed: () => true,
-    unwanted: () => null,
-    apart: () => this.apart,
+    store: fakeStore(),
+    state: memberState,
+    cooldown: () => null,
+    released: () => false,
+    jobs: () => ({ ...noJobs, apart: this.apart }),
     errant: () => "",
     following: () => this.follows,
     leaderEnd: () => null,

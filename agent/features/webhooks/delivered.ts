@@ -4,9 +4,9 @@
  */
 import * as v from "valibot";
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Files, Log } from "../../base/ports.ts";
 import { parseJson } from "../../base/schemas/json.ts";
 import type { WebhookEvent } from "./webhook_event.ts";
+import type { Context } from "../../base/context.ts";
 
 /** The history cannot produce more events than this. */
 const idsMax = 400;
@@ -19,11 +19,8 @@ const schema = v.object({
 
 type Urls = v.InferOutput<typeof schema>["urls"];
 
-export interface DeliveredOptions {
-  readonly files: Files;
+export interface DeliveredOptions extends Pick<Context, "date" | "log" | "files"> {
   readonly path: string;
-  readonly log: Log;
-  readonly date: () => number;
 }
 
 /** URLs are stored as digests, because they may contain a password. */

@@ -4,9 +4,9 @@
  */
 import { createHash } from "node:crypto";
 import type { Part } from "../../base/schemas/history.ts";
-import type { Clock, Files, Log } from "../../base/ports.ts";
 import { DeliveredEvents } from "./delivered.ts";
 import { plannedEvents, type WebhookEvent } from "./webhook_event.ts";
+import type { Context } from "../../base/context.ts";
 
 /** Returns null on success, otherwise the reason, which contains no secret. */
 export type Post = (
@@ -15,16 +15,11 @@ export type Post = (
   signal: AbortSignal,
 ) => Promise<string | null>;
 
-export interface WebhooksOptions {
+export interface WebhooksOptions extends Pick<Context, "clock" | "date" | "log" | "files"> {
   readonly self: string;
   readonly urls: () => readonly string[];
   readonly parts: () => readonly Part[];
-  readonly clock: Clock;
-  /** Unix time in milliseconds. */
-  readonly date: () => number;
-  readonly files: Files;
   readonly path: string;
-  readonly log: Log;
   readonly post: Post;
 }
 

@@ -34,11 +34,10 @@ Deno.test("heartbeats are small after the first, also after a restart of the fol
     return Promise.resolve({ ok: baseline === null ? {} : offer({}, baseline) });
   };
   const sender = new RaftSender({
-    config: { id: "a:8801" },
+    protocol: { id: "a:8801", requestMs: 100 },
     store: { current: { durable: { membership: null, member: "m" } } },
     peers: { call },
     log: { write() {} },
-    requestMs: () => 100,
   } as unknown as RaftSenderOptions);
   async function twoHeartbeats(): Promise<readonly string[]> {
     const heartbeat = { kind: "heartbeat", base: { position, origin: "" } } as Message;

@@ -1,22 +1,15 @@
 /** Sends Raft messages to other nodes and posts their replies as events. */
-import type { Event } from "../../../raft/event.ts";
 import type { Message } from "../../../raft/message.ts";
-import type { Config, Millis, NodeId } from "../../../raft/types.ts";
-import type { Clock, Log, PeerAnswer, Peers } from "../../base/ports.ts";
-import type { Store } from "../../base/state/store.ts";
+import type { Millis, NodeId } from "../../../raft/types.ts";
+import type { PeerAnswer } from "../../base/ports.ts";
 import { abbreviate, BaselineCache, digestIn, offer, restore } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
+import type { Context } from "../../base/context.ts";
 
-export interface RaftSenderOptions {
-  readonly config: Config;
-  readonly clock: Clock;
-  readonly store: Store;
-  readonly peers: Peers;
-  readonly log: Log;
-  /** Timeout for the reply to a heartbeat. */
-  readonly requestMs: () => Millis;
-  readonly post: (event: Event) => void;
-}
+export type RaftSenderOptions = Pick<
+  Context,
+  "protocol" | "clock" | "log" | "store" | "peers" | "post"
+>;
 
 /** Unanswered heartbeats for each peer, so that they do not pile up for a dead host. */
 const heartbeatsMax = 4;
@@ -64,10 +57,10 @@ export class RaftSender {
   }
 
   async #exchange(to: NodeId, message: Message): Promise<PeerAnswer> {
-    const { peers, config, store } = this.#options;
+    const { peers, protocol, store } = this.#options;
     const { membership, member } = store.current.durable;
     const cluster = membership?.cluster ?? null;
-    const envelope = encodeEnvelope({ cluster, from: config.id, member, to, message });
+    const envelope = encodeEnvelope({ cluster, from: protocol.id, member, to, message });
     const call = (params: unknown) =>
       peers.call(to, { method: "raft.message", params }, { deadlineMs: this.#timeoutMs(message) });
     const baseline = message.kind === "heartbeat"
@@ -98,10 +91,10 @@ export class RaftSender {
   }
 
   #timeoutMs(message: Message): Millis {
-    const { config, requestMs } = this.#options;
-    if (message.kind === "heartbeat" || message.kind === "preVote") return requestMs();
+    const { protocol } = this.#options;
+    if (message.kind === "heartbeat" || message.kind === "preVote") return protocol.requestMs;
     // A refusal can follow the drain, so this waits as long as the operator's request does.
-    return message.kind === "takeover" ? 2 * config.transferMs : config.electionMs;
+    return message.kind === "takeover" ? 2 * protocol.transferMs : protocol.electionMs;
   }
 }
 

@@ -19,7 +19,7 @@ class Fixture {
   /** The time that the peer takes to answer. */
   answerMs = 0;
   readonly #sender = new RaftSender({
-    config: { id: "a:8801", electionMs: 1_000, transferMs: 5_000 },
+    protocol: { id: "a:8801", requestMs: 100, electionMs: 1_000, transferMs: 5_000 },
     clock: { now: () => 1 },
     store: { current: { durable: { membership: null, member: "m" } } },
     peers: {
@@ -27,7 +27,6 @@ class Fixture {
         Promise.resolve(this.answerMs < deadlineMs ? this.answer : timeout),
     },
     log: { write: (_level: string, sentence: string) => void this.logged.push(sentence) },
-    requestMs: () => 100,
     post: (event: Event) => void this.posted.push(event),
   } as unknown as RaftSenderOptions);
 

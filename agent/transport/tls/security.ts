@@ -1,5 +1,4 @@
 /** Connects a running agent's certificates and cluster secret with its files, reloads and RPC methods. */
-import type { Clock } from "../../../lib/clock.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { readConfigText } from "../../base/config/config.ts";
 import { editSetting } from "../../base/config/config_edit.ts";
@@ -8,7 +7,6 @@ import type { Secret } from "../../base/config/secret.ts";
 import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { replaceInPlace } from "../../../lib/atomic_file.ts";
 import type { ClientTls } from "../http/transport.ts";
-import type { Log } from "../../base/ports.ts";
 import { readExactly } from "../../base/host/files.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { createPeers, type Peers, type PeersOptions } from "../rpc/peers.ts";
@@ -18,16 +16,14 @@ import { refusing, serve } from "../rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { AgentTls } from "./agent_tls.ts";
+import type { Context } from "../../base/context.ts";
 
 const refreshMs = 10_000;
 
-export interface SecurityOptions {
+export interface SecurityOptions extends Pick<Context, "clock" | "log" | "config"> {
   /** The configuration file. */
   readonly path: string;
-  readonly config: Config;
   readonly loaded: LoadedSecrets;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Null until the node has been built. */
   readonly node: () => { status(): NodeStatus } | null;
 }

@@ -11,6 +11,7 @@ import { checkProcess } from "../../../mysql/server/server.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { fakeConfig, fakeStore, memberState, noJobs } from "../../fakes/context.ts";
 
 const slow = { deadlineMs: 120_000 } as const;
 const hungMs = 500;
@@ -86,10 +87,10 @@ class Seen implements Disposable {
     const { server } = node.lab.sandbox;
     this.#watch = new Watch({
       startBlocker: () => Promise.resolve(null),
-      pollEveryMs: 50,
-      hungMs: () => hungMs,
-      stoppedMs: () => 260,
-      stillMs: () => 0,
+      config: fakeConfig(() => ({
+        raft: { heartbeatMs: 50 },
+        mysql: { hungMs, stillMs: 0, monitored: false },
+      })),
       clock: createClock(),
       database: { poll: (ms) => node.database.poll(ms) } as Partial<Database> as Database,
       server: {
@@ -104,10 +105,11 @@ class Seen implements Disposable {
         scarceDataDirectory: () => Promise.resolve(null),
       },
       log: { write: () => {} },
-      monitor: () => false,
-      managed: () => true,
-      unwanted: () => null,
-      apart: () => null,
+      store: fakeStore(),
+      state: memberState,
+      cooldown: () => null,
+      released: () => false,
+      jobs: () => noJobs,
       errant: () => "",
       following: () => false,
       leaderEnd: () => null,

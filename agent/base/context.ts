@@ -1,0 +1,105 @@
+/**
+ * What the parts of an agent share. A part declares the subset that it uses, as in
+ * `Pick<Context, "config" | "log">`, and is given the whole context, so a new use needs no wiring.
+ */
+import type { Endpoint } from "../../mysql/client/client.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import type { MysqlServer } from "../../mysql/server/server.ts";
+import type { Row } from "../../mysql/sql/rows.ts";
+import type { Event } from "../../raft/event.ts";
+import type { State } from "../../raft/state.ts";
+import type { Config as ProtocolConfig, Durable, NodeId } from "../../raft/types.ts";
+import type { Config } from "./config/config_shape.ts";
+import type { LoadedSecrets } from "./credentials/secrets.ts";
+import type {
+  Administration,
+  Clock,
+  Database,
+  Files,
+  Hooks,
+  JobView,
+  Log,
+  Logins,
+  Peers,
+  Server,
+  ServerLocation,
+  TakesConnections,
+} from "./ports.ts";
+import type { Finding } from "./schemas/checks.ts";
+import type { NodeStatus } from "./schemas/status.ts";
+import type { Store } from "./state/store.ts";
+
+/** The part of the context that exists before the node does. */
+export interface AgentContext {
+  /**
+   * The running configuration. Read a key at each use: a reload changes those that are declared
+   * with `reload()`, and no others.
+   */
+  readonly config: Config;
+  /** The settings of the Raft core, derived from `config`. */
+  readonly protocol: ProtocolConfig;
+  readonly secrets: LoadedSecrets;
+  readonly self: NodeId;
+  /** The xenon version. */
+  readonly version: string;
+
+  readonly clock: Clock;
+  /** Wall-clock time, for deadlines that must survive a reboot. */
+  readonly date: () => number;
+  /** Seeds the election timers, and spreads the probes of different agents over time. */
+  readonly seed: number;
+  readonly newUuid: () => string;
+  readonly log: Log;
+  readonly files: Files;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly hooks: Hooks;
+
+  readonly database: Database;
+  readonly administration: Administration;
+  readonly logins: Logins;
+  readonly takesConnections: TakesConnections;
+  /** Runs one query in an agent session. */
+  readonly query: (sql: string) => Promise<readonly Row[]>;
+  /** The agent's account on the local server, for a connection outside its sessions. */
+  readonly endpoint: Endpoint;
+  /** Full control of the mysqld process, for jobs. The node uses `server`. */
+  readonly mysqlServer: MysqlServer;
+  readonly location: ServerLocation;
+
+  /** Null until the node has been built. */
+  readonly node: () => RunningNode | null;
+}
+
+/** The context of the node's own parts. */
+export interface Context extends AgentContext {
+  readonly server: Server;
+  /** The state of the Raft core. */
+  readonly state: () => State;
+  /** Queues an event for the Raft core. */
+  readonly post: (event: Event) => void;
+  /** The latest poll of the local server; null while it is not responding. */
+  readonly facts: () => ServerFacts | null;
+  readonly jobs: () => JobView;
+  readonly pollNow: RunningNode["pollNow"];
+  readonly reportFindings: RunningNode["reportFindings"];
+}
+
+/** The node as jobs and services see it. */
+export interface RunningNode {
+  readonly state: State;
+  /** The status behind `node.status` and the health check endpoints. */
+  status(): NodeStatus;
+  /** The known leader, with the `host:port` of its agent and of its MySQL server. */
+  leader(): { readonly leader: string; readonly mysql: string; readonly term: number } | null;
+  /** Whether this node is the writable primary. */
+  isWritable(): boolean;
+  /** Polls MySQL without waiting for the next interval. */
+  pollNow(): void;
+  /** Replaces the health warnings of one source. */
+  reportFindings(source: string, findings: readonly Finding[]): void;
+  /** Records that the rebuilt server is a copy of a suspect donor. */
+  markSuspect(serverUuid: string, donor: string): Promise<void>;
+  /** Leaves the cluster without a fence, if `decide` returns a state that has no member list. */
+  detach(decide: (state: State) => Promise<Durable | null>): Promise<void>;
+}
