@@ -29,7 +29,7 @@ import type { Session } from "./plans/plan_fence.ts";
 import { runFence } from "./operations/fence.ts";
 import { freezeOnce } from "./operations/freeze.ts";
 import { semiSync } from "./plans/primary_settings.ts";
-import { Logins } from "./client/logins.ts";
+import { Logins } from "./client/login_probe.ts";
 import { killOtherAgents } from "./client/orphaned_sessions.ts";
 import { throttleCommits } from "./plans/plan_throttle.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
@@ -41,13 +41,13 @@ import { Sessions } from "./client/sessions.ts";
 import { isReconciled, reconcile } from "./operations/reconcile.ts";
 import { readPendingLogins } from "./client/slow_logins.ts";
 import type { CommitTimeout, StatementRunner } from "./operations/statement_runner.ts";
-import { latePoll } from "./facts/read_facts.ts";
 import { endOf, within } from "../lib/real_clock.ts";
 import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/temporary_accounts.ts";
 import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
 import { busy } from "./operations/work_queue.ts";
 import { Executor } from "./operations/executor.ts";
 import { ReplicaReconciler } from "./operations/follow.ts";
+import { timeoutError } from "./client/client_error.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
 /** Enough for a demoted primary to turn semi-sync off and start replicating. */
@@ -129,7 +129,7 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Polls over dedicated connections, in about 4 ms when the server is idle. Never rejects. */
   async poll(deadlineMs: number): Promise<PollResult> {
-    const late = () => latePoll(deadlineMs);
+    const late = () => timeoutError("read the server status", deadlineMs);
     const parts = { sessions: this.#sessions, log: this.#executor.log };
     const poll = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
     try {

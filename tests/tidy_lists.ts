@@ -154,7 +154,6 @@ export const impureFiles: readonly string[] = [
   "mysql/client/client_wire.ts",
   "mysql/client/driver.ts",
   "mysql/client/login_probe.ts",
-  "mysql/client/logins.ts",
   "mysql/client/orphaned_sessions.ts",
   "mysql/client/sessions.ts",
   "mysql/client/verify_server.ts",

@@ -3,7 +3,7 @@
  * and `mysql/`, and the fakes in `tests/fakes/` match them structurally.
  */
 import type { Administration as MysqlAdministration } from "../../mysql/accounts/administration.ts";
-import type { Logins as MysqlLogins } from "../../mysql/client/logins.ts";
+import type { Logins as MysqlLogins } from "../../mysql/client/login_probe.ts";
 import type { TemporaryAccounts } from "../../mysql/accounts/temporary_accounts.ts";
 import type { State } from "../../raft/state.ts";
 import type { Position } from "../../raft/types.ts";
@@ -59,7 +59,7 @@ export type TakesConnections = (
   deadlineMs: number,
 ) => Promise<boolean>;
 
-/** Tests the new logins that a failover needs; see `mysql/client/logins.ts`. Never rejects. */
+/** Tests the new logins that a failover needs; see `mysql/client/login_probe.ts`. Never rejects. */
 export type Logins = Pick<MysqlLogins, "agent" | "replica">;
 
 /** The local MySQL server. Every call has a deadline, and errors have messages for operators. */

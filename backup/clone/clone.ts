@@ -16,13 +16,12 @@ import { type CloneOffer, versionProblem } from "./offer.ts";
 import { cloneStatements } from "./statement.ts";
 import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "../copy_method.ts";
 import { EarlyCopy, untilReady } from "../early_copy.ts";
-import type { Directories } from "../ports.ts";
+import type { Directories, Isolate, Isolation } from "../ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
 import { waitUnless } from "../../lib/clock.ts";
 import { after, pause } from "../../lib/real_clock.ts";
 import { formatAddress } from "../../lib/format_address.ts";
-import type { Isolate, Isolation } from "../ports.ts";
 
 export interface CloneOptions {
   /** Path of this host's mysqld. */
@@ -292,7 +291,7 @@ async function progressOf(watcher: Connection): Promise<CopyProgress> {
 /** The statement contains the password, so only the server's own error text is shown. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const serverText = error.message.replace(/^Cannot run ".*?" on [^:]*: /s, "");
+  const serverText = error instanceof DatabaseError ? error.detail : error.message;
   return /IDENTIFIED/i.test(serverText)
     ? "the server rejected the statement"
     : serverText.slice(0, shownMax);

@@ -8,7 +8,7 @@
 
 import type { Socket } from "node:net";
 import type { Connection as WireConnection, QueryError } from "mysql2";
-import { DatabaseError, detailsOf, shownMessage, shownSql } from "./client_error.ts";
+import { DatabaseError, detailsOf, shownMessage, shownSql, timeoutError } from "./client_error.ts";
 import { type ConnectOptions, openWire, type Wire } from "./client_wire.ts";
 import { sendUnreadDump } from "./unread_dump.ts";
 import { after, pause } from "../../lib/real_clock.ts";
@@ -65,7 +65,7 @@ export class Connection implements AsyncDisposable {
     this.closed = promise;
     this.#socket.once("close", () => {
       resolve();
-      this.#failAll("lost", `Lost the connection to ${target}`);
+      this.#failAll(lost(`Lost the connection to ${target}`));
     });
     if (this.#socket.destroyed) resolve();
   }
@@ -109,7 +109,7 @@ export class Connection implements AsyncDisposable {
   /** Closes the socket immediately. Pending statements are rejected as lost. */
   destroy(): void {
     // First, so that pending statements get this error instead of a TLS error.
-    this.#failAll("lost", `Closed the connection to ${this.target}`);
+    this.#failAll(lost(`Closed the connection to ${this.target}`));
     this.#socket.destroy();
   }
 
@@ -160,14 +160,12 @@ export class Connection implements AsyncDisposable {
   }
 
   #timeOut(sql: string, deadlineMs: number): void {
-    const what = `Cannot run "${shownSql(sql)}" on ${this.target}`;
-    this.#failAll("timeout", `${what}: no answer within ${Math.round(deadlineMs)} ms`);
+    this.#failAll(timeoutError(`run "${shownSql(sql)}" on ${this.target}`, deadlineMs));
     this.#socket.destroy();
   }
 
-  #failAll(kind: "timeout" | "lost", text: string): void {
-    const code = kind === "timeout" ? "ETIMEDOUT" : "PROTOCOL_CONNECTION_LOST";
-    for (const fail of [...this.#waiting]) fail(new DatabaseError(text, { kind, code, errno: 0 }));
+  #failAll(error: DatabaseError): void {
+    for (const fail of [...this.#waiting]) fail(error);
   }
 
   #failure(sql: string, error: QueryError): DatabaseError {
@@ -177,7 +175,7 @@ export class Connection implements AsyncDisposable {
     if (details.kind !== "sql") this.#socket.destroy();
     return new DatabaseError(
       `Cannot run "${shownSql(sql)}" on ${this.target}: ${message}`,
-      details,
+      { ...details, detail: message },
     );
   }
 }

@@ -24,6 +24,8 @@ export interface DatabaseErrorDetails {
   readonly code: string;
   /** MySQL's error number, or 0 when the error is not the server's. */
   readonly errno: number;
+  /** The message without the statement and the address; by default the whole message. */
+  readonly detail?: string;
 }
 
 /** A connection or statement error. Its message never contains a password. */
@@ -32,13 +34,35 @@ export class DatabaseError extends Error {
   readonly kind: DatabaseErrorKind;
   readonly code: string;
   readonly errno: number;
+  readonly detail: string;
 
-  constructor(message: string, details: DatabaseErrorDetails) {
-    super(message);
+  constructor(message: string, details: DatabaseErrorDetails, options?: ErrorOptions) {
+    super(message, options);
     this.kind = details.kind;
     this.code = details.code;
     this.errno = details.errno;
+    this.detail = details.detail ?? message;
   }
+}
+
+/** `what` completes "Cannot ...". */
+export function timeoutError(what: string, ms: number): DatabaseError {
+  const detail = `no answer within ${Math.round(ms)} ms`;
+  const details = { kind: "timeout", code: "ETIMEDOUT", errno: 0, detail } as const;
+  return new DatabaseError(`Cannot ${what}: ${detail}`, details);
+}
+
+/** Both the first address and a fallback failed. The first error becomes the cause. */
+export function bothFailed(
+  first: DatabaseError,
+  last: DatabaseError,
+  kind = last.kind,
+): DatabaseError {
+  const { code, errno, message } = last;
+  const details = { kind, code, errno, detail: `${first.detail}; ${message}` };
+  return new DatabaseError(`${first.message}; ${message}`, details, {
+    cause: first.cause ?? first,
+  });
 }
 
 /**
@@ -99,8 +123,8 @@ export function cannotConnect(target: string, error: unknown): DatabaseError {
   const details = detailsOf(error);
   const answered = details.kind === "sql" || details.code === tlsFailed;
   const kind = answered ? "denied" : details.kind;
-  const text = `Cannot connect to ${target}: ${shownMessage(error, "")}`;
-  return new DatabaseError(text, { ...details, kind });
+  const detail = shownMessage(error, "");
+  return new DatabaseError(`Cannot connect to ${target}: ${detail}`, { ...details, kind, detail });
 }
 
 const shownSqlMax = 120;

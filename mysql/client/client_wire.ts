@@ -6,7 +6,13 @@
 import { Buffer } from "node:buffer";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Connection as WireConnection } from "mysql2";
-import { cannotConnect, DatabaseError, tlsFailed } from "./client_error.ts";
+import {
+  bothFailed,
+  cannotConnect,
+  DatabaseError,
+  timeoutError,
+  tlsFailed,
+} from "./client_error.ts";
 import {
   driverTls,
   encryptionFor,
@@ -98,10 +104,7 @@ class ConnectAttempt {
     // The rejection may come while nothing awaits it.
     this.#timeout.promise.catch(() => {});
     this.#timer = setTimeout(() => {
-      const text = `Cannot connect to ${this.#target}: no answer within ${connectMs} ms`;
-      this.#timeout.reject(
-        new DatabaseError(text, { kind: "timeout", code: "ETIMEDOUT", errno: 0 }),
-      );
+      this.#timeout.reject(timeoutError(`connect to ${this.#target}`, connectMs));
     }, connectMs);
     if (options.signal?.aborted === true) this.#aborted();
     options.signal?.addEventListener("abort", this.#aborted, { once: true });
@@ -171,9 +174,7 @@ class ConnectAttempt {
         if ("path" in address && error.kind !== "unreachable") break;
       }
     }
-    const [last] = failures.slice(-1);
-    const text = failures.map(({ message }) => message).join("; ");
-    throw new DatabaseError(text, last ?? { kind: "lost", code: "UNKNOWN", errno: 0 });
+    throw failures.reduce((first, last) => bothFailed(first, last));
   }
 
   /** The first packet, which stays on the socket for the driver. */

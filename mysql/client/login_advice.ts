@@ -1,5 +1,5 @@
 /** Remedies for the agent's failed MySQL logins, by error number. */
-import { type DatabaseError, type DatabaseErrorDetails, tlsFailed } from "./client_error.ts";
+import { DatabaseError, type DatabaseErrorDetails, tlsFailed } from "./client_error.ts";
 
 const unlock = "run ALTER USER ... ACCOUNT UNLOCK";
 const full = "raise max_connections, or disconnect idle clients";
@@ -49,8 +49,8 @@ function clientHostAdvice({ message, errno }: DatabaseError): string {
 }
 
 /** The message for an unreachable server, with a remedy if the socket file is missing. */
-export function unreachableReason({ message }: DatabaseError): string {
-  return /connect ENOENT/.test(message)
+export function unreachableReason({ message, code, cause }: DatabaseError): string {
+  return (cause instanceof DatabaseError ? cause.code : code) === "ENOENT"
     ? `${message}: the socket file is missing; correct mysql.socket or restart MySQL to recreate it`
     : message;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cannotConnect } from "./client_error.ts";
+import { bothFailed, cannotConnect } from "./client_error.ts";
 import { loginAdvice, refusalOf, unreachableReason } from "./login_advice.ts";
 
 function answered(errno: number) {
@@ -40,6 +40,8 @@ Deno.test("a missing socket file comes with a remedy, and a network failure does
     /correct mysql\.socket or restart MySQL/,
   );
   const cut = Object.assign(new Error("connect EHOSTUNREACH db"), { code: "EHOSTUNREACH" });
+  const both = bothFailed(cannotConnect("/run/s", missing), cannotConnect("db", cut));
+  assert.match(unreachableReason(both), /EHOSTUNREACH db: the socket file is missing/);
   assert.equal(
     unreachableReason(cannotConnect("db", cut)),
     "Cannot connect to db: connect EHOSTUNREACH db",

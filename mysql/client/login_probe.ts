@@ -5,11 +5,13 @@
  * A probe changes nothing. Repeat a failed one with care: refused logins can lock the account
  * (FAILED_LOGIN_ATTEMPTS), and aborted ones can block the host (max_connect_errors).
  */
-
 import { Connection, type Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "./client_error.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
+import { type ReplicaName, replicationAccount } from "../accounts/replication_account.ts";
+import type { Sessions } from "./sessions.ts";
+import { quoteString } from "../sql/quote.ts";
 
 export interface LoginProbeRequest extends Endpoint {
   /** Timeout for the whole probe. */
@@ -37,6 +39,8 @@ export type LoginProbeResult =
     readonly code?: string | undefined;
     /** Where and why, with MySQL's text and no password. */
     readonly because: string;
+    /** Only the why. Older agents do not report it. */
+    readonly detail?: string | undefined;
     /** The TCP connection was accepted. */
     readonly connected: boolean;
     /** Null if the server sent no greeting. */
@@ -74,15 +78,139 @@ export async function probeLogin(
       loggedInMs,
     };
   } catch (error) {
-    const known = error instanceof DatabaseError ? error : null;
-    return {
-      kind: "failed",
-      reason: known?.kind ?? "sql",
-      errorNumber: known?.errno ?? 0,
-      code: known?.code,
-      because: messageOf(error),
-      connected,
-      greetingMs,
-    };
+    return { ...failureOf(error), connected, greetingMs };
   }
+}
+
+function failureOf(error: unknown) {
+  const { kind = "sql", errno = 0, code, detail } = error instanceof DatabaseError ? error : {};
+  const because = messageOf(error);
+  return { kind: "failed", reason: kind, errorNumber: errno, code, because, detail } as const;
+}
+
+export interface LoginsParts {
+  readonly sessions: Sessions;
+  /** How the agent reaches its own server. */
+  readonly endpoint: Endpoint;
+  readonly replication: Pick<Endpoint, "user" | "password" | "transport">;
+  readonly statementMs: () => number;
+  /** Monotonic milliseconds. */
+  readonly now: () => number;
+}
+
+export interface ReplicaLogin {
+  /** Null for the local server. */
+  readonly source: { readonly host: string; readonly port: number } | null;
+  readonly replica: ReplicaName;
+  /** The account that its receiver currently uses, if any. */
+  readonly user: string | null;
+}
+
+/** Long enough to measure a greeting that DNS lookups delay by ten seconds. */
+const probeMs = 15_000;
+/** A wrong password or plugin. The server counts these, and may lock the account (FAILED_LOGIN_ATTEMPTS). */
+const wrongPassword: ReadonlySet<number> = new Set([1045, 1698]);
+/** Below any sensible lockout threshold. */
+const triesMax = 2;
+/**
+ * The first backoff after an aborted handshake. It doubles, since 100 aborts block the host
+ * (max_connect_errors).
+ */
+const againMs = 30_000;
+
+/** A fingerprint of an account that changes whenever its password is set. */
+function stampQuery(condition: string): string {
+  const parts = "plugin, authentication_string, password_last_changed";
+  return `SELECT SHA2(GROUP_CONCAT(CONCAT_WS(' ', ${parts})), 256) AS stamp FROM mysql.user WHERE ${condition}`;
+}
+
+/** The last failed login of one account at one server. */
+interface Failure {
+  readonly result: LoginProbeResult;
+  /** The credentials and account fingerprint at the time. A change resets the backoff. */
+  readonly of: string;
+  readonly times: number;
+  readonly notBefore: number;
+}
+
+/**
+ * Periodic login probes, which verify that a failover could log in. Each costs a few milliseconds,
+ * and failures back off so that no account is locked.
+ *
+ * No method rejects.
+ */
+export class Logins {
+  readonly #parts: LoginsParts;
+  readonly #probe: typeof probeLogin;
+  readonly #failures = new Map<string, Failure>();
+
+  constructor(parts: LoginsParts, once = probeLogin) {
+    this.#parts = parts;
+    this.#probe = once;
+  }
+
+  /** Probes the agent's own login, subject to the usual backoff. */
+  async agent(): Promise<LoginProbeResult> {
+    const { now, sessions } = this.#parts;
+    const begunAt = now();
+    try {
+      await sessions.probeLogin();
+      const loggedInMs = now() - begunAt;
+      return { kind: "in", serverUuid: "", serverId: 0, greetingMs: loggedInMs, loggedInMs };
+    } catch (error) {
+      return { ...failureOf(error), connected: true, greetingMs: null };
+    }
+  }
+
+  /** Probes a replication login: to another member, or to the local server as a future source. */
+  async replica({ source, replica, user }: ReplicaLogin): Promise<LoginProbeResult> {
+    const { endpoint, replication } = this.#parts;
+    const name = user ?? replicationAccount(replication.user, replica);
+    const server = source === null ? endpoint : { ...source, transport: replication.transport };
+    const target = { ...server, user: name, password: replication.password };
+    const key = source === null ? "replica" : `${source.host}:${source.port}`;
+    // Accounts are replicated, so a change on the primary is visible locally.
+    return await this.#login(key, target, `User = ${quoteString(name)}`);
+  }
+
+  /** During the backoff, returns the cached failure. */
+  async #login(key: string, endpoint: Endpoint, account: string): Promise<LoginProbeResult> {
+    const of = [endpoint.user, endpoint.password, await this.#stamp(account)].join(" ");
+    const last = this.#failures.get(key);
+    const before = last?.of === of ? last : undefined;
+    if (before !== undefined && this.#parts.now() < before.notBefore) return before.result;
+    const result = await this.#probe({ ...endpoint, deadlineMs: probeMs });
+    const times = (before?.times ?? 0) + 1;
+    if (result.kind === "in") this.#failures.delete(key);
+    else {
+      const notBefore = this.#parts.now() + pauseAfter(result, times);
+      this.#failures.set(key, { result, of, times, notBefore });
+    }
+    return result;
+  }
+
+  /** Uses an existing session, because a new login is what must be avoided. */
+  async #stamp(account: string): Promise<string> {
+    const { sessions, statementMs } = this.#parts;
+    try {
+      const sql = stampQuery(account);
+      const rows = rowsOf(
+        await sessions.openNow("look")?.query(sql, { deadlineMs: statementMs() }),
+      );
+      return rows[0] === undefined ? "" : text(rows[0], "stamp", "");
+    } catch {
+      // Without a fingerprint, only a new configured password triggers a retry.
+      return "";
+    }
+  }
+}
+
+/** The backoff after `times` failures. */
+function pauseAfter(
+  { connected, errorNumber }: LoginProbeResult & { readonly kind: "failed" },
+  times: number,
+): number {
+  if (wrongPassword.has(errorNumber)) return times < triesMax ? 0 : Infinity;
+  const harmless = errorNumber !== 0 || !connected;
+  return harmless ? 0 : againMs * 2 ** Math.min(times - 1, 12);
 }

@@ -7,7 +7,7 @@
  */
 
 import { Connection, type ConnectOptions, type Endpoint } from "./client.ts";
-import { DatabaseError } from "./client_error.ts";
+import { bothFailed, DatabaseError, timeoutError } from "./client_error.ts";
 import { Login } from "./login.ts";
 import { KilledAppliers } from "../replication/killed_appliers.ts";
 import type { ReplicationThreads } from "../replication/threads.ts";
@@ -165,7 +165,7 @@ export class Sessions implements AsyncDisposable {
     if (kept !== undefined) return Promise.resolve(kept);
     const opening = this.#opening.get(name) ?? this.#open(name);
     this.#opening.set(name, opening);
-    return within(waitMs, opening, () => this.#timeoutError(waitMs));
+    return within(waitMs, opening, () => timeoutError("connect to the server", waitMs));
   }
 
   /** Opens missing connections in the background. */
@@ -328,11 +328,6 @@ export class Sessions implements AsyncDisposable {
       .catch(() => false).finally(() => this.#makingRoom = null);
   }
 
-  #timeoutError(waitMs: number): DatabaseError {
-    const text = `Cannot connect to the server: no answer within ${Math.round(waitMs)} ms`;
-    return new DatabaseError(text, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
-  }
-
   async #connect(batches = false): Promise<Connection> {
     const closed = "Cannot connect: the agent has closed its connections";
     if (this.#disposed) throw new Error(closed);
@@ -352,7 +347,9 @@ export class Sessions implements AsyncDisposable {
       const lost = error instanceof DatabaseError && error.kind === "unreachable";
       if (!lost || elsewhere.length === 0) throw error;
       return await this.#fallback.connect(how).catch((other) => {
-        throw combineErrors(error, other);
+        if (!(other instanceof DatabaseError)) throw other;
+        // Only a refused connection on the fallback suggests that the server is down.
+        throw bothFailed(error, other, other.kind === "denied" ? "unreachable" : other.kind);
       });
     }
   }
@@ -374,16 +371,6 @@ export class Sessions implements AsyncDisposable {
 function fallbackOf({ socketPath: _, elsewhere = [], ...endpoint }: Endpoint): Endpoint {
   const [first = {}, ...others] = elsewhere;
   return { ...endpoint, ...first, elsewhere: others };
-}
-
-/**
- * Combines both errors. Only a refused connection on the fallback suggests that the server is down.
- */
-function combineErrors(error: DatabaseError, other: unknown): unknown {
-  if (!(other instanceof DatabaseError)) return other;
-  const { code, errno } = other;
-  const kind = other.kind === "denied" ? "unreachable" : other.kind;
-  return new DatabaseError(`${error.message}; ${other.message}`, { kind, code, errno });
 }
 
 /**

@@ -91,12 +91,6 @@ async function withWorker(facts: ServerFacts, query: Query): Promise<ServerFacts
   return { ...facts, replication: { ...replication, workerError } };
 }
 
-/** The error for a poll that timed out. */
-export function latePoll(deadlineMs: number): DatabaseError {
-  const message = `Cannot read the server status: no answer within ${deadlineMs} ms`;
-  return new DatabaseError(message, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
-}
-
 /** Reads all facts once, from a server that xenon does not manage yet. */
 export async function firstPoll(connection: Connection, deadlineMs: number): Promise<ServerFacts> {
   const query: Query = (sql) => connection.query(sql, { deadlineMs });

@@ -2,7 +2,7 @@
  * The steps on a replica when xenon adopts existing replication. The receiver restarts once; no
  * session is killed.
  */
-import type { Logins } from "../client/logins.ts";
+import type { Logins } from "../client/login_probe.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { Following, Round } from "../database_types.ts";
 import { changeOption, changeSource, type SourceAddress } from "../sql/dialect.ts";

@@ -43,3 +43,12 @@ export function restartWaitMs({ failures, startedAt }: RestartHistory, at: numbe
   const waitMs = Math.min(firstWaitMs * 2 ** (failures - 1), waitMsMax);
   return Math.max(0, startedAt + waitMs - at);
 }
+
+/** A start that left no process. The message is the summary, followed by lines of the error log. */
+export class StartError extends Error {
+  override readonly name = "StartError";
+
+  constructor(readonly summary: string, logTail: string) {
+    super(`${summary}; ${logTail}`);
+  }
+}

@@ -34,6 +34,7 @@ import {
 } from "./server_settings.ts";
 import { parseVersion, type Version } from "../version.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { StartError } from "./restart.ts";
 
 export type ShutdownResult =
   | { readonly kind: "notRunning" }
@@ -218,7 +219,7 @@ export class MysqlServer {
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {
-      throw new Error(`"${settings.mysqld}" exited immediately: ${this.whyItDied()}`);
+      throw new StartError(`"${settings.mysqld}" exited immediately`, this.whyItDied());
     }
     this.#started = process;
     return process;
@@ -234,9 +235,10 @@ export class MysqlServer {
       await pause(10 * pollMs);
       unit = await readUnit(settings);
     }
-    throw new Error(
+    throw new StartError(
       `Cannot start service "${settings.service}": it is "${unit.active}" after the start;` +
-        ` see "systemctl status ${settings.service}"; ${this.whyItDied()}`,
+        ` see "systemctl status ${settings.service}"`,
+      this.whyItDied(),
     );
   }
 

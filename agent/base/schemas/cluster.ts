@@ -193,6 +193,7 @@ export const visitSchema = v.object({
         errorNumber: v.number(),
         code: v.optional(v.string()),
         because: v.string(),
+        detail: v.optional(v.string()),
         connected: v.boolean(),
         greetingMs: v.nullable(v.number()),
       }),

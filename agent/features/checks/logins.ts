@@ -114,9 +114,8 @@ function findingOf({ target: { kind, id }, login, since }: Outcome): Finding {
 }
 
 /** MySQL's error without the connection number, so that repeated failures have the same text. */
-function errorText({ errorNumber, because }: Failed): string {
-  const text = because.replace(/^Cannot (?:connect to|run ".*" on) \S+: /, "")
-    .replace(/\bconnection \d+/, "connection");
+function errorText({ errorNumber, because, detail = because }: Failed): string {
+  const text = detail.replace(/\bconnection \d+/, "connection");
   return errorNumber === 0 ? text : `${errorNumber}: ${text}`;
 }
 

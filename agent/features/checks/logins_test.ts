@@ -15,12 +15,14 @@ function failed(
   errorNumber: number,
   reason: "denied" | "refused" | "lost" = "denied",
 ): LoginProbeResult {
-  const because = `Cannot connect to b:3306: error ${errorNumber}`;
+  const detail = `error ${errorNumber}`;
+  const because = `Cannot connect to b:3306: ${detail}`;
   return {
     kind: "failed",
     reason,
     errorNumber,
     because,
+    detail,
     connected: errorNumber !== 0,
     greetingMs: 1,
   };

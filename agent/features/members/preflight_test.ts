@@ -109,6 +109,7 @@ function failed(errorNumber: number, because: string): LoginProbeResult {
     reason,
     errorNumber,
     because: `Cannot connect to 10.0.0.2:3306: ${because}`,
+    detail: because,
     connected,
     greetingMs: connected ? 1 : null,
   };

@@ -1,6 +1,7 @@
 /** Status messages that explain why MySQL is not being started. */
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Server } from "../../base/ports.ts";
+import { StartError } from "../../../mysql/server/restart.ts";
 
 export const gone = "the server process has exited";
 
@@ -27,8 +28,5 @@ export async function noSpace(server: Pick<Server, "fullDataDirectory">): Promis
 
 /** Shortens a start error for the status. The error log lines go only to the agent's log. */
 export function noProcess(error: unknown): string {
-  return messageOf(error).replace(
-    /[;:] the last lines of its error log.*$/s,
-    ": see its error log",
-  );
+  return error instanceof StartError ? `${error.summary}: see its error log` : messageOf(error);
 }

@@ -7,6 +7,7 @@ import type { PollResult } from "../../../mysql/database_types.ts";
 import { Watch } from "./watch.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import { fakeConfig, fakeStore, memberState, noJobs } from "../../../tests/fakes/context.ts";
+import { StartError } from "../../../mysql/server/restart.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
@@ -21,7 +22,7 @@ class Stage {
   frozen = false;
   glances = 0;
   startable = true;
-  startError: string | null = null;
+  startError: Error | null = null;
   emptyDirectory: string | null = null;
   fullDirectory: string | null = null;
   apart: string | null = null;
@@ -50,7 +51,7 @@ class Stage {
       },
       start: () => {
         this.done.push("start");
-        if (this.startError !== null) return Promise.reject(new Error(this.startError));
+        if (this.startError !== null) return Promise.reject(this.startError);
         this.runs = this.startable;
         return Promise.resolve();
       },
@@ -208,11 +209,11 @@ Deno.test("a server whose data directory was emptied is killed, so that it stops
 Deno.test("a start that creates no process reports its cause without error log lines", async () => {
   const causes = [
     [
-      "Cannot use mysqld: there is no program /x",
+      new Error("Cannot use mysqld: there is no program /x"),
       "dead: Cannot use mysqld: there is no program /x",
     ],
     [
-      'Cannot start "x" as it ended at once: the last lines of its error log "y" are:\nold',
+      new StartError('Cannot start "x" as it ended at once', "old log lines"),
       'dead: Cannot start "x" as it ended at once: see its error log',
     ],
   ] as const;

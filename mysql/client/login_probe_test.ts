@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { Logins, type LoginsParts } from "./logins.ts";
-import type { LoginProbeResult } from "./login_probe.ts";
+import { type LoginProbeResult, Logins, type LoginsParts } from "./login_probe.ts";
 
 const login = { source: null, replica: { id: "a", since: 0 }, user: null };
 
