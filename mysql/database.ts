@@ -6,9 +6,15 @@
  * changes go through the queue of `operations/executor.ts`; a fence aborts whatever is in it.
  */
 import { Administration } from "./accounts/administration.ts";
-import { AdoptingPrimary } from "./operations/adopt_primary.ts";
-import { AdoptingReplica } from "./operations/adopt_replica.ts";
-import { changeWaitCount, type WaitCountChange } from "./operations/wait_count.ts";
+import { AdoptingPrimary, AdoptingReplica } from "./operations/adopt.ts";
+import {
+  changeWaitCount,
+  commitNoop,
+  isReconciled,
+  raiseConnections,
+  reconcile,
+  type WaitCountChange,
+} from "./operations/primary.ts";
 import { CloneDonor, type CloneDonorParts } from "./operations/clone_donor.ts";
 import { demote, DemoteRequest } from "./operations/demote.ts";
 import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
@@ -27,26 +33,22 @@ import type { ServerFacts } from "./facts/facts.ts";
 import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
 import type { Session } from "./plans/plan_fence.ts";
 import { runFence } from "./operations/fence.ts";
-import { freezeOnce } from "./operations/freeze.ts";
+import { freezeOnce, ReplicaReconciler, runPreparation } from "./operations/replica.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/login_probe.ts";
 import { killOtherAgents } from "./client/orphaned_sessions.ts";
 import { throttleCommits } from "./plans/plan_throttle.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
-import { runPreparation } from "./operations/prepare.ts";
 import { EventScheduler } from "./operations/event_scheduler.ts";
 import { runPromotion } from "./operations/promote.ts";
 import { ReplicaAccounts } from "./accounts/replica_accounts.ts";
 import { Sessions } from "./client/sessions.ts";
-import { isReconciled, reconcile } from "./operations/reconcile.ts";
 import { readPendingLogins } from "./client/slow_logins.ts";
 import type { CommitTimeout, StatementRunner } from "./operations/statement_runner.ts";
 import { endOf, within } from "../lib/real_clock.ts";
 import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/temporary_accounts.ts";
-import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
 import { busy } from "./operations/work_queue.ts";
 import { Executor } from "./operations/executor.ts";
-import { ReplicaReconciler } from "./operations/follow.ts";
 import { timeoutError } from "./client/client_error.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 

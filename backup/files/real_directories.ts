@@ -4,7 +4,7 @@
  */
 import { lchown } from "node:fs/promises";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { freeBytes } from "../../mysql/server/data_directory.ts";
+import { freeBytes } from "../../mysql/server/server_directories.ts";
 import { syncDirectory } from "./directory.ts";
 import { ownPrefix } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";

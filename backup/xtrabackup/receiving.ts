@@ -4,7 +4,7 @@
  */
 import { run, succeeded } from "../../lib/process.ts";
 import { describeEnd } from "../../lib/process_end.ts";
-import { freeBytes } from "../../mysql/server/data_directory.ts";
+import { freeBytes } from "../../mysql/server/server_directories.ts";
 import type { Copied, CopyRequest } from "../copy_method.ts";
 import { chownTree, sizeOf } from "../files/directory.ts";
 import { killOrphans } from "../orphan_processes.ts";

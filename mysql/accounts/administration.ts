@@ -16,12 +16,11 @@ import {
 import type { Connection, QueryOptions } from "../client/client.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import type { Statement } from "../plans/plan.ts";
-import type { BinaryLog } from "../plans/plan_purge.ts";
-import type { DiskSpace } from "../plans/plan_retention.ts";
+import type { BinaryLog, DiskSpace } from "../plans/plan_purge.ts";
 import { type BinlogReader, readReaders } from "../replication/state.ts";
-import { diskSpace } from "../server/data_directory.ts";
+import { diskSpace } from "../server/server_directories.ts";
 import { readVersion } from "../version.ts";
-import { largeTransaction, preparedXa } from "../facts/large_transaction.ts";
+import { findReadLock, largeTransaction, preparedXa, type ReadLock } from "../facts/blockers.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { flag, integer, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -29,7 +28,6 @@ import { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
-import { findReadLock, type ReadLock } from "../facts/read_lock.ts";
 
 /** An account as `getuser` shows it. */
 export interface Account {

@@ -9,8 +9,7 @@
 import type { Socket } from "node:net";
 import type { Connection as WireConnection, QueryError } from "mysql2";
 import { DatabaseError, detailsOf, shownMessage, shownSql, timeoutError } from "./client_error.ts";
-import { type ConnectOptions, openWire, type Wire } from "./client_wire.ts";
-import { sendUnreadDump } from "./unread_dump.ts";
+import { type ConnectOptions, openWire, sendUnreadDump, type Wire } from "./client_wire.ts";
 import { after, pause } from "../../lib/real_clock.ts";
 
 export type { ConnectOptions, Endpoint } from "./client_wire.ts";

@@ -2,10 +2,9 @@
  * Opens the socket for a `Connection`: connects, negotiates TLS and logs in, all within one
  * timeout.
  */
-
 import { Buffer } from "node:buffer";
 import { connect as connectSocket, type Socket } from "node:net";
-import type { Connection as WireConnection } from "mysql2";
+import type { Connection, Connection as WireConnection, QueryError } from "mysql2";
 import {
   bothFailed,
   cannotConnect,
@@ -22,9 +21,13 @@ import {
   preferTls,
   type Transport,
   type TransportSettings,
+  verifiesServer,
 } from "./transport.ts";
 import { formatAddress } from "../../lib/format_address.ts";
-import { loadTransport, verifyBeforeLogin } from "./verify_server.ts";
+import { checkServerIdentity, type TLSSocket } from "node:tls";
+import { peerProblem } from "../../lib/certificate_chain.ts";
+import { readCaFile } from "../../lib/trust_store.ts";
+import type { Duplex } from "node:stream";
 
 export interface Endpoint {
   readonly user: string;
@@ -258,4 +261,86 @@ function addressesOf(endpoint: Endpoint): readonly [Address, ...Address[]] {
 function openSocket(address: Address): Socket {
   if ("path" in address) return connectSocket(address);
   return connectSocket(address).setNoDelay(true);
+}
+
+/** The driver has no option for this. It sends the login when `done` is called without an error. */
+interface DriverInternals {
+  readonly stream: TLSSocket;
+  startTLS(done: (error?: Error) => void): void;
+}
+
+async function loadTransport({ mode, caFile }: TransportSettings): Promise<Transport> {
+  if (caFile === null || !verifiesServer(mode)) return { mode, ca: null };
+  return { mode, ca: (await readCaFile(caFile, "ssl-ca")).join("\n") };
+}
+
+/**
+ * Verifies a MySQL server's certificate between the TLS handshake and the login.
+ *
+ * Must be called before the driver reads the server's greeting.
+ */
+function verifyBeforeLogin(
+  connection: Connection,
+  transport: Transport,
+  host: string,
+): void {
+  if (!verifiesServer(transport.mode)) return;
+  const driver = connection as unknown as DriverInternals;
+  const startTls = driver.startTLS.bind(driver);
+  driver.startTLS = (done) =>
+    startTls(async (error) =>
+      done(error ?? await certificateError(driver.stream, transport, host))
+    );
+}
+
+async function certificateError(
+  socket: TLSSocket,
+  { mode, ca }: Transport,
+  host: string,
+): Promise<Error | undefined> {
+  const peer = socket.getPeerCertificate(true);
+  // MySQL's manual creates version 1 certificates, so many servers have one.
+  const problem = await peerProblem(peer, { ca: ca ?? "", allowVersion1: true });
+  if (problem !== null) return new Error(problem);
+  // Unlike the runtime, MySQL also accepts an IP address as the common name.
+  const byCommonName = !peer.subjectaltname && peer.subject?.CN === host;
+  return mode === "VERIFY_CA" || byCommonName ? undefined : checkServerIdentity(host, peer);
+}
+
+type NativeSocket = Duplex & { readonly _handle?: { readStop(): void } | null };
+
+const comBinlogDump = 0x12;
+const firstEventOffset = 4;
+/** A dump with server ID 0 would stop at the end of the log. */
+const serverId = 2 ** 32 - 1;
+const errorPacket = 0xff;
+
+/**
+ * COM_BINLOG_DUMP for a session that reads no events. The driver's own command cannot encode a file
+ * name, and registers the session as a replica.
+ *
+ * Takes the stream of an idle connection from the driver. Calls `done` at the first reply.
+ */
+export function sendUnreadDump(
+  { stream, socket }: { readonly stream: Duplex; readonly socket: NativeSocket },
+  file: string,
+  done: (error: QueryError | null) => void,
+): void {
+  const packet = Buffer.concat([Buffer.alloc(15), Buffer.from(file)]);
+  packet.writeUIntLE(packet.length - 4, 0, 3);
+  packet.writeUInt8(comBinlogDump, 4);
+  packet.writeUInt32LE(firstEventOffset, 5);
+  packet.writeUInt32LE(serverId, 11);
+  stream.removeAllListeners("data").once("data", (reply: Buffer) => {
+    stream.pause();
+    // Deno keeps reading a paused TLS stream into memory.
+    socket._handle?.readStop();
+    done(reply[4] === errorPacket && reply.length >= 13 ? errorOf(reply) : null);
+  }).write(packet);
+}
+
+function errorOf(reply: Buffer): QueryError {
+  const details = { errno: reply.readUInt16LE(5), sqlState: reply.toString("ascii", 8, 13) };
+  const error = new Error(reply.toString("utf8", 13));
+  return Object.assign(error, details, { code: `ER_${details.errno}`, fatal: false });
 }

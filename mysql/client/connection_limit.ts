@@ -3,10 +3,10 @@
  * keeps only one extra connection for administrators. Pools that retry take every connection that
  * becomes free, so the limit is raised in steps until they are satisfied.
  */
-import { connectionsOf, connectionsQuery } from "../plans/plan_connections.ts";
 import type { Connection } from "./client.ts";
-import { integer } from "../sql/rows.ts";
+import { integer, type Row } from "../sql/rows.ts";
 import { plural } from "../../lib/plural.ts";
+import { done, type Plan, run, statement } from "../plans/plan.ts";
 
 /** ER_CON_COUNT_ERROR */
 export const tooManyConnections = 1040;
@@ -59,4 +59,35 @@ export class ConnectionLimit {
     );
     return true;
   }
+}
+
+export interface ConnectionFacts {
+  readonly connected: number;
+  readonly connectionsMax: number;
+}
+
+/** Runs only while the primary is waiting for disconnected replicas. */
+export const connectionsQuery = "SELECT @@GLOBAL.max_connections AS connections_max, " +
+  "(SELECT VARIABLE_VALUE FROM performance_schema.global_status " +
+  "WHERE VARIABLE_NAME = 'Threads_connected') AS connected";
+
+/** Reads the row of `connectionsQuery`. */
+export function connectionsOf(row: Row): ConnectionFacts {
+  return {
+    connected: integer(row, "connected"),
+    connectionsMax: integer(row, "connections_max"),
+  };
+}
+
+/**
+ * Raises the limit by `more` if it is reached. Replicas are refused like any client (error 1040),
+ * while the clients that hold the connections wait for those replicas.
+ */
+export function raiseConnectionLimit(
+  { connected, connectionsMax }: ConnectionFacts,
+  more: number,
+): Plan {
+  if (connected < connectionsMax) return done;
+  const sql = `SET GLOBAL max_connections = ${connectionsMax + more}`;
+  return run(statement(sql, `raise max_connections by ${more}`));
 }

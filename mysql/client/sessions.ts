@@ -9,8 +9,7 @@
 import { Connection, type ConnectOptions, type Endpoint } from "./client.ts";
 import { bothFailed, DatabaseError, timeoutError } from "./client_error.ts";
 import { Login } from "./login.ts";
-import { KilledAppliers } from "../replication/killed_appliers.ts";
-import type { ReplicationThreads } from "../replication/threads.ts";
+import { KilledAppliers, type ReplicationThreads } from "../replication/threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
 import { helpUntil, within } from "../../lib/real_clock.ts";

@@ -33,7 +33,7 @@ export function verifiesServer(mode: SslMode): boolean {
 /** Uses TLS if the server supports it, without verifying the certificate. */
 export const preferTls: Transport = { mode: "PREFERRED", ca: null };
 
-/** The driver's TLS options. `verify_server.ts` checks the host name. */
+/** The driver's TLS options. `client_wire.ts` checks the host name. */
 export interface DriverTls {
   readonly rejectUnauthorized: boolean;
   readonly ca?: string;

@@ -11,7 +11,7 @@ import { StatementRunner } from "../operations/statement_runner.ts";
 import { type FoundTransaction, type LogSearch, searchLog } from "./log_search.ts";
 import type { LogPosition } from "../facts/facts.ts";
 import { TableChecksums } from "./table_checksums.ts";
-import { ownedOf } from "../facts/decode.ts";
+import { ownedOf } from "../facts/poll.ts";
 
 export interface ErrantServerParts {
   readonly sessions: Sessions;

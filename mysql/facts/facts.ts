@@ -1,7 +1,7 @@
 /**
  * `ServerFacts`: the snapshot of a server that one poll produces, and the only input of the plans.
  *
- * `queries.ts` has the SQL, and `decode.ts` decodes the rows. The four queries take
+ * `poll.ts` has the SQL, and decodes the rows. The four queries take
  * about 4 ms together on an idle server.
  */
 
@@ -164,7 +164,7 @@ export function unapplied({ received, executed }: ServerFacts): GtidSet {
 }
 
 /** The coordinator stopped because a worker was killed. A start clears the error. */
-const workerKilled = 1756;
+export const workerKilled = 1756;
 
 /**
  * Whether the applier stopped on an error. A manual stop has no error number, and an applier that a

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { dialectOf } from "../sql/dialect.ts";
-import { factQueries } from "./queries.ts";
+import { factQueries, type FactRows, readFacts } from "./poll.ts";
 import { dialectOfFacts, heldSet } from "./facts.ts";
 import { formatLine } from "../gtid.ts";
 import { parseVersion } from "../version.ts";
-import { type FactRows, readFacts } from "./decode.ts";
 
 const uuid = "81f59e9d-e74f-11f1-a555-02fc00000001";
 const other = "81f59e9d-e74f-11f1-a555-02fc00000002";

@@ -6,11 +6,17 @@ import { DatabaseError } from "../client/client_error.ts";
 import { type Dialect, dialectOf } from "../sql/dialect.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { applierHasFailed, type ServerFacts } from "./facts.ts";
-import { factQueries, namedSemiSyncQuery, readFactRows, shortPoll } from "./queries.ts";
+import {
+  factQueries,
+  namedSemiSyncQuery,
+  ownedOf,
+  readFactRows,
+  readFacts,
+  shortPoll,
+} from "./poll.ts";
 import { parse } from "../gtid.ts";
 import { flag, integer, type Query, rowsOf, text } from "../sql/rows.ts";
 import { readVersion } from "../version.ts";
-import { ownedOf, readFacts } from "./decode.ts";
 
 /** A connection's server version never changes. */
 const dialects = new WeakMap<Connection, Dialect>();

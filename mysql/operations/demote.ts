@@ -1,6 +1,6 @@
 /**
  * Demotes the primary for a switchover, and makes it writable again if that fails. Also holds the
- * status query and the super_read_only request that fencing shares. `plan_demote.ts` makes the
+ * status query and the super_read_only request that fencing shares. `plan_fence.ts` makes the
  * decisions; all connections are opened in advance.
  */
 
@@ -14,14 +14,20 @@ import {
   withAgentHost,
 } from "./drain.ts";
 import type { SemiSyncNames } from "../sql/dialect.ts";
-import { largeTransaction } from "../facts/large_transaction.ts";
+import { largeTransaction } from "../facts/blockers.ts";
 import { killOrphanedSessions, sessionOf } from "../client/orphaned_sessions.ts";
-import { type FenceFacts, fenceSql, ownedByClients } from "../plans/plan_fence.ts";
+import {
+  type DemoteFacts,
+  type FenceFacts,
+  fenceSql,
+  ownedByClients,
+  planDemote,
+  planUndoDemote,
+} from "../plans/plan_fence.ts";
 import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { endOf, TimeLeft } from "../../lib/real_clock.ts";
-import { type DemoteFacts, planDemote, planUndoDemote } from "../plans/plan_demote.ts";
 import { drainSql } from "../plans/plan_drain.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";
 

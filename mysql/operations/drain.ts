@@ -3,7 +3,7 @@ import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import { type Connection, unknownThread } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { sessionOf } from "../client/orphaned_sessions.ts";
-import { xaPendingReason } from "../plans/plan_demote.ts";
+import { fenceSql, type Session, xaPendingReason } from "../plans/plan_fence.ts";
 import {
   drainSql,
   isApplication,
@@ -14,7 +14,6 @@ import {
   type RunningSession,
   type Statement,
 } from "../plans/plan_drain.ts";
-import { fenceSql, type Session } from "../plans/plan_fence.ts";
 import { integer, type Row, rowsOf, text } from "../sql/rows.ts";
 
 export interface DrainParts {

@@ -8,9 +8,10 @@ import {
   type FenceSession,
   fenceStart,
   ownedByClients,
+  planDemote,
+  planUndoDemote,
   type Session,
 } from "./plan_fence.ts";
-import { planDemote, planUndoDemote } from "./plan_demote.ts";
 
 const plain = { user: "app", host: "10.0.0.9:5", command: "Query", state: "", info: "" } as const;
 const client: FenceSession = { ...plain, id: 11 };

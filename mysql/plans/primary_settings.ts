@@ -2,9 +2,8 @@
  * The settings that a primary must have, as statements for those that differ. A promotion applies
  * them before the server becomes writable, and reconciliation restores them afterwards.
  */
-
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
-import { type Deadline, type Statement, statement } from "./plan.ts";
+import { type Deadline, type Plan, refuse, run, type Statement, statement } from "./plan.ts";
 import { plural } from "../../lib/plural.ts";
 import { installPlugin } from "./statements.ts";
 
@@ -101,4 +100,25 @@ export function crashSafeSettings({ durability }: ServerFacts): readonly Stateme
   return durability.flushLogAtTrxCommit === 1
     ? []
     : [statement(sql, "flush the redo log at each commit")];
+}
+
+/**
+ * Restores k acknowledgements and durable commits. k = 0 turns semi-sync off, which confirms
+ * waiting commits, so it must come from the stored membership. Null leaves semi-sync unchanged.
+ */
+export function reconcilePrimary(facts: ServerFacts, k: number | null): Plan {
+  // A leader that never accepts client writes keeps read_only ON, but the agent still commits
+  // there.
+  if (facts.superReadOnly) {
+    return refuse("super_read_only is ON, so the server is not the primary");
+  }
+  // Short timeouts: while semi-sync is off, commits are unprotected.
+  const install = k === null || k === 0 ? [] : installSource(facts, "quick");
+  return run(...install, ...(k === null ? [] : semiSync(facts, k)), ...durable(facts));
+}
+
+/** Whether commits are confirmed before k replicas have them. */
+export function commitsWithoutAcks({ semiSyncSource }: ServerFacts, k: number | null): boolean {
+  const { installed, enabled, status } = semiSyncSource;
+  return k !== null && k > 0 && !(installed && enabled && status);
 }

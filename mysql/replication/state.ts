@@ -13,16 +13,16 @@ import {
   channelStatusOf,
   filterColumns,
   ownedOf,
+  readFactRows,
   readFacts,
   serverStatusOf,
-} from "../facts/decode.ts";
+} from "../facts/poll.ts";
 import {
   type ChannelStatus,
   dialectOfFacts,
   type SemiSyncReplicaFacts,
   type ServerStatus,
 } from "../facts/facts.ts";
-import { readFactRows } from "../facts/queries.ts";
 
 /** GTID sets are on one line. */
 export interface ReplicationState extends ServerStatus {

@@ -4,10 +4,16 @@
  * thread that was running, and is stopped without an error in the same server run, was stopped by an operator.
  */
 import { DatabaseError } from "../client/client_error.ts";
-import type { OperatorHolds, ReplicationFacts, ServerFacts } from "../facts/facts.ts";
-import { KilledReceiver } from "./killed_receiver.ts";
-import type { Query } from "../sql/rows.ts";
+import {
+  type OperatorHolds,
+  type ReplicationFacts,
+  type ServerFacts,
+  unapplied,
+  workerKilled,
+} from "../facts/facts.ts";
+import { integer, type Query, type Row, text } from "../sql/rows.ts";
 import type { StatementKind } from "../plans/plan.ts";
+import { isEmpty } from "../gtid.ts";
 
 export type ThreadName = "receiver" | "applier";
 
@@ -57,8 +63,6 @@ const stops: ThreadsByKind = {
 };
 /** A receiver retries after a failed connection without limit, so this error never ends it. */
 const cannotConnect = 2003;
-/** The coordinator reports this after a KILL of one of its workers. */
-const workerKilled = 1756;
 /**
  * A thread that fails at every start is restarted several times a second, so only every nth is
  * logged.
@@ -264,4 +268,88 @@ function hasFailed(replication: ReplicationFacts, name: ThreadName): boolean {
 
 function errorOf(replication: ReplicationFacts, name: ThreadName): number {
   return name === "receiver" ? replication.receiverErrorNumber : replication.applierErrorNumber;
+}
+
+interface Counters {
+  readonly kills: number;
+  readonly stops: number;
+}
+
+const countersQuery = "SHOW GLOBAL STATUS WHERE Variable_name IN " +
+  "('Com_kill', 'Com_slave_stop', 'Com_replica_stop')";
+/** The counters are also read after each change of the threads. */
+const pollsPerReading = 10;
+
+/**
+ * Tells a receiver that KILL ended, as tools like pt-kill do, from one that STOP REPLICA stopped.
+ * The replica status is the same, so the server's statement counters decide. In doubt it is a STOP.
+ */
+class KilledReceiver {
+  /** A reading from while the receiver ran. */
+  #before: (Counters & { readonly state: string }) | null = null;
+  #polls = 0;
+
+  /** Called for every poll. `mark` changes with each START or STOP of the agent. */
+  async check(
+    { replication, startedAt }: ServerFacts,
+    mark: number,
+    query: Query,
+  ): Promise<boolean> {
+    if (replication === null) return false;
+    const before = this.#before;
+    const state = `${startedAt} ${mark} ${replication.applier}`;
+    if (replication.receiver !== "stopped") {
+      if (before?.state !== state || ++this.#polls % pollsPerReading === 0) {
+        this.#before = { ...countersOf(await query(countersQuery)), state };
+      }
+      return false;
+    }
+    if (before?.state !== state) return false;
+    const { kills, stops } = countersOf(await query(countersQuery));
+    const killed = stops === before.stops && kills > before.kills;
+    if (!killed) this.#before = null;
+    return killed;
+  }
+}
+
+function countersOf(rows: readonly Row[]): Counters {
+  const sum = (suffix: string) =>
+    rows.filter((row) => text(row, "Variable_name").endsWith(suffix))
+      .reduce((total, row) => total + integer(row, "Value"), 0);
+  return { kills: sum("_kill"), stops: sum("_stop") };
+}
+
+/**
+ * Tracks appliers that this agent killed in the middle of a partially received transaction.
+ *
+ * A killed applier reports an arbitrary error: a failed worker, an unreadable relay log or an
+ * interrupted query. Every complete transaction was applied, so these errors are ignored.
+ */
+export class KilledAppliers {
+  #state: "none" | "ending" | "ended" = "none";
+  readonly #killed: () => void;
+
+  constructor(killed: () => void = () => {}) {
+    this.#killed = killed;
+  }
+
+  /** Records that `count` appliers were killed. */
+  note(count: number): void {
+    if (count === 0) return;
+    this.#state = "ending";
+    this.#killed();
+  }
+
+  /** The facts without that error. Errors count again once the applier has restarted. */
+  withoutKillError(facts: ServerFacts): ServerFacts {
+    const { replication } = facts;
+    if (this.#state === "none" || replication === null) return facts;
+    if (replication.applier === "running") {
+      if (this.#state === "ended") this.#state = "none";
+      return facts;
+    }
+    this.#state = "ended";
+    if (!isEmpty(unapplied(facts))) return facts;
+    return { ...facts, replication: { ...replication, applierErrorNumber: 0, applierError: "" } };
+  }
 }

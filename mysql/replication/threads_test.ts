@@ -1,11 +1,10 @@
-/** Detecting who stopped a replication thread, and the effect on `follow`. */
 import assert from "node:assert/strict";
 import { DatabaseError } from "../client/client_error.ts";
-import type { ReplicationFacts } from "../facts/facts.ts";
-import { followerWith } from "../../tests/fakes/mysql_server.ts";
+import { applierHasFailed, type ReplicationFacts } from "../facts/facts.ts";
+import { followerFacts, followerWith } from "../../tests/fakes/mysql_server.ts";
 import { isApplierHeld, isReceiverHeld } from "./operator_holds.ts";
 import { follow } from "../plans/plan_follow.ts";
-import { ReplicationThreads, type ThreadRecord } from "./threads.ts";
+import { KilledAppliers, ReplicationThreads, type ThreadRecord } from "./threads.ts";
 
 const stopped = { receiver: "stopped", applier: "stopped" } as const;
 
@@ -125,4 +124,32 @@ Deno.test("a killed receiver is not held, unless a STOP may have ended it", asyn
     await detect("stopped", { Com_kill: kills, Com_replica_stop: stops });
     assert.equal(isReceiverHeld(replica.poll({ receiver: "stopped" })), held);
   }
+});
+
+const torn = followerWith({ replication: { applier: "stopped", applierErrorNumber: 13121 } });
+const applying = followerWith({ replication: { applier: "running" } });
+
+function gaveUp(facts: typeof torn): boolean {
+  return facts.replication !== null && applierHasFailed(facts.replication);
+}
+
+Deno.test("the error of an applier that the agent killed is ignored until it runs again", () => {
+  const ended = new KilledAppliers();
+  assert.equal(gaveUp(ended.withoutKillError(torn)), true, "nobody ended it");
+  ended.note(0);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), true);
+  ended.note(2);
+  // A poll that started before the kill.
+  ended.withoutKillError(applying);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), false);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), false);
+  ended.withoutKillError(applying);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), true, "another run of the applier");
+});
+
+Deno.test("the error is not ignored if received transactions remain unapplied", () => {
+  const ended = new KilledAppliers();
+  ended.note(1);
+  const received = followerFacts.executed.replace("-10", "-11");
+  assert.equal(gaveUp(ended.withoutKillError({ ...torn, received })), true);
 });

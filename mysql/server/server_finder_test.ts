@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { IdentityResult } from "./server_identity.ts";
-import { ServerFinder } from "./server_finder.ts";
+import { type IdentityResult, ServerFinder } from "./server_finder.ts";
 
 const paths = {
   dataDirectory: "/nowhere",

@@ -4,6 +4,8 @@
  */
 
 import {
+  type OptionError,
+  optionErrors,
   type OptionFiles,
   type ReadFiles,
   readOptionFiles,
@@ -12,7 +14,6 @@ import {
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
 import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
-import { type OptionError, optionErrors } from "./option_errors.ts";
 
 /** A server's executable and arguments. */
 export interface StartedBy {

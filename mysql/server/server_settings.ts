@@ -2,7 +2,7 @@
  * How a server is started (directly or by systemd), and the command line and paths that follow from
  * that.
  */
-import type { IdentityResult } from "./server_identity.ts";
+import type { IdentityResult } from "./server_finder.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { readPaths, type StartedBy } from "./server_location.ts";
 import { readUnit, type Unit } from "./server_service.ts";

@@ -2,7 +2,7 @@
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { plainMode } from "../client/sessions.ts";
-import { ownedOf } from "../facts/decode.ts";
+import { ownedOf } from "../facts/poll.ts";
 import { quoteString } from "../sql/quote.ts";
 import { integer, type Row, text } from "../sql/rows.ts";
 import { boundaryQuery, checksumQuery, type KeyRange } from "./checksum_sql.ts";

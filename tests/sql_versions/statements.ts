@@ -10,7 +10,7 @@ import { plainSql } from "../../mysql/client/sessions.ts";
 import { waitLonger } from "../../mysql/client/slow_logins.ts";
 import { changeSource, type Dialect, dialectOf } from "../../mysql/sql/dialect.ts";
 import { notesQuery } from "../../mysql/plans/events.ts";
-import { factQueries, namedSemiSyncQuery, shortPoll } from "../../mysql/facts/queries.ts";
+import { factQueries, namedSemiSyncQuery, shortPoll } from "../../mysql/facts/poll.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { followerWith, statementsOf } from "../fakes/mysql_server.ts";
 import { killPartialAppliers } from "../../mysql/replication/partial_transaction.ts";
@@ -55,7 +55,7 @@ export async function saidTo(
       .map(({ sql }) => sql),
     "mysql/sql/dialect.ts": ownWords(dialect),
     "mysql/plans/events.ts": [notesQuery(version)].filter((sql) => sql !== null),
-    "mysql/facts/queries.ts": [
+    "mysql/facts/poll.ts": [
       ...Object.values(factQueries(dialect)),
       namedSemiSyncQuery(whole(facts)) ?? "",
       shortPoll(whole(facts)),

@@ -1,6 +1,5 @@
 /** One node's steps of `cluster add`, before it is in a cluster. `adopt.ts` decides their order. */
-import type { AdoptingPrimary } from "../../../mysql/operations/adopt_primary.ts";
-import type { AdoptingReplica } from "../../../mysql/operations/adopt_replica.ts";
+import type { AdoptingPrimary, AdoptingReplica } from "../../../mysql/operations/adopt.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { withStoppedHeld } from "../../../mysql/replication/threads.ts";

@@ -1,11 +1,10 @@
 /** The facts that the host checks evaluate. agent/assembly/ collects them. */
-import type { ServerOptions } from "../../../mysql/server/option_files.ts";
+import type { OptionError, ServerOptions } from "../../../mysql/server/option_files.ts";
 import type { Survey } from "../../../mysql/facts/survey.ts";
 import type { SettingLine } from "../../../mysql/eligibility.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { ListedAddress } from "../vip/vip_commands.ts";
 import type { StopHookFacts } from "./stop_hook.ts";
-import type { OptionError } from "../../../mysql/server/option_errors.ts";
 
 export interface HostFacts {
   readonly config: Config;

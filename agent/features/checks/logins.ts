@@ -3,7 +3,7 @@
  * between all pairs of nodes for `cluster add` and doctor. Pure.
  */
 import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
-import { loginAdvice } from "../../../mysql/client/login_advice.ts";
+import { loginAdvice } from "../../../mysql/client/login.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import { formatEndpoint, isLoopback } from "../../base/config/endpoint.ts";
 import { rollingChangeMs } from "./members.ts";

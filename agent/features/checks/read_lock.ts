@@ -1,5 +1,5 @@
 /** Warns while a global read lock blocks the primary. Backups take that lock, so it is never killed. */
-import type { ReadLock } from "../../../mysql/facts/read_lock.ts";
+import type { ReadLock } from "../../../mysql/facts/blockers.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 
 export class ReadLockCheck {

@@ -1,7 +1,7 @@
 /** Collects the facts about this host for the checks in `agent/features/checks/`. Changes nothing. */
 import { toolVersionIn } from "../../../backup/xtrabackup/sending.ts";
 import { run, succeeded } from "../../../lib/process.ts";
-import { firstNearlyFull } from "../../../mysql/server/data_directory.ts";
+import { firstNearlyFull } from "../../../mysql/server/server_directories.ts";
 import { takesConnections } from "../../../mysql/server/reach.ts";
 import { writtenDirectories } from "../../../mysql/server/server_variables.ts";
 import { type Config, workDirectoryOf } from "../../base/config/config_shape.ts";

@@ -5,7 +5,7 @@ import type { LoginFacts, OptionFiles } from "../checks/host_facts.ts";
 import { isSame } from "../checks/setting_fixes.ts";
 import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
-import { explainRefusal } from "../../../mysql/client/login_advice.ts";
+import { explainRefusal } from "../../../mysql/client/login.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import {
   findOptionErrors,

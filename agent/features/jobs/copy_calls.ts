@@ -24,7 +24,7 @@ import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Input } from "../../base/schemas/methods.ts";
-import { ownedOf } from "../../../mysql/facts/decode.ts";
+import { ownedOf } from "../../../mysql/facts/poll.ts";
 
 /** The local server as a donor. */
 export interface DonorServer {

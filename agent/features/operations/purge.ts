@@ -11,12 +11,13 @@
  */
 import { type ArchiveHold, releasable } from "../../../backup/archive/purge_hold.ts";
 import { plural } from "../../../lib/plural.ts";
-import { planRetention, type Retention } from "../../../mysql/plans/plan_retention.ts";
 import {
   type BinaryLog,
   type MemberPosition,
   planPurge,
+  planRetention,
   type PurgePlan,
+  type Retention,
 } from "../../../mysql/plans/plan_purge.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";

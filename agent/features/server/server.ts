@@ -12,10 +12,10 @@ import {
 import { livenessOf } from "../../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../../mysql/server/server.ts";
 import { isBelow, ProcessCheck, readBootId } from "../../../mysql/server/server_process.ts";
-import { askServer, type IdentityQueryParts } from "../../../mysql/server/server_identity.ts";
+import { askServer, type IdentityQueryParts } from "../../../mysql/server/server_finder.ts";
 import { readPaths } from "../../../mysql/server/server_location.ts";
 import { autoStartWarning, readUnit } from "../../../mysql/server/server_service.ts";
-import { firstNearlyFull, holdsNoData, isFull } from "../../../mysql/server/data_directory.ts";
+import { firstNearlyFull, holdsNoData, isFull } from "../../../mysql/server/server_directories.ts";
 import type { Server, ServerLocation } from "../../base/ports.ts";
 
 /** Paths below the MySQL base directory that distributions use. */

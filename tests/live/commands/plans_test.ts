@@ -7,7 +7,7 @@ import { waitFor } from "../../../lab/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { noopCommit } from "../../../mysql/sql/empty_transaction.ts";
-import { factQueries } from "../../../mysql/facts/queries.ts";
+import { factQueries, readFacts } from "../../../mysql/facts/poll.ts";
 import { heldSet, type ServerFacts } from "../../../mysql/facts/facts.ts";
 import { compare, count, formatLine, subtract } from "../../../mysql/gtid.ts";
 import { deadlinesMs, type Plan, type Statement } from "../../../mysql/plans/plan.ts";
@@ -28,7 +28,6 @@ import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { LabServer } from "../support/lab.ts";
-import { readFacts } from "../../../mysql/facts/decode.ts";
 import { freeze } from "../../../mysql/plans/plan_apply.ts";
 
 const deadlineMs = 10_000;

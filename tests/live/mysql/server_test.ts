@@ -17,7 +17,7 @@ import {
   startSandbox,
 } from "../../../lab/sandbox.ts";
 import { checkProcess, MysqlServer } from "../../../mysql/server/server.ts";
-import { askServer } from "../../../mysql/server/server_identity.ts";
+import { askServer } from "../../../mysql/server/server_finder.ts";
 import {
   argumentsOf,
   livingProcess,

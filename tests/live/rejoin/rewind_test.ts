@@ -17,7 +17,7 @@ import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import { LabServer } from "../support/lab.ts";
 import { thoroughStep } from "../support/thorough.ts";
 import { assertSameData } from "../../../lab/safety.ts";
-import { ownedOf } from "../../../mysql/facts/decode.ts";
+import { ownedOf } from "../../../mysql/facts/poll.ts";
 
 const patienceMs = 60_000;
 const statementMs = 10_000;

@@ -1,11 +1,8 @@
-/**
- * Finds client transactions that would lengthen a switchover. The demotion waits for their
- * statements, and the new primary must apply them during the write downtime.
- */
+/** Finds client sessions that would delay a switchover, or that block writes. */
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { plural } from "../../lib/plural.ts";
-import { integer, rowsOf, text } from "../sql/rows.ts";
+import { integer, type Query, rowsOf, text } from "../sql/rows.ts";
 
 /** Several seconds of work for an applier. */
 const rowsMax = 20_000;
@@ -37,7 +34,12 @@ export async function preparedXa(
   return `${pending} pending: run XA COMMIT or XA ROLLBACK for what XA RECOVER lists`;
 }
 
-/** Describes a large transaction or long-running DDL, with the remedy; null if there is none. */
+/**
+ * Finds client transactions that would lengthen a switchover. The demotion waits for their
+ * statements, and the new primary must apply them during the write downtime.
+ *
+ * Describes a large transaction or long-running DDL, with the remedy; null if there is none.
+ */
 export async function largeTransaction(
   connection: Pick<Connection, "query">,
   deadlineMs: number,
@@ -61,4 +63,38 @@ export async function largeTransaction(
     } and is still open, ` +
       "and writes would be blocked while the new primary applies them";
   return `${what}: wait for it to finish, or run KILL ${integer(row, "id")}`;
+}
+
+export interface ReadLock {
+  /** The sessions that hold or have requested it; empty if performance_schema does not tell. */
+  readonly sessions: readonly { readonly id: number; readonly account: string }[];
+}
+
+const sessions = "SELECT PROCESSLIST_ID AS id, CONCAT(PROCESSLIST_USER, '@', PROCESSLIST_HOST) " +
+  "AS account FROM performance_schema.threads WHERE PROCESSLIST_ID IS NOT NULL";
+
+const holdersQuery = `${sessions} AND THREAD_ID IN (SELECT OWNER_THREAD_ID FROM ` +
+  "performance_schema.metadata_locks WHERE OBJECT_TYPE = 'GLOBAL' AND LOCK_TYPE = 'SHARED') LIMIT 5";
+
+const waitersQuery = `${sessions} AND PROCESSLIST_TIME > 1 AND PROCESSLIST_STATE IN ` +
+  "('Waiting for global read lock', 'Waiting for commit lock') LIMIT 1";
+
+/** For servers without the metadata lock instrument, which is off by default in 5.7. */
+const historyQuery = `${sessions} AND THREAD_ID IN (SELECT THREAD_ID FROM ` +
+  "performance_schema.events_statements_history WHERE MYSQL_ERRNO = 0 GROUP BY THREAD_ID HAVING " +
+  "MAX(IF(DIGEST_TEXT REGEXP '^FLUSH .*TABLES? WITH READ LOCK', EVENT_ID, 0)) > " +
+  "MAX(IF(EVENT_NAME = 'statement/sql/unlock_tables', EVENT_ID, 0))) LIMIT 5";
+
+/**
+ * Finds a global read lock (FLUSH TABLES WITH READ LOCK), which blocks every write.
+ *
+ * Null if there is none.
+ */
+export async function findReadLock(query: Query): Promise<ReadLock | null> {
+  const holders = await query(holdersQuery);
+  if (holders.length === 0 && (await query(waitersQuery)).length === 0) return null;
+  const rows = holders.length > 0 ? holders : await query(historyQuery);
+  return {
+    sessions: rows.map((row) => ({ id: integer(row, "id"), account: text(row, "account", "") })),
+  };
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts, followerWith, statementsOf } from "../../tests/fakes/mysql_server.ts";
-import { commitsWithoutAcks, reconcilePrimary } from "./plan_wait_count.ts";
+import { commitsWithoutAcks, reconcilePrimary } from "./primary_settings.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 
 function leader(source: Partial<ServerFacts["semiSyncSource"]>): ServerFacts {

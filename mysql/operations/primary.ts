@@ -1,17 +1,27 @@
 /**
- * One reconciliation of the primary: first the semi-sync settings, then accounts, markers and
- * events.
+ * The operations on a running primary: reconcile it, change its wait count, and release commits
+ * that are stuck.
  */
-
 import { DatabaseError } from "../client/client_error.ts";
 import type { PrimaryGoal, Round } from "../database_types.ts";
 import type { EventScheduler } from "./event_scheduler.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import type { Plan } from "../plans/plan.ts";
-import { commitsWithoutAcks, reconcilePrimary } from "../plans/plan_wait_count.ts";
+import type { Plan, Statement } from "../plans/plan.ts";
+import { commitsWithoutAcks, reconcilePrimary } from "../plans/primary_settings.ts";
 import { reconcilePlan } from "../plans/plan_promote.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { StatementRunner } from "./statement_runner.ts";
+import { type ReplicaRevocation, revokeReplica } from "../accounts/revoke_replica.ts";
+import { emptyTransaction, noopCommit, purposeUuid } from "../sql/empty_transaction.ts";
+import { lastOf, parse, union } from "../gtid.ts";
+import type { Executor } from "./executor.ts";
+import {
+  connectionsOf,
+  connectionsQuery,
+  raiseConnectionLimit,
+} from "../client/connection_limit.ts";
+import type { Sessions } from "../client/sessions.ts";
+import { pollServer } from "../facts/read_facts.ts";
 
 export interface ReconcileParts {
   readonly runner: StatementRunner;
@@ -38,7 +48,12 @@ export function isReconciled(
     !events.isDue(goal.term) && cleanupPlan(facts, goal).kind === "done";
 }
 
-/** @throws {Error} if a statement fails; a second call continues. */
+/**
+ * One reconciliation of the primary: first the semi-sync settings, then accounts, markers and
+ * events.
+ *
+ * @throws {Error} if a statement fails; a second call continues.
+ */
 export async function reconcile(
   parts: ReconcileParts,
   facts: ServerFacts,
@@ -93,4 +108,70 @@ function cleanupPlan(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Pl
 
 function unsettled(changes: Partial<ReconcileResult>): ReconcileResult {
   return { settled: false, because: null, mustClose: false, ...changes };
+}
+
+/** The new wait count, and a replica whose acknowledgements must no longer count. */
+export interface WaitCountChange {
+  readonly k: number;
+  readonly cutOff: ReplicaRevocation | null;
+}
+
+/** Changes the semi-sync wait count. Resolves when a commit is acknowledged under it. */
+export async function changeWaitCount(
+  executor: Executor,
+  runner: StatementRunner,
+  { k, cutOff: revoked }: WaitCountChange,
+): Promise<void> {
+  const { statementMs, replication: { user } } = executor.settings;
+  const facts = await executor.readFacts("work");
+  const work = await executor.sessions.get("work");
+  const plan = reconcilePrimary(facts, k);
+  if (plan.kind === "refuse") {
+    throw new Error(`Cannot set the semi-sync wait count: ${plan.because}`);
+  }
+  if (revoked !== null) {
+    const run = (statements: readonly Statement[]) => runner.run(statements);
+    const parts = { connection: work, user, k, deadlineMs: statementMs, run };
+    await runner.guarded(work, {
+      what: "revoke a replica's access",
+      run: () => revokeReplica(parts, revoked),
+    });
+  }
+  if (plan.kind === "run") await runner.run(plan.statements);
+  const purpose = purposeUuid(facts.serverUuid);
+  const number = lastOf(union(parse(facts.executed), parse(facts.owned)), purpose) + 1n;
+  await runner.run(emptyTransaction(purpose, number, "verify that commits are acknowledged"));
+}
+
+/** Commits an empty transaction on a new connection, unless enough are already waiting. */
+export async function commitNoop(
+  executor: Executor,
+  unfenced: AbortSignal,
+  deadlineMs: number,
+): Promise<void> {
+  const { sessions, log } = executor;
+  const facts = await sessions.withFresh((connection) =>
+    pollServer({ connection, log }, deadlineMs)
+  );
+  const plan = noopCommit(facts, purposeUuid(facts.serverUuid));
+  if (plan.kind === "refuse") throw new Error(`Cannot run a no-op commit: ${plan.because}`);
+  const signal = AbortSignal.any([AbortSignal.timeout(deadlineMs), unfenced]);
+  await using runner = executor.runner({ signal });
+  if (plan.kind === "run") await runner.run(plan.statements);
+}
+
+/** Raises max_connections if it is reached. Returns the new value, or null if unchanged. */
+export async function raiseConnections(
+  sessions: Sessions,
+  request: { readonly more: number; readonly deadlineMs: number },
+): Promise<number | null> {
+  const limits = { deadlineMs: request.deadlineMs };
+  // Use an existing connection, since a new one might be refused.
+  const connection = await sessions.get("look");
+  const [row] = await connection.query(connectionsQuery, limits);
+  const seen = connectionsOf(row ?? {});
+  const plan = raiseConnectionLimit(seen, request.more);
+  if (plan.kind !== "run") return null;
+  for (const { sql } of plan.statements) await connection.query(sql, limits);
+  return seen.connectionsMax + request.more;
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseError } from "../client/client_error.ts";
-import { largeTransaction } from "./large_transaction.ts";
+import { largeTransaction } from "./blockers.ts";
 
 const asked = (answer: () => Promise<never[] | Record<string, unknown>[]>) =>
   largeTransaction({ query: answer } as never, 1_000);
