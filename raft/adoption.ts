@@ -7,7 +7,7 @@ import type { Heartbeat } from "./message.ts";
 import type { Follower, Leader } from "./state.ts";
 import type { Config, Durable, Membership, Millis, NodeId } from "./types.ts";
 import { commonOf, persisting, type Step } from "./common.ts";
-import { beginning, heartbeats } from "./leader.ts";
+import { heartbeats, initialLeaderFields } from "./leader.ts";
 import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { checkedBy } from "./diverged.ts";
@@ -22,23 +22,23 @@ export function adoptionRefusal(
   membership: Membership,
 ): Reason | null {
   if (durable.term >= ADOPTED_TERM) return { name: "term_passed", term: durable.term };
-  const marked = config.positions.markerTerm(server.held, membership.cluster) === ADOPTED_TERM;
+  const marked = config.positions.markerTerm(server.position, membership.cluster) === ADOPTED_TERM;
   return server.health === "alive" && server.writable && marked ? null : { name: "server_changed" };
 }
 
 /** Begins the first term. The agent has verified semi-sync, and the term marker was acknowledged. */
 export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
-  const { held, origin } = state.server;
+  const { position, origin } = state.server;
   const self = { term: ADOPTED_TERM, id: config.id };
   const durable: Durable = {
     ...state.durable,
     term: ADOPTED_TERM,
     votedFor: config.id,
-    founding: null,
+    bootstrap: null,
     resumable: { term: ADOPTED_TERM, attempts: 0 },
-    promised: held,
+    promised: position,
     lastLeader: self,
-    checked: checkedBy(config, state.durable, { leader: { ...self, origin }, held }),
+    checked: checkedBy(config, state.durable, { leader: { ...self, origin }, position }),
     uncertain: null,
     relayLog: null,
   };
@@ -46,19 +46,19 @@ export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
     ...commonOf(state),
     durable,
     leaderHeardAt: at,
-    ...beginning(config, at),
+    ...initialLeaderFields(config, at),
     stage: "leading",
     votes: {},
     promoteOp: 0,
-    base: { position: held, origin },
+    base: { position: position, origin },
     // No voter starts its election timer before the first heartbeat, so the lease may run from now.
     acks: Object.fromEntries(otherVoters(durable.membership, config.id).map((id) => [id, at])),
   };
   return [leader, [
     persisting(durable),
-    { kind: "leadOn", term: ADOPTED_TERM },
+    { kind: "resumeLeading", term: ADOPTED_TERM },
     ...heartbeats(config, leader, at),
-    { kind: "log", sentence: `Adopted the running primary: leading term ${ADOPTED_TERM}` },
+    { kind: "log", message: `Adopted the running primary: leading term ${ADOPTED_TERM}` },
   ]];
 }
 

@@ -8,21 +8,25 @@ import type { Reason } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
 import { failureOf, refuseVote, type Step, withWhy } from "./common.ts";
 import { checkAgainstLeader } from "./heartbeat.ts";
-import { binding } from "./held.ts";
+import { requiredOfCandidate } from "./held.ts";
 import { ineligibleReason } from "./eligibility.ts";
-import { isFrozen } from "./restart.ts";
+import { isReceiverStopped } from "./restart.ts";
 import { decideVote } from "./voting.ts";
 
 /** Answers the waiting request after the receiver has stopped, or has failed to stop. */
-export function ballotFrozen(config: Config, state: Follower, event: OperationDone): Step {
+export function onBallotReceiverStopped(
+  config: Config,
+  state: Follower,
+  event: OperationDone,
+): Step {
   const ballot = state.ballot;
   if (ballot === null || ballot.op !== event.op) return [state, []];
   const idle: Follower = { ...state, ballot: null };
-  if (!isFrozen(state, event)) {
-    return answerUnfrozen(idle, ballot, { name: "freeze_failed", because: failureOf(event) });
+  if (!isReceiverStopped(state, event)) {
+    return refuseBallot(idle, ballot, { name: "freeze_failed", because: failureOf(event) });
   }
-  const frozen = { held: event.held, incarnation: event.incarnation };
-  const known: Follower = { ...idle, frozen };
+  const receiverStopped = { position: event.position, incarnation: event.incarnation };
+  const known: Follower = { ...idle, receiverStopped };
   if (ballot.asked.kind === "vote") {
     const { from, vote } = ballot.asked;
     const request = ballot.request ?? 0;
@@ -46,8 +50,12 @@ function answerResigned(
   const { ballot, at } = waiting;
   const reply = resignReply(known, ballot, {
     ...policyField(config, known.server),
-    held: binding(config, known, known.frozen?.held ?? known.server.held),
-    unfit: ineligibleReason(config, known),
+    position: requiredOfCandidate(
+      config,
+      known,
+      known.receiverStopped?.position ?? known.server.position,
+    ),
+    ineligible: ineligibleReason(config, known),
   });
   if (ballot.next === null) return [known, reply];
   const [after, effects] = decideVote(config, known, { ...ballot.next, at });
@@ -58,21 +66,21 @@ function resignReply(
   state: Follower,
   ballot: Ballot,
   report: Policy & {
-    readonly held: Position | undefined;
-    readonly unfit: Reason | null;
+    readonly position: Position | undefined;
+    readonly ineligible: Reason | null;
   },
 ): readonly Effect[] {
   if (ballot.asked.kind !== "resign" || ballot.request === null) return [];
   const { term } = ballot.asked;
-  const { held = state.server.held, unfit, ...preference } = report;
-  const { trouble } = state.server;
+  const { position = state.server.position, ineligible, ...preference } = report;
+  const { healthWarning } = state.server;
   const waiting = {
     term,
-    held,
+    position,
     ...lagField(state.server),
     ...preference,
-    trouble,
-    ...reportedIneligibility(unfit),
+    healthWarning,
+    ...reportedIneligibility(ineligible),
   };
   const message = { kind: "resignReply", ...waiting } as const;
   return [{ kind: "reply", request: ballot.request, message }];
@@ -81,13 +89,13 @@ function resignReply(
 /**
  * The receiver could not be stopped, so votes are refused and the node reports itself ineligible.
  */
-function answerUnfrozen(
+function refuseBallot(
   state: Follower,
   ballot: Ballot,
   because: Reason,
 ): Step {
   const effects: Effect[] = [
-    ...resignReply(state, ballot, { held: undefined, unfit: because }),
+    ...resignReply(state, ballot, { position: undefined, ineligible: because }),
   ];
   const { asked, request, next } = ballot;
   const first = asked.kind === "vote" && request !== null ? { vote: asked.vote, request } : null;

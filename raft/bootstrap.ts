@@ -25,13 +25,13 @@ export interface BootstrapRequest {
 /** Performs one bootstrap step, or refuses it. */
 export function onBootstrapMessage(config: Config, state: Follower, asked: BootstrapRequest): Step {
   switch (asked.message.kind) {
-    case "foundingPromise":
-      return reserve(state, asked, asked.message.founding);
-    case "foundingRelease":
+    case "bootstrapReserve":
+      return reserve(state, asked, asked.message.bootstrap);
+    case "bootstrapCancel":
       return release(state, asked, asked.message.cluster);
-    case "foundingStore":
+    case "bootstrapStore":
       return storeList(state, { ...asked, ...asked.message });
-    case "foundingGo":
+    case "bootstrapStart":
       return startCluster(config, state, { ...asked, ...asked.message });
   }
 }
@@ -41,10 +41,10 @@ export function onBootstrapMessage(config: Config, state: Follower, asked: Boots
  * leading.
  */
 export function isBootstrapped(durable: Durable, message: Message): boolean {
-  const { membership, founding } = durable;
-  if (membership === null || founding !== null) return false;
-  if (message.kind === "foundingStore") return message.membership.cluster === membership.cluster;
-  return message.kind === "foundingGo" && message.cluster === membership.cluster;
+  const { membership, bootstrap } = durable;
+  if (membership === null || bootstrap !== null) return false;
+  if (message.kind === "bootstrapStore") return message.membership.cluster === membership.cluster;
+  return message.kind === "bootstrapStart" && message.cluster === membership.cluster;
 }
 
 function reserve(state: Follower, asked: BootstrapRequest, bootstrap: Bootstrap): Step {
@@ -52,13 +52,13 @@ function reserve(state: Follower, asked: BootstrapRequest, bootstrap: Bootstrap)
   if (durable.membership !== null) {
     return refuse(state, asked, { name: "cluster_joined", cluster: durable.membership.cluster });
   }
-  const reservation = durable.founding;
+  const reservation = durable.bootstrap;
   // This also rejects a second bootstrap by the same coordinator, whose messages may be reordered.
   if (reservation !== null && reservation.cluster !== bootstrap.cluster) {
-    const { founder, members } = reservation;
-    return refuse(state, asked, { name: "founding_promised", node: founder, nodes: members });
+    const { coordinator, members } = reservation;
+    return refuse(state, asked, { name: "founding_promised", node: coordinator, nodes: members });
   }
-  return accept(state, asked, { ...durable, founding: bootstrap });
+  return accept(state, asked, { ...durable, bootstrap: bootstrap });
 }
 
 /**
@@ -67,8 +67,8 @@ function reserve(state: Follower, asked: BootstrapRequest, bootstrap: Bootstrap)
  */
 function release(state: Follower, asked: BootstrapRequest, cluster: string): Step {
   const { durable } = state;
-  const reservation = durable.membership === null && durable.founding?.cluster === cluster;
-  return accept(state, asked, reservation ? { ...durable, founding: null } : durable);
+  const reservation = durable.membership === null && durable.bootstrap?.cluster === cluster;
+  return accept(state, asked, reservation ? { ...durable, bootstrap: null } : durable);
 }
 
 /**
@@ -87,7 +87,7 @@ function storeList(
       ? accept(state, asked, durable)
       : refuse(state, asked, { name: "cluster_joined", cluster: durable.membership.cluster });
   }
-  const promised = durable.founding;
+  const promised = durable.bootstrap;
   const ids = list.members.map((member) => member.id);
   const free = promised === null || sameList(promised.members, ids);
   const reserved = promised?.cluster === list.cluster && sameList(promised.members, ids);
@@ -96,9 +96,9 @@ function storeList(
   }
   // The reservation is kept until the bootstrap is complete, so that the node does not campaign
   // early.
-  const founder = promised?.founder ?? asked.from;
-  const founding = { cluster: list.cluster, founder, members: ids };
-  return accept({ ...state, why: null }, asked, { ...durable, founding, membership: list });
+  const coordinator = promised?.coordinator ?? asked.from;
+  const bootstrap = { cluster: list.cluster, coordinator, members: ids };
+  return accept({ ...state, why: null }, asked, { ...durable, bootstrap, membership: list });
 }
 
 function startCluster(
@@ -110,7 +110,7 @@ function startCluster(
   if (durable.membership?.cluster !== asked.cluster) {
     return refuse(state, asked, { name: "member_list_missing" });
   }
-  if (durable.founding === null) return accept(state, asked, durable);
+  if (durable.bootstrap === null) return accept(state, asked, durable);
   if (durable.membership.adoptedPrimary === config.id) {
     const refused = adoptionRefusal(config, state, durable.membership);
     if (refused !== null) return refuse(state, asked, refused);
@@ -119,7 +119,7 @@ function startCluster(
   }
   const [seed, timer] = electionTimer(config, state, asked.at);
   const electionAt = asked.first === config.id ? asked.at : timer;
-  return accept({ ...state, seed, electionAt }, asked, { ...durable, founding: null });
+  return accept({ ...state, seed, electionAt }, asked, { ...durable, bootstrap: null });
 }
 
 function accept(state: Follower, asked: BootstrapRequest, durable: Durable): Step {

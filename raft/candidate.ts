@@ -6,15 +6,22 @@ import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { PreVoteReply, VoteReply } from "./message.ts";
 import type { Candidate, Follower } from "./state.ts";
-import type { Config, Durable, Membership, Millis, NodeId, Position } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "./types.ts";
 import {
   commonOf,
   failureOf,
   finishRequest,
-  freezeOwn,
   persisting,
   type Step,
+  stopReceiver,
   toAll,
   toFollower,
   withTerm,
@@ -28,7 +35,7 @@ import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { electionTimer, retryTimer, staggerMs } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
-import { isFrozen } from "./restart.ts";
+import { isReceiverStopped } from "./restart.ts";
 import { isNewer } from "./list_version.ts";
 import { errantField, withErrant } from "./errant.ts";
 
@@ -41,16 +48,16 @@ export interface Campaign {
   readonly ask: boolean;
   /** Request votes only after these transactions have been received. */
   readonly until?: Position;
-  readonly released?: boolean;
+  readonly vipReleased?: boolean;
   /** The leader named this node as its successor. */
-  readonly consented?: boolean;
+  readonly transferGranted?: boolean;
   /** Votes that came with a transfer grant. They count once the candidate's own vote is on disk. */
   readonly votes?: Candidate["votes"];
 }
 
 /** Starts an election. If the node is ineligible, records the reason and restarts the timer. */
 export function campaign(config: Config, state: Follower, how: Campaign): Step {
-  const requested = how.consented === true || state.pendingRequest?.kind === "stand";
+  const requested = how.transferGranted === true || state.pendingRequest?.kind === "campaign";
   const refused = campaignRefusal(config, state) ??
     (requested ? null : pauseRefusal(config, state));
   const membership = state.durable.membership;
@@ -58,28 +65,28 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     const why = { name: "not_standing", because: refused ?? { name: "no_cluster" } } as const;
     const [seed, electionAt] = electionTimer(config, state, how.at);
     const waiting: Follower = { ...state, seed, electionAt, why };
-    return finishRequest(waiting, { kind: "stand", refused: why });
+    return finishRequest(waiting, { kind: "campaign", refused: why });
   }
   const candidate: Candidate = {
     ...commonOf(state),
     role: "candidate",
-    phase: "asking",
+    phase: "preVoting",
     term: state.durable.term + 1,
-    askOp: 0,
+    stopOp: 0,
     unapplied: state.server.unapplied,
     willing: [],
     answered: [],
     afterRestart: hasRestarted(state),
     votes: how.votes ?? {},
-    consented: how.consented ?? false,
+    transferGranted: how.transferGranted ?? false,
     giveUpAt: how.at +
       Math.min(config.electionMs / 2, Math.max(staggerMs(config) / 2, config.requestMs)),
     askedAt: how.at,
-    released: how.released ?? false,
+    vipReleased: how.vipReleased ?? false,
     why: null,
   };
   if (!how.ask || votesNeeded(membership) === 1) {
-    return freeze(config, candidate, { at: how.at, until: how.until ?? EMPTY_POSITION });
+    return prepareVote(config, candidate, { at: how.at, until: how.until ?? EMPTY_POSITION });
   }
   return [candidate, requestPreVotes(config, candidate, how.at)];
 }
@@ -91,7 +98,7 @@ function requestPreVotes(config: Config, state: Candidate, at: Millis): readonly
     kind: "preVote",
     term,
     membership,
-    held: server.held,
+    position: server.position,
     ...errantField(server),
     unapplied,
     checked,
@@ -112,7 +119,7 @@ export function onRivalRefused(
   const { phase, why } = state;
   const outdated = why?.name === "vote_refused" && why.node === from &&
     why.reason === "leader_alive";
-  if (phase !== "asking" || !outdated) return [state, []];
+  if (phase !== "preVoting" || !outdated) return [state, []];
   return [{ ...state, why: null }, requestPreVotes(config, state, at)];
 }
 
@@ -123,7 +130,7 @@ export function preVoteAnswered(
   heard: { readonly from: NodeId; readonly reply: PreVoteReply; readonly at: Millis },
 ): Step {
   const { from, reply, at } = heard;
-  if (state.phase !== "asking" || reply.term !== state.term) return [state, []];
+  if (state.phase !== "preVoting" || reply.term !== state.term) return [state, []];
   if (excludesSelf(config, state, reply.membership)) {
     return adoptNewerList(config, state, { from, membership: reply.membership, at });
   }
@@ -147,7 +154,7 @@ export function preVoteAnswered(
   const waiting = awaitLeader(config, asked, at);
   if (waiting !== null) return waiting;
   if (recordsAwaited(config, asked).length === 0) {
-    return freeze(config, asked, { at, until: EMPTY_POSITION });
+    return prepareVote(config, asked, { at, until: EMPTY_POSITION });
   }
   return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
 }
@@ -160,7 +167,7 @@ export function preVoteAnswered(
 function awaitLeader(config: Config, state: Candidate, at: Millis): Step | null {
   const { lastLeader } = state.durable;
   if (lastLeader === null || lastLeader.id === config.id) return null;
-  if (at >= state.awaitsLeaderUntil || state.pendingRequest?.kind === "stand") return null;
+  if (at >= state.awaitsLeaderUntil || state.pendingRequest?.kind === "campaign") return null;
   // The leader's pending heartbeats must time out before it sends a new one.
   const until = Math.min(state.awaitsLeaderUntil, at + config.requestMs + config.heartbeatMs);
   const [seed, electionAt] = retryTimer(config, state, until);
@@ -182,8 +189,11 @@ function lacksRecord(
   { reply: { committed }, at }: { readonly reply: PreVoteReply; readonly at: Millis },
 ): Step | null {
   if (committed === undefined) return null;
-  const held = config.positions.union(state.server.held, state.frozen?.held ?? EMPTY_POSITION);
-  const all = withErrant(config, held, state.server.errants?.set);
+  const position = config.positions.union(
+    state.server.position,
+    state.receiverStopped?.position ?? EMPTY_POSITION,
+  );
+  const all = withErrant(config, position, state.server.errants?.set);
   const transactions = committedLacking(config, { ...state.durable, committed }, all);
   if (transactions === EMPTY_POSITION) return null;
   const durable = withRecordOf(config, state.durable, committed);
@@ -199,46 +209,58 @@ function voteRefused(node: NodeId, reply: PreVoteReply | VoteReply): Reason | nu
     : { name: "vote_refused", node, because: refused, reason: refusedName };
 }
 
-function freeze(
+function prepareVote(
   config: Config,
   state: Candidate,
   how: { readonly at: Millis; readonly until: Position },
 ): Step {
-  if (state.frozen !== null && config.positions.contains(state.frozen.held, how.until)) {
+  if (
+    state.receiverStopped !== null &&
+    config.positions.contains(state.receiverStopped.position, how.until)
+  ) {
     return vote(config, state, how.at);
   }
-  const [frozen, effects] = freezeOwn(state, how.until);
+  const [receiverStopped, effects] = stopReceiver(state, how.until);
   const giveUpAt = how.at + config.electionMs;
-  const freezing = { ...frozen, phase: "freezing", askOp: frozen.op, giveUpAt } as const;
-  if (Object.keys(state.votes).length === 0) return [freezing, effects];
+  const stopping = {
+    ...receiverStopped,
+    phase: "stoppingReceiver",
+    stopOp: receiverStopped.op,
+    giveUpAt,
+  } as const;
+  if (Object.keys(state.votes).length === 0) return [stopping, effects];
   // Writes are down and the old leader has voted, so persist the vote while the receiver stops.
   const durable: Durable = { ...state.durable, term: state.term, votedFor: config.id };
-  return [{ ...freezing, durable }, [...effects, persisting(durable)]];
+  return [{ ...stopping, durable }, [...effects, persisting(durable)]];
 }
 
 /** After the receiver has stopped, persists the node's own vote and requests the others. */
-export function candidateFrozen(config: Config, state: Candidate, event: OperationDone): Step {
-  if (state.phase !== "freezing" || event.op !== state.askOp) return [state, []];
-  if (!isFrozen(state, event)) {
+export function onCandidateReceiverStopped(
+  config: Config,
+  state: Candidate,
+  event: OperationDone,
+): Step {
+  if (state.phase !== "stoppingReceiver" || event.op !== state.stopOp) return [state, []];
+  if (!isReceiverStopped(state, event)) {
     const why = { name: "freeze_failed", because: failureOf(event) } as const;
     return lose(config, state, { at: event.at, why });
   }
-  const frozen = { held: event.held, incarnation: event.incarnation };
-  return vote(config, { ...state, frozen }, event.at);
+  const receiverStopped = { position: event.position, incarnation: event.incarnation };
+  return vote(config, { ...state, receiverStopped }, event.at);
 }
 
 function vote(config: Config, state: Candidate, at: Millis): Step {
   const { durable } = state;
-  const held = state.frozen?.held ?? EMPTY_POSITION;
+  const position = state.receiverStopped?.position ?? EMPTY_POSITION;
   const membership = durable.membership;
-  const all = withErrant(config, held, state.server.errants?.set);
+  const all = withErrant(config, position, state.server.errants?.set);
   if (membership === null || !config.positions.contains(all, durable.promised)) {
-    const transactions = config.positions.subtract(durable.promised, held);
+    const transactions = config.positions.subtract(durable.promised, position);
     return lose(config, state, { at, why: { name: "transactions_lost", transactions } });
   }
   const early = durable.term === state.term && durable.votedFor === config.id;
   const term = early ? durable.term : durable.term + 1;
-  const voted = { ...durable, term, votedFor: config.id, promised: held };
+  const voted = { ...durable, term, votedFor: config.id, promised: position };
   // The winner's lease starts now, and enough of it must remain for the first heartbeat.
   const giveUpAt = at + Math.min(config.electionMs, config.leaseMs * 2 / 3);
   const voting: Candidate = {
@@ -256,12 +278,12 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     kind: "vote",
     term,
     membership,
-    held,
+    position,
     errant: state.server.errant,
     ...errantField(state.server),
     lastLeader: durable.lastLeader,
     checked: durable.checked,
-    consented: state.consented,
+    transferGranted: state.transferGranted,
     ...state.server.suspect && { suspect: true },
     source: config.source,
   } as const;
@@ -315,10 +337,10 @@ function tally(config: Config, state: Candidate, at: Millis): Step {
 export function candidateTick(config: Config, state: Candidate, at: Millis): Step {
   if (at < state.giveUpAt) return [state, []];
   // Stop waiting for the commit records of unreachable voters.
-  if (state.phase === "asking" && hasPreVoteQuorum(state)) {
-    return freeze(config, state, { at, until: EMPTY_POSITION });
+  if (state.phase === "preVoting" && hasPreVoteQuorum(state)) {
+    return prepareVote(config, state, { at, until: EMPTY_POSITION });
   }
-  const isolated = state.phase === "asking" &&
+  const isolated = state.phase === "preVoting" &&
     !hasPreVoteQuorum({ ...state, willing: state.answered });
   // Only once for each leader, because slow or lossy links would otherwise prevent every election.
   const first = isolated && state.awaitsLeaderUntil === -Infinity;
@@ -333,10 +355,10 @@ function missingVotesReason(
   const others = otherVoters(membership, config.id);
   const conditional = others.filter((id) => votes[id]?.granted === "conditional");
   if (conditional.length > 0) return { name: "votes_conditional", nodes: conditional };
-  const silent = others.filter((id) => votes[id] === undefined && !willing.includes(id));
-  if (membership === null || silent.length === 0) return { name: "majority_silent" };
+  const unreachable = others.filter((id) => votes[id] === undefined && !willing.includes(id));
+  if (membership === null || unreachable.length === 0) return { name: "majority_silent" };
   const needed = votesNeeded(membership);
-  return { name: "votes_missing", nodes: silent, needed, voters: quorum(membership).n };
+  return { name: "votes_missing", nodes: unreachable, needed, voters: quorum(membership).n };
 }
 
 /** Another node has a later term: adopt it and retry later. */
@@ -377,7 +399,7 @@ function lose(
   const electionAt = isOutdone(config, state) ? retryAt + config.electionMs : retryAt;
   const why = { name: "not_elected", because: how.why } as const;
   const next = toFollower(config, { ...state, seed }, { at: how.at, why, electionAt });
-  return finishRequest(next, { kind: "stand", refused: why });
+  return finishRequest(next, { kind: "campaign", refused: why });
 }
 
 /**
@@ -386,8 +408,8 @@ function lose(
  */
 function isOutdone(config: Config, state: Candidate): boolean {
   const cluster = state.durable.membership?.cluster ?? "";
-  const candidate = state.frozen?.held ?? EMPTY_POSITION;
-  return Object.values(state.votes).some(({ granted, held: promised }) =>
+  const candidate = state.receiverStopped?.position ?? EMPTY_POSITION;
+  return Object.values(state.votes).some(({ granted, position: promised }) =>
     granted === "no" && dataRefusal(config, cluster, { candidate, promised }) !== null
   );
 }
@@ -398,7 +420,7 @@ export function yieldToRival(
   state: Candidate,
   how: { readonly at: Millis; readonly why: Reason },
 ): readonly [Follower, readonly Effect[]] {
-  return finishRequest(toFollower(config, state, how), { kind: "stand", refused: how.why });
+  return finishRequest(toFollower(config, state, how), { kind: "campaign", refused: how.why });
 }
 
 /**

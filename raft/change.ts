@@ -15,9 +15,9 @@ import { connected, hasStored, isCaughtUp } from "./peer_status.ts";
 import {
   changeRefusal,
   outdated,
+  pendingOperation,
   tooFewAckers,
   tooFewToStore,
-  underWay,
 } from "./change_refusal.ts";
 import { failureOf, persisting, type Step, toAll } from "./common.ts";
 import { heartbeat, heartbeats } from "./leader.ts";
@@ -45,23 +45,25 @@ export function changeMember(
 ): Step {
   const { change, request, at } = wanted;
   const membership = state.durable.membership;
-  const busy = underWay(state, change) ?? outdated(state);
+  const busy = pendingOperation(state, change) ?? outdated(state);
   if (busy !== null) {
-    return [state, [{ kind: "answer", request, refused: busy, passing: true }]];
+    return [state, [{ kind: "answer", request, refused: busy, temporary: true }]];
   }
   const refused = changeRefusal(config, state, change);
   if (refused !== null || membership === null) {
     return [state, [{ kind: "answer", request, refused }]];
   }
   const short = tooFewAckers(config, state, wanted);
-  if (short !== null) return [state, [{ kind: "answer", request, refused: short, passing: true }]];
+  if (short !== null) {
+    return [state, [{ kind: "answer", request, refused: short, temporary: true }]];
+  }
   const members = change.kind === "add"
     ? [...membership.members.filter(({ id }) => id !== change.id), added(membership, change)]
     : leavingOrGone(membership, change.id);
   const after = { ...membership, members };
   const unreachable = tooFewToStore(config, state, { before: membership, after, at });
   if (unreachable !== null) {
-    return [state, [{ kind: "answer", request, refused: unreachable, passing: true }]];
+    return [state, [{ kind: "answer", request, refused: unreachable, temporary: true }]];
   }
   return store(config, state, { members, target: change.id, request, at });
 }
@@ -114,7 +116,7 @@ function store(
   const change: LeaderChange = {
     target: wanted.target,
     stage: "storing",
-    arrangeOp: 0,
+    waitCountOp: 0,
     request: wanted.request,
   };
   const next: Leader = { ...state, durable, change, previous };
@@ -143,7 +145,7 @@ function unsettled(before: Membership, { newVoter: _, ...list }: Membership): Me
 
 /** After each heartbeat reply, checks whether the list is stored and starts the next step. */
 export function changeProgress(config: Config, state: Leader, at: Millis): Step {
-  if (state.handover !== null || !stored(config, state)) return [state, []];
+  if (state.transfer !== null || !stored(config, state)) return [state, []];
   // The promotion may be waiting for an acknowledgement from the new voter.
   if (state.stage === "promoting") return settle(state);
   const { change } = state;
@@ -182,16 +184,16 @@ function nextStep(
     if (connected(config, state, now.at).length < k) return [waiting(state, leaving.id, k), []];
     return setWaitCount(state, {
       target: leaving.id,
-      stage: "arranging",
+      stage: "verifying",
       k,
-      cutOff: replicaOf(leaving),
+      revoke: replicaOf(leaving),
     });
   }
   const former = membership.override?.former[membership.override.shut];
   if (former !== undefined) {
     const target = former.id;
     if (connected(config, state, now.at).length < k) return [waiting(state, target, k), []];
-    return setWaitCount(state, { target, stage: "shutting", k, cutOff: former });
+    return setWaitCount(state, { target, stage: "revoking", k, revoke: former });
   }
   const replaced = replacedWitness(membership);
   if (replaced !== null) return withoutWitness(config, state, { id: replaced, at: now.at });
@@ -212,14 +214,14 @@ function nextStep(
     }
     return setWaitCount(state, {
       target: ready.id,
-      stage: "arranging",
+      stage: "verifying",
       k: grown,
-      cutOff: null,
+      revoke: null,
       witness,
     });
   }
   if (!now.wasChanging) return [state, []];
-  return setWaitCount(state, { target: config.id, stage: "settling", k, cutOff: null });
+  return setWaitCount(state, { target: config.id, stage: "settling", k, revoke: null });
 }
 
 /** Removes a replaced witness. It never acknowledged writes, so its vote can be removed at once. */
@@ -248,30 +250,30 @@ function setWaitCount(
     readonly target: NodeId;
     readonly stage: Exclude<LeaderChange["stage"], "storing">;
     readonly k: number;
-    readonly cutOff: Replica | null;
+    readonly revoke: Replica | null;
     readonly witness?: boolean;
   },
 ): Step {
   const op = state.op + 1;
-  const { target, stage, k, cutOff, witness = false } = what;
-  const change: LeaderChange = { target, stage, arrangeOp: op, request: null, witness };
+  const { target, stage, k, revoke, witness = false } = what;
+  const change: LeaderChange = { target, stage, waitCountOp: op, request: null, witness };
   const { term } = state.durable;
-  return [{ ...state, op, change, why: null }, [{ kind: "arrange", op, k, cutOff, term }]];
+  return [{ ...state, op, change, why: null }, [{ kind: "setWaitCount", op, k, revoke, term }]];
 }
 
 /** A commit has verified the semi-sync settings, so the vote can now be granted or removed. */
 export function changeWaitCountSet(config: Config, state: Leader, event: OperationDone): Step {
   const { change, durable } = state;
   if (change === null || durable.membership === null) return [state, []];
-  if (event.kind !== "arranged") {
+  if (event.kind !== "waitCountSet") {
     const because = failureOf(event);
     const why = { name: "change_failed", node: change.target, because } as const;
     // The step is retried after the next heartbeat reply.
-    return [{ ...state, change: null, why }, [{ kind: "log", sentence: reasonMessage(why) }]];
+    return [{ ...state, change: null, why }, [{ kind: "log", message: reasonMessage(why) }]];
   }
   if (change.stage === "settling") return [{ ...state, change: null }, []];
   const { members: current, override } = durable.membership;
-  if (change.stage === "shutting" && override !== undefined) {
+  if (change.stage === "revoking" && override !== undefined) {
     const shut = { members: current, override: { ...override, shut: override.shut + 1 } };
     return store(config, state, { ...shut, target: change.target, request: null, at: event.at });
   }

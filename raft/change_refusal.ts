@@ -8,12 +8,12 @@ import { ackers, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 
 /** The operation that must finish before this change can begin, or null. */
-export function underWay(state: Leader, change: MemberChange): Reason | null {
+export function pendingOperation(state: Leader, change: MemberChange): Reason | null {
   if (state.stage === "promoting") return { name: "promotion_pending" };
   // A node that died while being added can be removed, except while a commit verifies the wait
   // count for its vote: removing it would end the acknowledgements that the commit waits for.
   const cancels = change.kind === "remove" && state.change?.target === change.id &&
-    state.change.stage !== "arranging";
+    state.change.stage !== "verifying";
   if (state.change !== null && !cancels) {
     return { name: "change_pending", node: state.change.target };
   }
@@ -23,9 +23,9 @@ export function underWay(state: Leader, change: MemberChange): Reason | null {
   const entry = memberOf(state.durable.membership, change.id);
   // The vote may be removed only after a commit has verified that the node no longer acknowledges.
   if (entry?.kind === "leaving") return { name: "removal_pending" };
-  return state.handover === null
+  return state.transfer === null
     ? null
-    : { name: "handover_pending", node: state.handover.candidate };
+    : { name: "handover_pending", node: state.transfer.candidate };
 }
 
 /** Older agents report no list term, and do not know when a new voter may acknowledge. */

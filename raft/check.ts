@@ -33,6 +33,6 @@ export function checkState(config: Config, before: State, after: State): void {
     invariant(!config.witness, "a witness never leads");
   }
   if (after.role === "fencing") {
-    invariant(after.frozen === null, "a node must not vote while it is fencing");
+    invariant(after.receiverStopped === null, "a node must not vote while it is fencing");
   }
 }

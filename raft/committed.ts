@@ -5,8 +5,15 @@
  */
 import type { PreVoteReply } from "./message.ts";
 import { type Candidate, hasMarker, type Leader, type State } from "./state.ts";
-import type { Config, Durable, Membership, NodeId, Position, ServerView } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Membership,
+  type NodeId,
+  type Position,
+  type ServerView,
+} from "./types.ts";
 import { otherVoters, quorum } from "./quorum.ts";
 
 type PositionConfig = Pick<Config, "positions">;
@@ -23,8 +30,8 @@ export function withCommitted(state: Leader, view: ServerView): Durable {
   const k = durable.membership === null ? 0 : quorum(durable.membership).k;
   // Without semi-sync, a commit may exist on no other server, and a failover may lose it.
   const verified = k > 0 && (view.waitsFor ?? 0) >= k && hasMarker(state);
-  if (!verified || view.held === durable.committed) return durable;
-  return { ...durable, committed: view.held };
+  if (!verified || view.position === durable.committed) return durable;
+  return { ...durable, committed: view.position };
 }
 
 /** The commit record, unless a forced failover has discarded it. */
@@ -35,20 +42,20 @@ function inForce({ positions }: PositionConfig, { committed, membership }: Recor
 }
 
 /**
- * The recorded transactions that `held` lacks. Data from a later term is checked against that
+ * The recorded transactions that `position` lacks. Data from a later term is checked against that
  * term's record.
  */
 export function committedLacking(
   config: PositionConfig,
   record: Recorded,
-  held: Position,
+  position: Position,
 ): Position {
   const { markerTerm, subtract } = config.positions;
   const committed = inForce(config, record);
   if (committed === EMPTY_POSITION) return committed;
   const cluster = record.membership?.cluster ?? "";
-  const later = markerTerm(held, cluster) > markerTerm(committed, cluster);
-  return later ? EMPTY_POSITION : subtract(committed, held);
+  const later = markerTerm(position, cluster) > markerTerm(committed, cluster);
+  return later ? EMPTY_POSITION : subtract(committed, position);
 }
 
 /** A candidate keeps a record that it does not satisfy, in case the sender becomes unreachable. */

@@ -3,8 +3,15 @@ import type { Effect, Following } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { Message } from "./message.ts";
 import type { Ballot, Common, Follower, PendingRequest, State } from "./state.ts";
-import type { Config, Durable, Membership, Millis, NodeId, Source } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type Source,
+} from "./types.ts";
 import { isSpare } from "./held.ts";
 import { ackers, memberOf, quorum, quorumOf, replicaOf } from "./quorum.ts";
 import type { Cause, Reason } from "./reason.ts";
@@ -36,7 +43,7 @@ export function withTerm(durable: Durable, term: number): Durable {
 
 /** Why an operation failed or ended with an unexpected result. */
 export function failureOf(event: OperationDone): Cause {
-  return event.kind === "opFailed" ? event.because : { name: "server_changed" };
+  return event.kind === "opFailed" ? event.error : { name: "server_changed" };
 }
 
 /** Time since the last message from a leader. */
@@ -51,7 +58,7 @@ export function commonOf(state: State): Common {
     server: state.server,
     seed: state.seed,
     op: state.op,
-    frozen: state.frozen,
+    receiverStopped: state.receiverStopped,
     following: state.following,
     succession: state.succession,
     gone: state.gone,
@@ -59,9 +66,9 @@ export function commonOf(state: State): Common {
     primaryHeardAt: state.primaryHeardAt,
     pendingRequest: state.pendingRequest,
     why: state.why,
-    dateAhead: state.dateAhead,
+    wallClockOffset: state.wallClockOffset,
     paused: state.paused,
-    second: state.second,
+    campaignsLater: state.campaignsLater,
     suspectInterimAt: state.suspectInterimAt,
     awaitsLeaderUntil: state.awaitsLeaderUntil,
   };
@@ -99,15 +106,19 @@ export function toFollower(
 }
 
 /** Stops the receiver, after which this server acknowledges nothing. */
-export function freezeOwn<S extends State>(
+export function stopReceiver<S extends State>(
   state: S,
   until = EMPTY_POSITION,
 ): readonly [S, readonly Effect[]] {
   const op = state.op + 1;
-  return [{ ...state, op, frozen: null, following: null }, [{ kind: "freeze", op, until }]];
+  return [{ ...state, op, receiverStopped: null, following: null }, [{
+    kind: "stopReceiver",
+    op,
+    until,
+  }]];
 }
 
-/** Points the receiver at a source, unless it already is. This invalidates the frozen GTID set. */
+/** Points the receiver at a source, unless it already is. This invalidates `receiverStopped`. */
 export function pointAt<S extends State>(
   config: Config,
   state: S,
@@ -121,7 +132,7 @@ export function pointAt<S extends State>(
   const replica = replicaOf(mine ?? { id: config.id });
   const following: Following = { ...to, acknowledge, replica };
   if (same(state.following, following)) return [state, []];
-  return [{ ...state, following, frozen: null }, [{ kind: "follow", following }]];
+  return [{ ...state, following, receiverStopped: null }, [{ kind: "follow", following }]];
 }
 
 /**
@@ -162,7 +173,7 @@ export function refuseVote(
       granted: "no",
       ...reportedRefusal(refusal.refused),
       termOfVoter: state.durable.term,
-      held: state.frozen?.held ?? state.server.held,
+      position: state.receiverStopped?.position ?? state.server.position,
       membership: state.durable.membership,
       leaderSilentMs: null,
     },
@@ -175,10 +186,10 @@ export function verdict(state: Common, refused: Reason | null): Message {
   return {
     kind: "verdict",
     ...reportedRefusal(refused),
-    held: server.held,
+    position: server.position,
     member: durable.member,
     membership: durable.membership,
-    founding: durable.founding,
+    bootstrap: durable.bootstrap,
   };
 }
 
@@ -194,9 +205,9 @@ export function startBallot(
   opening: { readonly ballot: Ballot; readonly at: Millis; readonly persist: boolean },
 ): Step {
   const before = opening.persist ? [persisting(state.durable)] : [];
-  const [frozenState, effects] = freezeOwn(state);
-  const ballot = { ...opening.ballot, op: frozenState.op };
+  const [stopping, effects] = stopReceiver(state);
+  const ballot = { ...opening.ballot, op: stopping.op };
   // No election starts during a ballot, and the timer is restarted afterwards.
   const [seed, electionAt] = electionTimer(config, state, opening.at);
-  return [{ ...frozenState, seed, electionAt, ballot } as Follower, [...before, ...effects]];
+  return [{ ...stopping, seed, electionAt, ballot } as Follower, [...before, ...effects]];
 }

@@ -28,17 +28,17 @@ export function describe(config: Config, state: State): string {
     case "candidate":
       return `Candidate in term ${state.term}, ${phaseLabels[state.phase]}${because}`;
     case "fencing":
-      if (state.lookBy !== null) return `No leader in term ${term}${because}`;
-      return `Fencing MySQL: ${reasonMessage(state.because)}`;
+      if (state.pollDeadline !== null) return `No leader in term ${term}${because}`;
+      return `Fencing MySQL: ${reasonMessage(state.reason)}`;
     case "follower": {
       const uncertain = state.durable.uncertain;
       if (state.durable.disabled) {
         return "Disabled by an operator: this node does not vote or acknowledge writes";
       }
       if (state.invalid !== null) {
-        const unfit = ineligibleReason(config, state);
-        if (unfit?.name === "acknowledged_only_here" || unfit?.name === "gtids_reset") {
-          return `Not following ${state.leader?.id ?? "a leader"}: ${reasonMessage(unfit)}`;
+        const ineligible = ineligibleReason(config, state);
+        if (ineligible?.name === "acknowledged_only_here" || ineligible?.name === "gtids_reset") {
+          return `Not following ${state.leader?.id ?? "a leader"}: ${reasonMessage(ineligible)}`;
         }
         return `Not following ${state.leader?.id ?? "a leader"}: ${unfollowable(state.invalid)}; ` +
           "rebuild this replica: xenon mysql rebuildme";
@@ -52,8 +52,8 @@ export function describe(config: Config, state: State): string {
 }
 
 const phaseLabels = {
-  asking: "requesting pre-votes",
-  freezing: "stopping the replication receiver",
+  preVoting: "requesting pre-votes",
+  stoppingReceiver: "stopping the replication receiver",
   voting: "requesting votes",
 } as const;
 
@@ -61,7 +61,7 @@ const phaseLabels = {
 export function reasonOf(config: Config, state: State): Reason | null {
   const { membership, disabled, uncertain } = state.durable;
   if (membership === null) return { name: "no_cluster" };
-  if (state.role === "fencing") return state.because;
+  if (state.role === "fencing") return state.reason;
   if (
     state.role === "leader" && !state.paused &&
     leaseEnd(config, state) <= lastHeartbeatAt(config, state)
@@ -109,7 +109,7 @@ function describeLeader(config: Config, state: Leader): string {
 function acknowledgementBlocker(config: Config, state: Leader, id: NodeId): string | null {
   if (memberOf(state.durable.membership, id)?.kind === "witness") return null;
   const reply = state.replies[id];
-  if (reply === undefined || reply.unfit !== null) return reply?.unfit ?? null;
+  if (reply === undefined || reply.ineligible !== null) return reply?.ineligible ?? null;
   if (unreplicableSet(config, state, id) !== "") {
     return "lacks transactions that the primary's binary log does not have";
   }
@@ -147,7 +147,7 @@ export function describeEvent(event: Event): string {
     case "received":
       return `received ${describeMessage(event.envelope.message)} from=${event.envelope.from}`;
     case "server":
-      return `server ${event.view.health} held=${event.view.held} open=${event.view.open}`;
+      return `server ${event.view.health} position=${event.view.position} superWritable=${event.view.superWritable}`;
     default:
       return Object.entries(event).filter(([key]) => key !== "kind")
         .reduce((line, [key, value]) => `${line} ${key}=${text(value)}`, event.kind as string);
@@ -180,19 +180,19 @@ export function describeEffect(effect: Effect): string {
       const { source, term, replica } = following;
       return `follow ${source.id} term=${term} ${mode}${sinceOf(replica)}`;
     }
-    case "arrange": {
-      const { op, k, cutOff, term } = effect;
-      const revoked = cutOff === null ? "-" : `${cutOff.id}${sinceOf(cutOff)}`;
-      return `arrange op=${op} k=${k} cutOff=${revoked} term=${term}`;
+    case "setWaitCount": {
+      const { op, k, revoke, term } = effect;
+      const revoked = revoke === null ? "-" : `${revoke.id}${sinceOf(revoke)}`;
+      return `setWaitCount op=${op} k=${k} revoke=${revoked} term=${term}`;
     }
     case "log":
-      return `log ${effect.sentence}`;
+      return `log ${effect.message}`;
     case "fence":
-      return `fence op=${effect.op} why=${reasonMessage(effect.why)}`;
+      return `fence op=${effect.op} reason=${reasonMessage(effect.reason)}`;
     case "answer": {
-      const { request, refused, passing } = effect;
+      const { request, refused, temporary } = effect;
       const summary = refused === null ? "-" : reasonMessage(refused);
-      return `answer request=${request} refused=${summary}${passing ? " passing=true" : ""}`;
+      return `answer request=${request} refused=${summary}${temporary ? " temporary=true" : ""}`;
     }
     default:
       return Object.entries(effect).filter(([key]) => key !== "kind")
@@ -207,11 +207,12 @@ function sinceOf({ since }: Replica): string {
 /** Formats a message as one line, omitting nested objects and default values. */
 function describeMessage(message: Message): string {
   const shown = Object.entries(message).filter(([key, value]) =>
-    !["kind", "refusedName", "unfitName"].includes(key) &&
+    !["kind", "refusedName", "ineligibleName"].includes(key) &&
     (typeof value !== "object" || value === null) &&
-    (!["errant", "consented"].includes(key) || value === true) &&
+    (!["errant", "transferGranted"].includes(key) || value === true) &&
     (!["unapplied", "applyingMs"].includes(key) || value !== 0) &&
-    (key !== "trouble" || value !== null) && (!["loaded", "purged"].includes(key) || value !== "")
+    (key !== "healthWarning" || value !== null) &&
+    (!["loaded", "purged"].includes(key) || value !== "")
   );
   const fields = shown.map(([key, value]) => `${key}=${text(value)}`);
   const spare = message.kind === "heartbeat" && message.forHeld?.spare === true;

@@ -4,10 +4,10 @@ import type { Event } from "./event.ts";
 import type {
   Envelope,
   Heartbeat,
+  Inventory,
   Message,
   OverrideRequest,
   PreVote,
-  Survey,
   Vote,
 } from "./message.ts";
 import type { Candidate, State } from "./state.ts";
@@ -27,7 +27,7 @@ import { beginTransfer } from "./transfer.ts";
 import { followerHeartbeat, heartbeatReply } from "./heartbeat.ts";
 import { fenceServer, heartbeatAnswered } from "./leader.ts";
 import { onSuccessorReady } from "./operator.ts";
-import { onForcedQuorum, survey } from "./forced_quorum.ts";
+import { inventory, onForcedQuorum } from "./forced_quorum.ts";
 import { onPauseNotice, pauseField } from "./pause.ts";
 import { comparePreference, policyField } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
@@ -41,9 +41,9 @@ import { answerPreVote, campaignSoonIfAhead, followerVote } from "./voting.ts";
 import { isNewer } from "./list_version.ts";
 
 type Received = Event & { readonly kind: "received" };
-type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Survey | OverrideRequest | Request>;
+type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Inventory | OverrideRequest | Request>;
 type Request = Message & {
-  readonly kind: "resign" | "consent" | "takeover" | `founding${string}`;
+  readonly kind: "resign" | "transferGrant" | "takeover" | `bootstrap${string}`;
 };
 
 /** Handles a message, and replies if the sender waits for a reply. */
@@ -58,9 +58,9 @@ export function onMessage(config: Config, state: State, event: Received): Step {
     return [{ ...state, why }, reply(event, verdict(state, rejection))];
   }
   const { message } = event.envelope;
-  const word = "pause" in message ? message.pause : undefined;
+  const notice = "pause" in message ? message.pause : undefined;
   const fromLeader = message.kind === "heartbeat" && message.term >= state.durable.term;
-  const [known, pauseEffects] = onPauseNotice(config, state, { word, at: event.at, fromLeader });
+  const [known, pauseEffects] = onPauseNotice(config, state, { notice, at: event.at, fromLeader });
   const [next, effects] = route(config, known, event);
   return [next, [...pauseEffects, ...effects]];
 }
@@ -75,15 +75,15 @@ function route(config: Config, state: State, event: Received): Step {
     case "vote":
       return vote(config, state, { event, message });
     case "resign":
-    case "consent":
+    case "transferGrant":
     case "takeover":
-    case "foundingPromise":
-    case "foundingRelease":
-    case "foundingStore":
-    case "foundingGo":
+    case "bootstrapReserve":
+    case "bootstrapCancel":
+    case "bootstrapStore":
+    case "bootstrapStart":
       return request(config, state, { event, message });
-    case "survey":
-      return [state, reply(event, survey(config, state, event.at))];
+    case "inventory":
+      return [state, reply(event, inventory(config, state, event.at))];
     case "override":
       return override(config, state, { event, message });
     default:
@@ -98,7 +98,7 @@ function route(config: Config, state: State, event: Received): Step {
 function senderRefusal(config: Config, state: State, envelope: Envelope): Reason | null {
   const { message } = envelope;
   const mine = state.durable.membership;
-  if (message.kind.startsWith("founding") || message.kind === "verdict") return null;
+  if (message.kind.startsWith("bootstrap") || message.kind === "verdict") return null;
   if (mine !== null) {
     if (envelope.cluster === mine.cluster) return null;
     return { name: "other_cluster", cluster: mine.cluster, theirs: envelope.cluster };
@@ -154,7 +154,7 @@ function afterHeartbeat(
   message: Heartbeat,
 ): Step {
   const [state, effects] = heard;
-  if (!message.opened || state.durable.resigned === message.term) return heard;
+  if (!message.writable || state.durable.resigned === message.term) return heard;
   const [next, answers] = onSuccessorReady(config, state);
   return [next, [...effects, ...answers]];
 }
@@ -192,7 +192,7 @@ function preVote(
     const [next, requests] = onRivalRefused(config, state, { from, at });
     return [next, [...replied, ...requests]];
   }
-  return [campaignSoonIfAhead(config, state, { held: message.held, at }), replied];
+  return [campaignSoonIfAhead(config, state, { position: message.position, at }), replied];
 }
 
 function shouldYield(
@@ -201,7 +201,7 @@ function shouldYield(
   heard: { readonly event: Received; readonly message: PreVote },
 ): boolean {
   const { event: { envelope }, message } = heard;
-  if (state.role !== "candidate" || state.phase !== "asking" || message.term < state.term) {
+  if (state.role !== "candidate" || state.phase !== "preVoting" || message.term < state.term) {
     return false;
   }
   // A candidate with an older member list cannot win, whatever data it has.
@@ -209,14 +209,15 @@ function shouldYield(
   if (isNewer(message.membership, list)) return true;
   if (list !== null && isNewer(list, message.membership)) return false;
   const cluster = envelope.cluster ?? "";
-  const mine = state.server.held;
+  const mine = state.server.position;
   const own = asVoter(config, state.durable, mine);
-  if (isDiverged(config, cluster, { copy: message, sound: own })) return false;
-  if (isDiverged(config, cluster, { copy: own, sound: message })) return true;
-  if (dataRefusal(config, cluster, { candidate: mine, promised: message.held }) !== null) {
+  if (isDiverged(config, cluster, { replica: message, reference: own })) return false;
+  if (isDiverged(config, cluster, { replica: own, reference: message })) return true;
+  if (dataRefusal(config, cluster, { candidate: mine, promised: message.position }) !== null) {
     return true;
   }
-  const behind = dataRefusal(config, cluster, { candidate: message.held, promised: mine }) !== null;
+  const behind =
+    dataRefusal(config, cluster, { candidate: message.position, promised: mine }) !== null;
   // A rival that deliberately waited, such as an uncertain voter, must not overtake this node now.
   if (behind || hasPreVoteQuorum(state)) return false;
   const ownPreference = { ...policyField(config, state.server), unapplied: state.unapplied };
@@ -321,12 +322,12 @@ function request(
       if (!follows || request === null) return refuse({ name: "not_following", node: from });
       return onLeaderResigned(config, state, { term: message.term, request, at });
     }
-    case "consent":
-      return onTransferGrant(config, state, { consent: message, from, request, at });
-    case "foundingPromise":
-    case "foundingRelease":
-    case "foundingStore":
-    case "foundingGo":
+    case "transferGrant":
+      return onTransferGrant(config, state, { grant: message, from, request, at });
+    case "bootstrapReserve":
+    case "bootstrapCancel":
+    case "bootstrapStore":
+    case "bootstrapStart":
       return onBootstrapMessage(config, state, { message, from, request, at });
   }
 }
@@ -348,7 +349,7 @@ function onReply(
     case "voteReply":
       if (state.role !== "candidate") return [state, []];
       return voteAnswered(config, state, { from, member, reply: message, at });
-    case "surveyReply":
+    case "inventoryReply":
       return [state, []];
     case "resignReply":
       return resignAnswered(config, state, { from, reply: message, at });
@@ -358,7 +359,7 @@ function onReply(
       return message.refused === null || state.role !== "follower"
         ? [state, []]
         : finishRequest(state, {
-          kind: "stand",
+          kind: "campaign",
           refused: {
             name: "takeover_refused",
             because: message.refused,

@@ -6,8 +6,13 @@
  * after later writes.
  */
 import type { Reason } from "./reason.ts";
-import type { Config, Durable, Leadership, Position } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Leadership,
+  type Position,
+} from "./types.ts";
 import { dataRefusal } from "./vote.ts";
 import { withErrant } from "./errant.ts";
 
@@ -17,7 +22,7 @@ type PositionConfig = Pick<Config, "positions">;
  * A node's GTID set and the leaders it was checked against. Older releases do not send `checked`.
  */
 export interface ReplicaData extends Partial<Pick<Durable, "checked">> {
-  readonly held: Position;
+  readonly position: Position;
   readonly errantSet?: Position;
 }
 
@@ -26,14 +31,14 @@ const checkedMax = 8;
 
 /**
  * Adds a leader. Many leaders may be elected and never promoted, so the leader of the marker in
- * `held` is always kept.
+ * `position` is always kept.
  */
 export function checkedBy(
   { positions }: PositionConfig,
   { checked, membership }: Durable,
-  { leader, held }: { readonly leader: Leadership; readonly held: Position },
+  { leader, position }: { readonly leader: Leadership; readonly position: Position },
 ): readonly Leadership[] {
-  const marker = positions.markerTerm(held, membership?.cluster ?? "");
+  const marker = positions.markerTerm(position, membership?.cluster ?? "");
   const all = [...checked.filter(({ term }) => term < leader.term), leader];
   return all.filter(({ term }, index) => term === marker || index >= all.length - checkedMax);
 }
@@ -44,35 +49,42 @@ export function checkedBy(
 export function isUnchecked(
   { positions }: PositionConfig,
   cluster: string,
-  { held, checked }: ReplicaData,
+  { position, checked }: ReplicaData,
 ): boolean {
-  return checked !== undefined && (checked.at(-1)?.term ?? 0) < positions.markerTerm(held, cluster);
+  return checked !== undefined &&
+    (checked.at(-1)?.term ?? 0) < positions.markerTerm(position, cluster);
 }
 
 /**
- * Transactions of former leaders that `copy` has, but that the leader of its term marker lacked at
- * its election. `sound` is a node that followed that leader. Errant transactions and those from
+ * Transactions of former leaders that `replica` has, but that the leader of its term marker lacked at
+ * its election. `reference` is a node that followed that leader. Errant transactions and those from
  * external servers are ignored.
  */
 export function divergedPart(
   config: PositionConfig,
   cluster: string,
-  { copy, sound }: { readonly copy: ReplicaData; readonly sound: ReplicaData },
+  { replica, reference }: { readonly replica: ReplicaData; readonly reference: ReplicaData },
 ): Position {
   const { markerTerm, subtract, withoutOrigin } = config.positions;
-  const leader = markerLeader(config, cluster, sound);
-  if (leader?.term !== markerTerm(copy.held, cluster) || !isUnchecked(config, cluster, copy)) {
+  const leader = markerLeader(config, cluster, reference);
+  if (
+    leader?.term !== markerTerm(replica.position, cluster) || !isUnchecked(config, cluster, replica)
+  ) {
     return EMPTY_POSITION;
   }
-  const since = copy.checked?.at(-1)?.term ?? 0;
-  const former = [...copy.checked ?? [], ...sound.checked ?? []]
+  const since = replica.checked?.at(-1)?.term ?? 0;
+  const former = [...replica.checked ?? [], ...reference.checked ?? []]
     .filter(({ term }) => term >= since && term < leader.term);
-  const beyond = withoutOrigin(subtract(copy.held, sound.held), leader.origin, cluster);
+  const beyond = withoutOrigin(
+    subtract(replica.position, reference.position),
+    leader.origin,
+    cluster,
+  );
   const rest = former.reduce((left, { origin }) => withoutOrigin(left, origin, cluster), beyond);
   return subtract(beyond, rest);
 }
 
-/** Whether comparison with `sound` shows that `copy` has diverged. */
+/** Whether comparison with `reference` shows that `replica` has diverged. */
 export function isDiverged(...asked: Parameters<typeof divergedPart>): boolean {
   return divergedPart(...asked) !== EMPTY_POSITION;
 }
@@ -90,13 +102,13 @@ export function divergedRefusal(
     readonly voter: ReplicaData & Pick<Durable, "promised" | "lastLeader">;
   },
 ): Reason | null {
-  const transactions = divergedPart(config, cluster, { copy: candidate, sound: voter });
+  const transactions = divergedPart(config, cluster, { replica: candidate, reference: voter });
   if (transactions !== EMPTY_POSITION) return { name: "candidate_stray", transactions };
   const { lastLeader, promised } = voter;
   const relayed = lastLeader !== null &&
     lastLeader.id !== markerLeader(config, cluster, candidate)?.id;
-  if (relayed && isDiverged(config, cluster, { copy: voter, sound: candidate })) return null;
-  const all = withErrant(config, candidate.held, candidate.errantSet);
+  if (relayed && isDiverged(config, cluster, { replica: voter, reference: candidate })) return null;
+  const all = withErrant(config, candidate.position, candidate.errantSet);
   return dataRefusal(config, cluster, { candidate: all, promised });
 }
 
@@ -106,16 +118,16 @@ export function divergedRefusal(
 export function asVoter<Known extends Pick<Durable, "promised">>(
   { positions }: PositionConfig,
   known: Known,
-  held: Position,
-): Known & { readonly held: Position } {
-  return { ...known, held: positions.union(known.promised, held) };
+  position: Position,
+): Known & { readonly position: Position } {
+  return { ...known, position: positions.union(known.promised, position) };
 }
 
 function markerLeader(
   { positions }: PositionConfig,
   cluster: string,
-  { held, checked }: ReplicaData,
+  { position, checked }: ReplicaData,
 ): Leadership | undefined {
-  const marker = positions.markerTerm(held, cluster);
+  const marker = positions.markerTerm(position, cluster);
   return checked?.find(({ term }) => term === marker);
 }

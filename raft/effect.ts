@@ -1,6 +1,6 @@
 /**
  * Actions that the Raft core requests from the agent. Effects run in order, so a `persist` is on
- * disk before a following `send`. Operations (freeze, promote, fence, close, arrange) only start in
+ * disk before a following `send`. Operations (the effects with an `op`) only start in
  * order; each ends with an event that carries its number.
  */
 import type { Message } from "./message.ts";
@@ -13,59 +13,59 @@ export type Effect =
   | { readonly kind: "send"; readonly to: NodeId; readonly message: Message }
   | { readonly kind: "reply"; readonly request: number; readonly message: Message }
   /**
-   * Answers an operator request; a null `refused` means success. A `passing` refusal is temporary,
-   * so the same request may succeed later.
+   * Answers an operator request; a null `refused` means success. After a `temporary` refusal,
+   * the same request may succeed later.
    */
   | {
     readonly kind: "answer";
     readonly request: number;
     readonly refused: Reason | null;
-    readonly passing?: boolean;
+    readonly temporary?: boolean;
   }
   /**
    * Wait a bounded time for `until` to be received, stop the receiver, ensure that the server is
    * read-only, and read its GTID set.
    */
-  | { readonly kind: "freeze"; readonly op: number; readonly until: Position }
+  | { readonly kind: "stopReceiver"; readonly op: number; readonly until: Position }
   /** Promote the server. The promotion is aborted if the leadership ends. */
   | { readonly kind: "promote"; readonly op: number; readonly promotion: Promotion }
   /** Resume managing a server that was already this term's primary when the agent started. */
-  | { readonly kind: "leadOn"; readonly term: number }
+  | { readonly kind: "resumeLeading"; readonly term: number }
   /** Stop all commits, if necessary by killing mysqld. Aborts all operations of the leadership. */
-  | { readonly kind: "fence"; readonly op: number; readonly why: Reason }
+  | { readonly kind: "fence"; readonly op: number; readonly reason: Reason }
   /** Demote gracefully for a switchover: waiting commits get their acknowledgements. */
-  | { readonly kind: "close"; readonly op: number }
+  | { readonly kind: "demote"; readonly op: number }
   /**
-   * On the leader: set the semi-sync wait count to k, revoke the access of `cutOff`, and verify
+   * On the leader: set the semi-sync wait count to k, revoke the access of `revoke`, and verify
    * both with a commit.
    */
   | {
-    readonly kind: "arrange";
+    readonly kind: "setWaitCount";
     readonly op: number;
     readonly k: number;
-    readonly cutOff: Replica | null;
+    readonly revoke: Replica | null;
     readonly term: number;
   }
   /** The replication source to maintain from now on; null stops replication. */
   | { readonly kind: "follow"; readonly following: Following | null }
-  | { readonly kind: "log"; readonly sentence: string };
+  | { readonly kind: "log"; readonly message: string };
 
 export interface Promotion {
   readonly term: number;
   readonly cluster: string;
   readonly k: number;
   /** The GTID set reported to the voters. The server must apply all of it. */
-  readonly held: Position;
+  readonly position: Position;
   /** The mysqld process whose receiver was stopped. A restarted server must not be promoted. */
   readonly incarnation: Incarnation | null;
   /** The shortest time since any voter heard the old leader; null if a voter does not know. */
   readonly oldLeaderSilentMs: Millis | null;
   /** The old leader confirmed that its host has released the virtual IP. */
-  readonly released: boolean;
+  readonly vipReleased: boolean;
   /**
    * Skip the last step: the server stays read-only and the virtual IP is not taken. See interim.ts.
    */
-  readonly staysClosed?: true;
+  readonly staysReadOnly?: true;
   /**
    * Time since the end of a pause in which the old leader may have last been heard, or null. See
    * pause.ts.

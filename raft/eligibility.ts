@@ -3,8 +3,7 @@
  * heartbeat reply so that the leader does not switch over to an ineligible node.
  */
 import { type Common, hasReusedGtids, type State, type Unfollowable } from "./state.ts";
-import type { Config, Durable, ServerView } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import { type Config, type Durable, EMPTY_POSITION, type ServerView } from "./types.ts";
 import { acknowledgedPart, committedLacking } from "./committed.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
@@ -26,16 +25,19 @@ export function campaignRefusal(config: Config, state: State): Reason | null {
   const excluded = excludedByOperator(config, durable);
   if (excluded !== null) return excluded;
   if (hasReusedGtids(durable)) return { name: "gtids_reset" };
-  const { health, unfit } = server;
+  const { health, ineligible } = server;
   if (memberOf(durable.membership, config.id)?.kind !== "voter") return { name: "member_leaving" };
-  if (durable.founding !== null) return { name: "founding_unfinished" };
+  if (durable.bootstrap !== null) return { name: "founding_unfinished" };
   if (health !== "alive") return { name: "server_unavailable", health };
-  if (unfit !== null) return serverUnfit(server);
-  // The last poll may be older than the frozen GTID set that raised `promised`.
-  const held = config.positions.union(server.held, state.frozen?.held ?? EMPTY_POSITION);
-  const all = withErrant(config, held, server.errants?.set);
+  if (ineligible !== null) return serverIneligibility(server);
+  // The last poll may be older than `receiverStopped`, which raised `promised`.
+  const position = config.positions.union(
+    server.position,
+    state.receiverStopped?.position ?? EMPTY_POSITION,
+  );
+  const all = withErrant(config, position, server.errants?.set);
   if (!config.positions.contains(all, durable.promised)) {
-    const transactions = config.positions.subtract(durable.promised, held);
+    const transactions = config.positions.subtract(durable.promised, position);
     return { name: "transactions_lost", transactions };
   }
   const transactions = committedLacking(config, durable, all);
@@ -66,10 +68,12 @@ export function ineligibleReason(
   if (durable.uncertain !== null) {
     return { name: "transactions_uncertain", because: durable.uncertain };
   }
-  return serverUnfit(server) ?? divergedBy(config, server) ?? readOnlyPolicy(config);
+  return serverIneligibility(server) ?? divergedBy(config, server) ?? readOnlyPolicy(config);
 }
 
 /** The agent's reason why this server cannot become the primary, or null. */
-function serverUnfit({ unfit }: ServerView): Reason | null {
-  return typeof unfit === "string" ? { name: "server_unfit", because: unfit } : unfit;
+function serverIneligibility({ ineligible }: ServerView): Reason | null {
+  return typeof ineligible === "string"
+    ? { name: "server_unfit", because: ineligible }
+    : ineligible;
 }

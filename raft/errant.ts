@@ -7,12 +7,11 @@
 import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import type { Leader } from "./state.ts";
-import type { Config, Position, ServerView } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import { type Config, EMPTY_POSITION, type Position, type ServerView } from "./types.ts";
 
 /** What the agent knows about the errant transactions of its server. */
 export interface Errants {
-  /** Executed here and not known to be on the primary. `ServerView.held` excludes them. */
+  /** Executed here and not known to be on the primary. `ServerView.position` excludes them. */
   readonly set: Position;
   /** What a replica must have executed before it connects here: `set`, and former errant transactions. */
   readonly skip: Position;
@@ -30,13 +29,13 @@ type View = Pick<ServerView, "errants">;
  */
 export function withErrant(
   { positions }: Pick<Config, "positions">,
-  held: Position,
+  position: Position,
   errant: Position = EMPTY_POSITION,
 ): Position {
-  return errant === EMPTY_POSITION ? held : positions.union(held, errant);
+  return errant === EMPTY_POSITION ? position : positions.union(position, errant);
 }
 
-/** The message field that accompanies `held`. */
+/** The message field that accompanies `position`. */
 export function errantField({ errants }: View): { readonly errantSet?: Position } {
   return errants === undefined || errants.set === EMPTY_POSITION ? {} : { errantSet: errants.set };
 }

@@ -15,13 +15,13 @@ export type Event =
   }
   /**
    * The stopped server was rewound: it lost its server_uuid and the end of its binary log, which a
-   * later leader lacks. `before` and `held` are its GTID sets before and after.
+   * later leader lacks. `before` and `position` are its GTID sets before and after.
    */
   | {
-    readonly kind: "tookBack";
+    readonly kind: "rewound";
     readonly at: Millis;
     readonly before: Position;
-    readonly held: Position;
+    readonly position: Position;
   }
   /** The peer's host refuses connections, so the host is up and its agent is not. */
   | { readonly kind: "peerGone"; readonly at: Millis; readonly peer: NodeId }
@@ -32,10 +32,10 @@ export type Event =
 export type OperationDone =
   /** The receiver is stopped and the server is read-only, with this GTID set. */
   | {
-    readonly kind: "frozen";
+    readonly kind: "receiverStopped";
     readonly at: Millis;
     readonly op: number;
-    readonly held: Position;
+    readonly position: Position;
     readonly incarnation: Incarnation | null;
   }
   /** The term marker is acknowledged, and the server is verified to be writable. */
@@ -43,29 +43,29 @@ export type OperationDone =
   /** No commit can start and none is waiting, or mysqld is not running. */
   | { readonly kind: "fenced"; readonly at: Millis; readonly op: number }
   /** During a fence: the virtual IP has been removed from this host. */
-  | { readonly kind: "released"; readonly at: Millis; readonly op: number }
+  | { readonly kind: "vipReleased"; readonly at: Millis; readonly op: number }
   /**
    * Demoted for a switchover: no commit can start or is waiting, and all commits were acknowledged.
    */
   | {
-    readonly kind: "closed";
+    readonly kind: "demoted";
     readonly at: Millis;
     readonly op: number;
-    readonly held: Position;
+    readonly position: Position;
     readonly incarnation: Incarnation | null;
   }
   /** The semi-sync settings are applied, and a commit under them was acknowledged. */
-  | { readonly kind: "arranged"; readonly at: Millis; readonly op: number }
+  | { readonly kind: "waitCountSet"; readonly at: Millis; readonly op: number }
   | {
     readonly kind: "opFailed";
     readonly at: Millis;
     readonly op: number;
-    readonly because: string;
+    readonly error: string;
   };
 
 /** A request from an operator or a stop signal. Each `request` is answered exactly once. */
 export type OperatorRequest =
-  | { readonly kind: "stand"; readonly at: Millis; readonly request: number }
+  | { readonly kind: "campaign"; readonly at: Millis; readonly request: number }
   | { readonly kind: "disable"; readonly at: Millis; readonly request: number }
   | { readonly kind: "enable"; readonly at: Millis; readonly request: number }
   /** The agent is about to stop. A leader switches over first. */
@@ -82,7 +82,7 @@ export type OperatorRequest =
     readonly kind: "pause";
     readonly at: Millis;
     readonly request: number;
-    readonly word: PauseNotice;
+    readonly notice: PauseNotice;
   }
   | {
     readonly kind: "changeMember";

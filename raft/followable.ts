@@ -1,7 +1,6 @@
 /** Determines which member could replicate from which: a source cannot send purged binary logs. */
 import type { Leader } from "./state.ts";
-import type { Config, Millis, NodeId, Position } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import { type Config, EMPTY_POSITION, type Millis, type NodeId, type Position } from "./types.ts";
 import { hasAnswered, unreplicableSet } from "./peer_status.ts";
 import { ackers, quorum } from "./quorum.ts";
 
@@ -18,11 +17,13 @@ export function gapToOthers({ positions }: Config, state: Leader, id: NodeId): G
   // A replica with errant transactions has more than it reports.
   if (membership === null || replica === undefined || replica.errant) return null;
   for (const { id: source } of ackers(membership)) {
-    const { purged, unfit, held } = state.replies[source] ?? {};
-    if (source === id || purged === undefined || held === undefined || unfit !== null) continue;
-    // Purged transactions outside `held` are errant, and no replica needs them.
-    const needed = positions.subtract(purged, positions.subtract(purged, held));
-    const missing = positions.subtract(needed, replica.held);
+    const { purged, ineligible, position } = state.replies[source] ?? {};
+    if (source === id || purged === undefined || position === undefined || ineligible !== null) {
+      continue;
+    }
+    // Purged transactions outside `position` are errant, and no replica needs them.
+    const needed = positions.subtract(purged, positions.subtract(purged, position));
+    const missing = positions.subtract(needed, replica.position);
     if (missing !== EMPTY_POSITION) return { source, missing };
   }
   return null;
@@ -43,11 +44,11 @@ export function otherCouldServe(config: Config, state: Leader, at: Millis): bool
   });
   const able = others.filter(({ id }) => unreplicableSet(config, state, id) === EMPTY_POSITION);
   if (able.length >= k) return false;
-  return able.some(({ id, unfit, held, purged }) => {
-    if (unfit !== null || purged === undefined || !contains(held, state.base.position)) {
+  return able.some(({ id, ineligible, position, purged }) => {
+    if (ineligible !== null || purged === undefined || !contains(position, state.base.position)) {
       return false;
     }
-    const replicas = others.filter((other) => other.id !== id && contains(other.held, purged));
+    const replicas = others.filter((other) => other.id !== id && contains(other.position, purged));
     // This node would replicate from it too.
     return replicas.length + 1 >= k;
   });

@@ -4,7 +4,7 @@ import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { campaign } from "./candidate.ts";
 import { silence, startBallot, type Step, verdict } from "./common.ts";
-import { binding } from "./held.ts";
+import { requiredOfCandidate } from "./held.ts";
 import { ineligibleReason } from "./eligibility.ts";
 import { lagField, policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
@@ -55,12 +55,23 @@ export function onLeaderResigned(
   // expire.
   const [seed, electionAt] = retryTimer(config, state, at + successionMaxMs(config));
   const leaderless: Follower = { ...state, seed, electionAt, leader: null };
-  const { trouble } = state.server;
+  const { healthWarning } = state.server;
   const lag = lagField(state.server);
-  if (state.frozen !== null || config.witness) {
-    const held = binding(config, state, state.frozen?.held ?? state.durable.promised);
-    const unfit = reportedIneligibility(ineligibleReason(config, state));
-    const report = { term, held, ...lag, trouble, ...policyField(config, state.server), ...unfit };
+  if (state.receiverStopped !== null || config.witness) {
+    const position = requiredOfCandidate(
+      config,
+      state,
+      state.receiverStopped?.position ?? state.durable.promised,
+    );
+    const ineligible = reportedIneligibility(ineligibleReason(config, state));
+    const report = {
+      term,
+      position,
+      ...lag,
+      healthWarning,
+      ...policyField(config, state.server),
+      ...ineligible,
+    };
     const message = { kind: "resignReply", ...report } as const;
     return [leaderless, [{ kind: "reply", request, message }]];
   }
@@ -68,9 +79,9 @@ export function onLeaderResigned(
     const message = {
       kind: "resignReply",
       term,
-      held: state.server.held,
+      position: state.server.position,
       ...lag,
-      trouble,
+      healthWarning,
       ...policyField(config, state.server),
       ...reportedIneligibility({ name: "vote_pending" }),
     } as const;
@@ -89,20 +100,20 @@ export function onTransferGrant(
   config: Config,
   state: Follower,
   asked: {
-    readonly consent: TransferGrant;
+    readonly grant: TransferGrant;
     readonly from: NodeId;
     readonly request: number | null;
     readonly at: Millis;
   },
 ): Step {
-  const { consent, from, request, at } = asked;
+  const { grant, from, request, at } = asked;
   const { durable } = state;
-  const followed = durable.lastLeader?.id === from && durable.lastLeader.term === consent.term;
-  const because: Reason | null = durable.term !== consent.term
-    ? { name: "consent_outdated", term: durable.term, consentTerm: consent.term }
+  const followed = durable.lastLeader?.id === from && durable.lastLeader.term === grant.term;
+  const because: Reason | null = durable.term !== grant.term
+    ? { name: "consent_outdated", term: durable.term, consentTerm: grant.term }
     : followed
     ? null
-    : { name: "not_following", node: from, term: consent.term };
+    : { name: "not_following", node: from, term: grant.term };
   const replied = request === null
     ? []
     : [{ kind: "reply", request, message: verdict(state, because) } as const];
@@ -111,10 +122,10 @@ export function onTransferGrant(
   const [next, effects] = campaign(config, freed, {
     at,
     ask: false,
-    until: consent.until,
-    released: consent.released,
-    consented: true,
-    votes: consent.vote === null ? {} : { [from]: consent.vote },
+    until: grant.until,
+    vipReleased: grant.vipReleased,
+    transferGranted: true,
+    votes: grant.vote === null ? {} : { [from]: grant.vote },
   });
   return [next, [...replied, ...effects]];
 }

@@ -7,9 +7,18 @@
  * starts at a much higher term: when the partition heals, the other nodes learn of a later term and
  * of the list that evicted them.
  */
-import type { OverrideRequest, SurveyReply } from "./message.ts";
+import type { InventoryReply, OverrideRequest } from "./message.ts";
 import type { Follower, Leader, State } from "./state.ts";
-import type { Config, Durable, Member, Membership, Millis, NodeId, Position } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Member,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "./types.ts";
 import { persisting, type Step, verdict, withTerm } from "./common.ts";
 import { committedLacking } from "./committed.ts";
 import { fenceServer } from "./leader.ts";
@@ -19,12 +28,11 @@ import { memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
 import type { Reason, ReasonName } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";
-import { EMPTY_POSITION } from "./types.ts";
 import { divergedPart, divergedRefusal } from "./diverged.ts";
 import { dataRefusal, liveLeader, voterRefusal } from "./vote.ts";
 
 /** This node's state, for the assessment of a forced failover. */
-export function survey(config: Config, state: State, at: Millis): SurveyReply {
+export function inventory(config: Config, state: State, at: Millis): InventoryReply {
   const { durable, leaderHeardAt } = state;
   // Commits that wait for lost replicas are no fault of this server.
   const blocked = state.server.health === "blocked";
@@ -34,7 +42,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
   const votes = alive && voterRefusal(config, durable) === null;
   const hasVote = memberOf(durable.membership, config.id)?.kind === "voter";
   return {
-    kind: "surveyReply",
+    kind: "inventoryReply",
     term: durable.term,
     membership: durable.membership,
     leader: state.role === "leader" ? config.id : follows ? state.leader?.id ?? null : null,
@@ -42,7 +50,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
     lastLeader: durable.lastLeader,
     checked: durable.checked,
     ...durable.committed === undefined ? {} : { committed: durable.committed },
-    held: server.held,
+    position: server.position,
     promised: durable.promised,
     uncertain: durable.uncertain !== null,
     ready: hasVote ? votes : alive,
@@ -66,12 +74,12 @@ function withVote({ id }: Config, durable: Durable): Durable {
 type PositionConfig = Pick<Config, "positions">;
 
 /** The reply of each reachable member. */
-export type SurveyResult = ReadonlyMap<NodeId, SurveyReply>;
+export type InventoryResult = ReadonlyMap<NodeId, InventoryReply>;
 
 export interface Assessment {
   /** The newest list that any reachable member has. */
   readonly membership: Membership;
-  readonly silent: readonly NodeId[];
+  readonly unreachable: readonly NodeId[];
   /** Nodes that could win a normal election, without data loss. */
   readonly electable: readonly NodeId[];
   /** Why the failover to the named node cannot be forced, or null. */
@@ -82,35 +90,35 @@ export interface Assessment {
 export function assess(
   config: PositionConfig,
   id: NodeId,
-  surveyed: SurveyResult,
+  replies: InventoryResult,
 ): Assessment | null {
-  const membership = newestList(surveyed);
+  const membership = newestList(replies);
   if (membership === null) return null;
-  const silent = membership.members.map((member) => member.id).filter((one) => !surveyed.has(one));
-  // With a witness, the survivors may elect a leader that can never get its acknowledgements.
-  const servers = voters(membership).filter((one) =>
-    one.kind !== "witness" && surveyed.has(one.id)
+  const unreachable = membership.members.map((member) => member.id).filter((one) =>
+    !replies.has(one)
   );
+  // With a witness, the survivors may elect a leader that can never get its acknowledgements.
+  const servers = voters(membership).filter((one) => one.kind !== "witness" && replies.has(one.id));
   const canCommit = servers.length > quorum(membership).k;
   const electable = voters(membership).map((voter) => voter.id)
-    .filter((one) => canCommit && isElectable(config, one, { membership, surveyed }));
-  const leader = [...surveyed.values()].map((reply) => reply.leader)
+    .filter((one) => canCommit && isElectable(config, one, { membership, replies }));
+  const leader = [...replies.values()].map((reply) => reply.leader)
     .find((one) => one !== null && (canCommit || one !== id)) ?? null;
   const refused: Reason | null = leader !== null
     ? { name: "cluster_led", node: leader }
     : electable.length > 0
     ? { name: "election_possible", nodes: electable }
-    : survivorRefusal(config, id, { membership, surveyed });
-  return { membership, silent, electable, refused };
+    : survivorRefusal(config, id, { membership, replies });
+  return { membership, unreachable, electable, refused };
 }
 
 interface Known {
   readonly membership: Membership;
-  readonly surveyed: SurveyResult;
+  readonly replies: InventoryResult;
 }
 
-function newestList(surveyed: SurveyResult): Membership | null {
-  return [...surveyed.values()].reduce<Membership | null>(
+function newestList(replies: InventoryResult): Membership | null {
+  return [...replies.values()].reduce<Membership | null>(
     (newest, { membership }) =>
       membership !== null && isNewer(membership, newest) ? membership : newest,
     null,
@@ -118,16 +126,16 @@ function newestList(surveyed: SurveyResult): Membership | null {
 }
 
 /** Mirrors the rules of voters (`vote.ts`) and candidates (`candidate.ts`). */
-function isElectable(config: PositionConfig, id: NodeId, { membership, surveyed }: Known): boolean {
-  const own = surveyed.get(id);
-  const eligible = own?.votes === true && own.unfit === null;
+function isElectable(config: PositionConfig, id: NodeId, { membership, replies }: Known): boolean {
+  const own = replies.get(id);
+  const eligible = own?.votes === true && own.ineligible === null;
   if (!eligible || memberOf(membership, id)?.kind !== "voter") return false;
-  if (committedLost(config, own.held, { membership, surveyed }) !== EMPTY_POSITION) return false;
+  if (committedLost(config, own.position, { membership, replies }) !== EMPTY_POSITION) return false;
   const grants = voters(membership).flatMap((voter) => {
-    const reply = voter.id === id ? undefined : surveyed.get(voter.id);
+    const reply = voter.id === id ? undefined : replies.get(voter.id);
     if (reply?.votes !== true) return [];
-    const promised = config.positions.union(reply.promised, reply.held);
-    const copies = { candidate: own, voter: { ...reply, promised, held: promised } };
+    const promised = config.positions.union(reply.promised, reply.position);
+    const copies = { candidate: own, voter: { ...reply, promised, position: promised } };
     return divergedRefusal(config, membership.cluster, copies) === null ? [reply] : [];
   });
   const led = own.lastLeader?.id === id;
@@ -139,14 +147,14 @@ function isElectable(config: PositionConfig, id: NodeId, { membership, surveyed 
     (certain && full.length + 1 >= votesNeeded(membership));
 }
 
-/** Transactions in any member's commit record that `held` lacks. */
+/** Transactions in any member's commit record that `position` lacks. */
 export function committedLost(
   config: PositionConfig,
-  held: Position,
-  { membership, surveyed }: Known,
+  position: Position,
+  { membership, replies }: Known,
 ): Position {
-  return [...surveyed.values()].map((reply) =>
-    committedLacking(config, { ...reply, membership }, held)
+  return [...replies.values()].map((reply) =>
+    committedLacking(config, { ...reply, membership }, position)
   )
     .reduce(config.positions.union, EMPTY_POSITION);
 }
@@ -162,21 +170,21 @@ const losses: readonly (string | null)[] = [
 function survivorRefusal(
   config: PositionConfig,
   id: NodeId,
-  { membership, surveyed }: Known,
+  { membership, replies }: Known,
 ): Reason | null {
-  const own = surveyed.get(id);
+  const own = replies.get(id);
   if (own === undefined || memberOf(membership, id) === undefined) return { name: "no_member" };
-  for (const [node, { ready, unfit, unfitName: reason = null }] of surveyed) {
+  for (const [node, { ready, ineligible, ineligibleName: reason = null }] of replies) {
     if (ready) continue;
-    return { name: "survivor_unready", node, because: unfit ?? "it is not ready", reason };
+    return { name: "survivor_unready", node, because: ineligible ?? "it is not ready", reason };
   }
-  const { unfit: because, unfitName: reason = null } = own;
+  const { ineligible: because, ineligibleName: reason = null } = own;
   // A forced failover also accepts the loss of transactions that the target promised and no longer
   // has.
   if (because !== null && !losses.includes(reason)) {
     return { name: "successor_unfit", node: id, because, reason };
   }
-  for (const [node, other] of surveyed) {
+  for (const [node, other] of replies) {
     // A leader's GTID set omits its waiting commits, which its replicas may have received.
     if (other.leader === id && own.leader === id) continue;
     const refused = compareSurvivors(config, membership.cluster, { id, own, node, other });
@@ -193,18 +201,18 @@ function compareSurvivors(
   config: PositionConfig,
   cluster: string,
   { id, own, node, other }: Readonly<
-    Record<"id" | "node", NodeId> & Record<"own" | "other", SurveyReply>
+    Record<"id" | "node", NodeId> & Record<"own" | "other", InventoryReply>
   >,
 ): Reason | null {
   const { subtract } = config.positions;
-  const mine = divergedPart(config, cluster, { copy: own, sound: other });
+  const mine = divergedPart(config, cluster, { replica: own, reference: other });
   if (mine !== EMPTY_POSITION) return { name: "survivor_stray", node: id, transactions: mine };
-  const theirs = divergedPart(config, cluster, { copy: other, sound: own });
-  const promised = subtract(other.held, theirs);
-  if (dataRefusal(config, cluster, { candidate: own.held, promised }) !== null) {
-    return { name: "survivor_ahead", node, transactions: subtract(promised, own.held) };
+  const theirs = divergedPart(config, cluster, { replica: other, reference: own });
+  const promised = subtract(other.position, theirs);
+  if (dataRefusal(config, cluster, { candidate: own.position, promised }) !== null) {
+    return { name: "survivor_ahead", node, transactions: subtract(promised, own.position) };
   }
-  const voter = { ...other, promised: other.held };
+  const voter = { ...other, promised: other.position };
   const votes = divergedRefusal(config, cluster, { candidate: own, voter }) === null;
   return votes ? null : { name: "survivor_stray", node, transactions: theirs };
 }
@@ -221,11 +229,11 @@ const termGap = 100;
 export function listWithout(
   id: NodeId,
   { membership }: Assessment,
-  surveyed: SurveyResult,
+  replies: InventoryResult,
 ): Membership {
   const { unsettled: _, newVoter: __, ...before } = membership;
   const epoch = before.epoch + 1;
-  const survivors = before.members.flatMap((member) => staying(member, { id, surveyed, epoch }));
+  const survivors = before.members.flatMap((member) => staying(member, { id, replies, epoch }));
   // Beside one server, a witness's vote would require an acknowledgement that no joining server may
   // give yet. As a learner it gets its vote back once there is a second server.
   const alone = survivors.filter(({ kind }) => kind === "voter").length === 1;
@@ -235,9 +243,9 @@ export function listWithout(
   const former = before.members
     .filter((member) => !members.some((one) => one.id === member.id && one.since === member.since))
     .map((member) => replicaOf(member));
-  const place = before.members.findIndex((member) => member.id === id);
-  const terms = [...surveyed.values()].map(({ term }) => term);
-  const term = Math.max(...terms) + termGap * (place + 1);
+  const index = before.members.findIndex((member) => member.id === id);
+  const terms = [...replies.values()].map(({ term }) => term);
+  const term = Math.max(...terms) + termGap * (index + 1);
   const { former: earlier, shut } = before.override ?? { former: [], shut: 0 };
   const override = { term, former: [...earlier, ...former], shut };
   return { ...before, term, epoch, members, unsettled: true, override };
@@ -249,13 +257,13 @@ export function listWithout(
  */
 function staying(
   member: Member,
-  { id, surveyed, epoch }: {
+  { id, replies, epoch }: {
     readonly id: NodeId;
-    readonly surveyed: SurveyResult;
+    readonly replies: InventoryResult;
     readonly epoch: number;
   },
 ): readonly Member[] {
-  if (!surveyed.has(member.id)) return [];
+  if (!replies.has(member.id)) return [];
   // The target gets a new replication account, because its old one may already be revoked.
   if (member.id === id && member.kind !== "voter") {
     return [{ ...member, kind: "voter", since: epoch }];
@@ -294,7 +302,7 @@ export function onForcedQuorum(
     : liveLeader(config, state, at);
   if (refused !== null) return [state, answer(state, refused)];
   // Promised transactions that the server no longer has are given up too.
-  const promised = server.health === "alive" ? server.held : durable.promised;
+  const promised = server.health === "alive" ? server.position : durable.promised;
   const next = { ...withTerm(durable, term), membership, promised };
   if (state.role === "leader") {
     const [fencing, effects] = fenceServer({ ...state, durable: next }, {

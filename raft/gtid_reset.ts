@@ -18,15 +18,15 @@ export function onGtidReset(
   { view, at }: Event & { readonly kind: "server" },
 ): Step | null {
   const { membership, term, incarnation, resumable } = state.durable;
-  const resuming = state.role === "fencing" && state.lookBy !== null;
+  const resuming = state.role === "fencing" && state.pollDeadline !== null;
   if (state.role !== "leader" && !resuming) return null;
   // A single voter has no successor.
   if (membership === null || otherVoters(membership, config.id).length === 0) return null;
   const responds = view.health === "alive" || view.health === "blocked";
   if (!responds || !sameRun(incarnation, view.incarnation)) return null;
   const { markerTerm } = config.positions;
-  if (markerTerm(view.held, membership.cluster) >= term) return null;
-  const before = resuming ? resumable?.term : markerTerm(state.server.held, membership.cluster);
+  if (markerTerm(view.position, membership.cluster) >= term) return null;
+  const before = resuming ? resumable?.term : markerTerm(state.server.position, membership.cluster);
   if (before !== term) return null;
   // Its vote no longer proves that a candidate has the writes that it committed.
   const uncertain = "its GTID history was reset";

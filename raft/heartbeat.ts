@@ -11,8 +11,14 @@ import {
   hasReusedGtids,
   type Unfollowable,
 } from "./state.ts";
-import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "./types.ts";
 import { isAdoptedTerm } from "./adoption.ts";
 import {
   persisting,
@@ -60,19 +66,19 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     electionAt,
     durable,
     leaderHeardAt: at,
-    primaryHeardAt: heartbeat.opened ? at : state.primaryHeardAt,
+    primaryHeardAt: heartbeat.writable ? at : state.primaryHeardAt,
     awaitsLeaderUntil: -Infinity,
-    second: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
-    suspectInterimAt: heartbeat.opened ? null : state.suspectInterimAt,
+    campaignsLater: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
+    suspectInterimAt: heartbeat.writable ? null : state.suspectInterimAt,
     leader: {
       id: from,
       term: heartbeat.term,
       source: heartbeat.source,
       base: heartbeat.base,
       logEnd: heartbeat.logEnd,
-      opened: heartbeat.opened,
+      writable: heartbeat.writable,
       interim: heartbeat.interim ?? false,
-      handover: heartbeat.handover,
+      transfer: heartbeat.transfer,
       forHeld: heartbeat.forHeld,
     },
     invalid: isNew ? null : state.invalid,
@@ -89,7 +95,7 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   const [theirs, mine] = [heartbeat.membership, next.membership];
   const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
   if (isNewer(theirs, mine) || settled) next = { ...next, membership: theirs };
-  return next.founding === null || next.membership === null ? next : { ...next, founding: null };
+  return next.bootstrap === null || next.membership === null ? next : { ...next, bootstrap: null };
 }
 
 /** Chooses the replication source. For a new leader, stops the receiver first. */
@@ -107,8 +113,8 @@ function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): S
   // Once per term, stop the receiver and check for transactions that the leader lacks. Check again
   // if a held replica has deleted the relay log that contained them.
   const discarded = state.invalid?.kind === "extra" && isHeld(state.server) &&
-    !config.positions.contains(state.server.held, state.invalid.set);
-  if ((state.frozen !== null && !discarded) || pointedAlready(config, state, heard)) {
+    !config.positions.contains(state.server.position, state.invalid.set);
+  if ((state.receiverStopped !== null && !discarded) || pointedAlready(config, state, heard)) {
     return checkAgainstLeader(config, state, heard);
   }
   if (state.server.health !== "alive") {
@@ -126,9 +132,9 @@ function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): S
 function outOfCluster(config: Config, state: Follower, heard: ReceivedHeartbeat): Reason {
   const { heartbeat: { membership, base, loaded }, from } = heard;
   if (!wasEvicted(membership, config.id)) return { name: "member_removed" };
-  const { health, held } = state.server;
+  const { health, position } = state.server;
   const by = { base, loaded, cluster: membership.cluster };
-  const transactions = health === "alive" ? extraTransactions(config, held, by) : null;
+  const transactions = health === "alive" ? extraTransactions(config, position, by) : null;
   return { name: "left_out", self: config.id, node: from, transactions };
 }
 
@@ -140,48 +146,48 @@ function outOfCluster(config: Config, state: Follower, heard: ReceivedHeartbeat)
 function pointedAlready(config: Config, state: Follower, heard: ReceivedHeartbeat): boolean {
   const { heartbeat, from } = heard;
   if (state.following?.source.id !== from && !isAdoptedTerm(heartbeat, from)) return false;
-  return unfollowableBy(config, state, { held: state.server.held, ...heard }) === null;
+  return unfollowableBy(config, state, { position: state.server.position, ...heard }) === null;
 }
 
 function unfollowableBy(
   config: Config,
   state: Follower,
-  by: { readonly held: Position; readonly heartbeat: Heartbeat },
+  by: { readonly position: Position; readonly heartbeat: Heartbeat },
 ): Unfollowable | null {
-  const { held, heartbeat } = by;
-  if (hasReusedGtids(state.durable)) return { kind: "extra", set: held };
+  const { position, heartbeat } = by;
+  if (hasReusedGtids(state.durable)) return { kind: "extra", set: position };
   const { base, loaded, membership } = heartbeat;
-  const extra = extraTransactions(config, held, { base, loaded, cluster: membership.cluster });
+  const extra = extraTransactions(config, position, { base, loaded, cluster: membership.cluster });
   if (extra !== EMPTY_POSITION) return { kind: "extra", set: extra };
   const { origin, errants } = state.server;
   const lost = lostOwn(
     config,
-    { held: withErrant(config, held, errants?.set), origin },
+    { position: withErrant(config, position, errants?.set), origin },
     base.position,
   );
   return lost === EMPTY_POSITION ? null : { kind: "lost", set: lost };
 }
 
 /**
- * Transactions in `held` that the leader did not have at its election, and has not written or
+ * Transactions in `position` that the leader did not have at its election, and has not written or
  * loaded since.
  */
 export function extraTransactions(
   config: Config,
-  held: Position,
+  position: Position,
   by: Pick<Heartbeat, "base"> & { readonly cluster: string; readonly loaded?: Position },
 ): Position {
   const { base, cluster, loaded = EMPTY_POSITION } = by;
-  const beyond = config.positions.subtract(held, base.position);
+  const beyond = config.positions.subtract(position, base.position);
   const own = config.positions.withoutOrigin(beyond, base.origin, cluster);
   return config.positions.subtract(own, loaded);
 }
 
 /** Whether this node already replicates from the switchover target, as the leader requested. */
 function repointedAlready(config: Config, state: Follower, heartbeat: Heartbeat): boolean {
-  const handover = heartbeat.handover;
-  return handover !== null && handover.repointed.includes(config.id) &&
-    state.following?.source.id === handover.candidate.id;
+  const transfer = heartbeat.transfer;
+  return transfer !== null && transfer.repointed.includes(config.id) &&
+    state.following?.source.id === transfer.candidate.id;
 }
 
 /**
@@ -196,8 +202,11 @@ export function checkAgainstLeader(
   const { heartbeat, from } = heard;
   // An errant transaction may have been detected since the receiver was stopped.
   const errant = state.server.errants?.set ?? EMPTY_POSITION;
-  const held = config.positions.subtract(state.frozen?.held ?? state.server.held, errant);
-  const invalid = unfollowableBy(config, state, { held, heartbeat });
+  const position = config.positions.subtract(
+    state.receiverStopped?.position ?? state.server.position,
+    errant,
+  );
+  const invalid = unfollowableBy(config, state, { position, heartbeat });
   if (invalid?.kind === "extra") {
     const [stopped, effects] = stopReplicating(state);
     const why = { name: "leader_lacks", node: from, transactions: invalid.set } as const;
@@ -214,10 +223,10 @@ export function checkAgainstLeader(
 /** Replicates from the primary or, if the leader requests it, from the switchover target. */
 function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from } = heard;
-  const handover = heartbeat.handover;
-  if (handover !== null && handover.repointed.includes(config.id)) {
+  const transfer = heartbeat.transfer;
+  if (transfer !== null && transfer.repointed.includes(config.id)) {
     const durable: Durable = { ...state.durable, lastLeader: null };
-    const to = { source: handover.candidate, term: heartbeat.term };
+    const to = { source: transfer.candidate, term: heartbeat.term };
     const [next, effects] = pointAt(config, { ...state, durable }, to);
     return [next, [persisting(durable), ...effects]];
   }
@@ -232,12 +241,12 @@ function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat)
 
 function withLeader(
   config: Config,
-  { durable, server: { held } }: Follower,
+  { durable, server: { position } }: Follower,
   { heartbeat, from }: ReceivedHeartbeat,
 ): Durable {
   const lastLeader = { term: heartbeat.term, id: from };
   const leader = { ...lastLeader, origin: heartbeat.base.origin };
-  return { ...durable, lastLeader, checked: checkedBy(config, durable, { leader, held }) };
+  return { ...durable, lastLeader, checked: checkedBy(config, durable, { leader, position }) };
 }
 
 function heartbeatAnswer(
@@ -267,17 +276,17 @@ export function heartbeatReply(
       epoch: durable.membership?.epoch ?? 0,
       ...durable.membership?.unsettled ? { unsettled: true } : {},
       ...reportedRefusal(heard.refused),
-      held: server.held,
+      position: server.position,
       errant: server.errant,
       ...errantField(server),
       ...server.errants?.emptied ? { emptied: true } : {},
       ...reportedIneligibility(ineligibleReason(config, state)),
       receivingFrom: server.receivingFrom,
-      inStep: server.inStep,
+      caughtUp: server.caughtUp,
       unapplied: server.unapplied,
       ...(server.unappliedMs === undefined ? {} : { unappliedMs: server.unappliedMs }),
       applyingMs: server.applying === null ? 0 : Math.max(0, heard.at - server.applying.since),
-      trouble: server.trouble,
+      healthWarning: server.healthWarning,
       purged: server.purged,
       acknowledges: state.following?.acknowledge ?? false,
       source: config.source,

@@ -5,8 +5,14 @@
  */
 import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import type { Leader, State } from "./state.ts";
-import type { Config, Millis, NodeId, Position, ServerView } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  EMPTY_POSITION,
+  type Millis,
+  type NodeId,
+  type Position,
+  type ServerView,
+} from "./types.ts";
 import { acknowledges, hasAnswered } from "./peer_status.ts";
 import { isNeverWritable } from "./priority.ts";
 import { ackers, quorum } from "./quorum.ts";
@@ -24,13 +30,13 @@ export function isHeldName(name: string | undefined): boolean {
 }
 
 /** Whether replication on this server is held, delayed or stopped by an error. */
-export function isHeld({ unfit }: ServerView): boolean {
-  return unfit !== null && typeof unfit !== "string" && isHeldName(unfit.name);
+export function isHeld({ ineligible }: ServerView): boolean {
+  return ineligible !== null && typeof ineligible !== "string" && isHeldName(ineligible.name);
 }
 
 /** The heartbeat field for held members. Omitted while every member is eligible. */
 export function heldField(config: Config, state: Leader, at: Millis): Pick<Heartbeat, "forHeld"> {
-  if (Object.values(state.replies).every(({ unfit }) => unfit === null)) return {};
+  if (Object.values(state.replies).every(({ ineligible }) => ineligible === null)) return {};
   return { forHeld: { spare: othersSuffice(config, state, at), purged: state.server.purged } };
 }
 
@@ -48,14 +54,14 @@ function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
   const counts = (id: NodeId) => {
     const reply = state.replies[id];
     if (reply === undefined) return connecting;
-    if (reply.unfit !== null && !isNeverWritable(reply)) return false;
-    return connecting || (acknowledges(config, state, id) && (reply.inStep || !replaces));
+    if (reply.ineligible !== null && !isNeverWritable(reply)) return false;
+    return connecting || (acknowledges(config, state, id) && (reply.caughtUp || !replaces));
   };
   return others.filter(counts).length >= quorum(membership).k;
 }
 
 function isHeldAndAcknowledges(reply: HeartbeatReply | undefined): boolean {
-  return reply !== undefined && isHeldName(reply.unfitName) && reply.acknowledges;
+  return reply !== undefined && isHeldName(reply.ineligibleName) && reply.acknowledges;
 }
 
 /** Whether this held member can stop acknowledging. */
@@ -64,13 +70,17 @@ export function isSpare(state: State): boolean {
 }
 
 /**
- * The part of `held` that a candidate must contain. Transactions that a held member received
+ * The part of `position` that a candidate must contain. Transactions that a held member received
  * without acknowledging must not block an election: it cannot lead, so no other member could get
  * them.
  */
-export function binding({ positions }: Config, { server }: State, held: Position): Position {
-  if (server.acknowledged === undefined) return held;
-  return positions.subtract(held, positions.subtract(held, server.acknowledged));
+export function requiredOfCandidate(
+  { positions }: Config,
+  { server }: State,
+  position: Position,
+): Position {
+  if (server.acknowledged === undefined) return position;
+  return positions.subtract(position, positions.subtract(position, server.acknowledged));
 }
 
 /**

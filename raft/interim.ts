@@ -5,8 +5,7 @@
  * leadership to the first one that has caught up. Writes are down meanwhile.
  */
 import type { Leader } from "./state.ts";
-import type { Config, Millis, NodeId } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "./types.ts";
 import { finishRequest, type Step } from "./common.ts";
 import { beginTransfer, bySuitability, successorsOf, transferRefusal } from "./transfer.ts";
 import { heartbeats, resign } from "./leader.ts";
@@ -28,15 +27,15 @@ export function interim(
   const suspectInterimAt = because.name === "data_suspect" ? at : state.suspectInterimAt;
   const next: Leader = { ...state, stage: "interim", suspectInterimAt };
   const again = { name: "elected_again" } as const;
-  const [answered, answers] = finishRequest(next, { kind: "stand", refused: because });
+  const [answered, answers] = finishRequest(next, { kind: "campaign", refused: because });
   const [settled, more] = finishRequest(answered, { kind: "disable", refused: again });
   const [after, effects] = transferFromInterim(config, settled, at);
-  const sentence = `elected for term ${state.durable.term} as an interim leader: ${
+  const message = `elected for term ${state.durable.term} as an interim leader: ${
     reasonMessage(because)
   }`;
   return [after, [
     ...heartbeats(config, next, at),
-    { kind: "log", sentence },
+    { kind: "log", message },
     ...answers,
     ...more,
     ...effects,
@@ -49,7 +48,7 @@ export function interim(
  */
 export function transferFromInterim(config: Config, state: Leader, at: Millis): Step {
   const because = readOnlyBy(config, state);
-  if (because === null || state.handover !== null) return [state, []];
+  if (because === null || state.transfer !== null) return [state, []];
   if (state.stage === "leading") return switchOverFromPrimary(config, state, at);
   const why = state.stage === "interim" ? reasonToReelect(config, state, at) : null;
   if (why !== null) return resign(config, state, { at, why });
@@ -70,11 +69,11 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
   }
   const op = state.op + 1;
   const giveUpAt = at + config.transferMs;
-  const rest = { repointed: [], giveUpAt, closeOp: op, takeover: null } as const;
-  const sentence = `switching over to ${candidate}`;
-  return [{ ...state, op, why: null, handover: { candidate, stage: "closing", ...rest } }, [
-    { kind: "log", sentence },
-    { kind: "close", op },
+  const rest = { repointed: [], giveUpAt, demoteOp: op, takeover: null } as const;
+  const message = `switching over to ${candidate}`;
+  return [{ ...state, op, why: null, transfer: { candidate, stage: "demoting", ...rest } }, [
+    { kind: "log", message },
+    { kind: "demote", op },
   ]];
 }
 
@@ -110,9 +109,9 @@ function successorRefusal(
   const fresh = reply === undefined && hasAnswered(config, state, { id: node, at });
   const refused = fresh ? null : transferRefusal(config, state, wanted);
   if (refused !== null) return refused;
-  const held = withErrant(config, reply?.held ?? EMPTY_POSITION, reply?.errantSet);
+  const position = withErrant(config, reply?.position ?? EMPTY_POSITION, reply?.errantSet);
   const cluster = membership?.cluster ?? "";
-  const complete = config.positions.markerTerm(held, cluster) >= term &&
-    config.positions.contains(held, base.position);
+  const complete = config.positions.markerTerm(position, cluster) >= term &&
+    config.positions.contains(position, base.position);
   return complete ? null : { name: "successor_not_in_step", node };
 }

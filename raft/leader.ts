@@ -10,8 +10,16 @@ import {
   type Leader,
   type State,
 } from "./state.ts";
-import type { Config, Durable, Membership, Millis, NodeId, ServerView } from "./types.ts";
-import { EMPTY_POSITION, LOG_END_MS } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  LOG_END_MS,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type ServerView,
+} from "./types.ts";
 import { firstField, hasAnswered, loadedBy } from "./peer_status.ts";
 import {
   commonOf,
@@ -33,7 +41,7 @@ import { pauseField, sincePause } from "./pause.ts";
 import { memberOf, otherVoters, quorum } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
-import { looseSeen } from "./restart.ts";
+import { withUnsafeSettings } from "./restart.ts";
 import { checkedBy } from "./diverged.ts";
 import { fenceDeadline, gracePeriodMs, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
@@ -48,13 +56,13 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     membership !== null && state.durable.votedFor === config.id,
     "a leader voted for itself",
   );
-  const held = state.frozen?.held ?? EMPTY_POSITION;
+  const position = state.receiverStopped?.position ?? EMPTY_POSITION;
   const op = state.op + 1;
   const self = { term: state.term, id: config.id, origin: state.server.origin };
   const durable: Durable = {
     ...state.durable,
     lastLeader: { term: state.term, id: config.id },
-    checked: checkedBy(config, state.durable, { leader: self, held }),
+    checked: checkedBy(config, state.durable, { leader: self, position }),
     uncertain: null,
     // Everything received is in `promised`, and a primary receives nothing more.
     relayLog: null,
@@ -63,34 +71,34 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const own = state.leaderHeardAt === null ? null : at - state.leaderHeardAt;
   const silences = [own, ...granted.map(([, reply]) => reply.leaderSilentMs)];
   const diverged = divergedBy(config, state.server) ?? suspectInterim(config, state);
-  const position = withErrant(config, held, state.server.errants?.set);
+  const all = withErrant(config, position, state.server.errants?.set);
   const leader: Leader = {
     ...commonOf(state),
     durable,
     op,
-    frozen: null,
+    receiverStopped: null,
     following: null,
     succession: null,
     // The voters no longer confirm any earlier leader, so later elections can count from now.
     leaderHeardAt: at,
-    ...beginning(config, at),
+    ...initialLeaderFields(config, at),
     stage: "promoting",
     votes: state.votes,
     promoteOp: op,
     ...diverged === null ? {} : { diverged },
-    base: { position, origin: state.server.origin },
+    base: { position: all, origin: state.server.origin },
     acks: Object.fromEntries(granted.map(([id]) => [id, state.askedAt])),
   };
   const promotion = {
     term: state.term,
     cluster: membership.cluster,
     k: quorum(membership).k,
-    held,
-    incarnation: state.frozen?.incarnation ?? null,
+    position,
+    incarnation: state.receiverStopped?.incarnation ?? null,
     oldLeaderSilentMs: shortest(silences),
-    released: state.released,
+    vipReleased: state.vipReleased,
     sincePauseMs: sincePause(config, state, at),
-    ...readOnlyBy(config, leader) === null ? {} : { staysClosed: true } as const,
+    ...readOnlyBy(config, leader) === null ? {} : { staysReadOnly: true } as const,
   };
   // The state is needed only for this node's next campaign, so persisting it does not delay the
   // promotion.
@@ -102,14 +110,14 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
 }
 
 /** The initial fields of every leader. */
-export function beginning(config: Config, at: Millis) {
+export function initialLeaderFields(config: Config, at: Millis) {
   return {
     role: "leader",
     since: at,
     heartbeatAt: at + config.heartbeatMs,
     replies: {},
     noReplicasSince: null,
-    handover: null,
+    transfer: null,
     change: null,
     previous: [],
     why: null,
@@ -137,9 +145,9 @@ export function heartbeats(config: Config, state: Leader, at: Millis): readonly 
 
 /** Builds the current heartbeat. */
 export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat {
-  const { handover, durable: { membership, term } } = state;
+  const { transfer, durable: { membership, term } } = state;
   invariant(membership !== null, "a leader has a member list");
-  const candidate = handover === null ? undefined : state.replies[handover.candidate]?.source;
+  const candidate = transfer === null ? undefined : state.replies[transfer.candidate]?.source;
   return {
     kind: "heartbeat",
     term,
@@ -150,13 +158,13 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     loaded: loadedBy(config, state),
     ...skipField(state.server.errants?.skip),
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
-    opened: acceptsWrites(state),
+    writable: acceptsWrites(state),
     ...state.stage === "interim" ? { interim: true } : {},
     ...firstField(config, state, at),
     ...heldField(config, state, at),
-    handover: handover === null || candidate === undefined
+    transfer: transfer === null || candidate === undefined
       ? null
-      : { candidate, repointed: handover.repointed },
+      : { candidate, repointed: transfer.repointed },
     ...pauseField(state, at),
   };
 }
@@ -257,12 +265,12 @@ function renumberList(
   const list: Membership = { ...membership, term, epoch, unsettled: true };
   const durable: Durable = { ...state.durable, membership: list };
   const next: Leader = { ...state, durable };
-  const sentence = `${from} stored member list ${reply.epoch}, which no quorum stored: ` +
+  const message = `${from} stored member list ${reply.epoch}, which no quorum stored: ` +
     `renumbered the current list to ${list.epoch}`;
   return [next, [
     persisting(durable),
     ...heartbeats(config, next, at),
-    { kind: "log", sentence },
+    { kind: "log", message },
   ]];
 }
 
@@ -275,7 +283,7 @@ export function leaderServer(
   const { view, at } = event;
   const because = cannotLead(state, view);
   if (because !== null) return resign(config, { ...state, server: view }, { at, why: because });
-  const durable = looseSeen(state.durable, view);
+  const durable = withUnsafeSettings(state.durable, view);
   const written = durable === state.durable ? [] : [persisting(durable)];
   const seen = { ...state, durable, server: view };
   return [{ ...seen, durable: withCommitted(seen, view) }, written];
@@ -294,7 +302,7 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
   }
   if (
     acceptsWrites(state) && view.health === "alive" && !view.writable &&
-    state.handover === null
+    state.transfer === null
   ) {
     return { name: "server_closed" };
   }
@@ -314,15 +322,15 @@ export function resign(
   const { term } = state.durable;
   const durable: Durable = { ...state.durable, resigned: term };
   if (staysLeaderInPause(state)) {
-    const [closing, effects] = fenceServer({ ...state, durable }, how.why);
-    return [closing, [persisting(durable), ...effects]];
+    const [demoting, effects] = fenceServer({ ...state, durable }, how.why);
+    return [demoting, [persisting(durable), ...effects]];
   }
   const others = otherVoters(durable.membership, config.id);
-  const silent = others.filter((id) => !hasAnswered(config, state, { id, at: how.at }));
+  const unreachable = others.filter((id) => !hasAnswered(config, state, { id, at: how.at }));
   // An interim leader counts too: it waited until no host had the virtual IP.
-  const opened = hasMarker(state);
+  const writable = hasMarker(state);
   const decideAt = how.at + successionMs(config);
-  const succession = { term, replies: {}, decideAt, silent, opened };
+  const succession = { term, replies: {}, decideAt, unreachable, writable };
   const resigned: Leader = { ...state, durable, succession };
   const [next, effects] = fenceServer(resigned, how.why);
   const announcements = toAll(others, { kind: "resign", term });
@@ -330,8 +338,8 @@ export function resign(
 }
 
 /** During a pause no successor is named: the leader is elected again once its server is back. */
-function staysLeaderInPause({ paused, stage, handover, pendingRequest }: Leader): boolean {
-  return paused && stage === "leading" && handover === null && pendingRequest?.kind !== "leave";
+function staysLeaderInPause({ paused, stage, transfer, pendingRequest }: Leader): boolean {
+  return paused && stage === "leading" && transfer === null && pendingRequest?.kind !== "leave";
 }
 
 /** Fences the server. Until that is done, the node grants no vote and follows no leader. */
@@ -346,28 +354,33 @@ export function fenceServer(state: State, why: Reason): Step {
     ...commonOf(state),
     durable: revokes ? rest : state.durable,
     op,
-    frozen: null,
+    receiverStopped: null,
     following: null,
     role: "fencing",
     fenceOp: op,
-    lookBy: null,
-    released: false,
-    because: why,
+    pollDeadline: null,
+    vipReleased: false,
+    reason: why,
     why,
   };
   // Do not log a retry for the same reason.
-  const again = state.role === "fencing" && reasonMessage(state.because) === reasonMessage(why);
-  const logged = { kind: "log", sentence: `fencing MySQL: ${reasonMessage(why)}` } as const;
-  return [next, [{ kind: "fence", op, why }, ...(again ? [] : [logged]), ...pending, ...written]];
+  const again = state.role === "fencing" && reasonMessage(state.reason) === reasonMessage(why);
+  const logged = { kind: "log", message: `fencing MySQL: ${reasonMessage(why)}` } as const;
+  return [next, [
+    { kind: "fence", op, reason: why },
+    ...(again ? [] : [logged]),
+    ...pending,
+    ...written,
+  ]];
 }
 
 /** Refuses the requests that are waiting for this leader. */
 function pendingRequests(state: Leader, because: Reason): readonly Effect[] {
   const refused = { name: "leader_resigned", because } as const;
   const effects: Effect[] = [];
-  if (state.handover?.takeover) {
+  if (state.transfer?.takeover) {
     const message = verdict(state, refused);
-    effects.push({ kind: "reply", request: state.handover.takeover, message });
+    effects.push({ kind: "reply", request: state.transfer.takeover, message });
   }
   if (state.change?.request) {
     effects.push({ kind: "answer", request: state.change.request, refused });
@@ -382,8 +395,8 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
     const why = { name: "promotion_failed", because: failureOf(event) } as const;
     return resign(config, state, { at: event.at, why });
   }
-  if (event.op === state.handover?.closeOp) return transferDemoted(config, state, event);
-  if (event.op === state.change?.arrangeOp) return changeWaitCountSet(config, state, event);
+  if (event.op === state.transfer?.demoteOp) return transferDemoted(config, state, event);
+  if (event.op === state.change?.waitCountOp) return changeWaitCountSet(config, state, event);
   return [state, []];
 }
 
@@ -391,22 +404,24 @@ function promoted(config: Config, promoting: Leader, at: Millis): Step {
   // The marker was acknowledged, so enough replicas are connected, whatever their last replies say.
   const state: Leader = { ...promoting, noReplicasSince: null };
   const because = readOnlyBy(config, state);
-  return because === null ? opened(config, state, at) : interim(config, state, { at, because });
+  return because === null
+    ? becomeWritable(config, state, at)
+    : interim(config, state, { at, because });
 }
 
-function opened(config: Config, state: Leader, at: Millis): Step {
-  const server = { ...state.server, open: true, writable: true };
+function becomeWritable(config: Config, state: Leader, at: Millis): Step {
+  const server = { ...state.server, superWritable: true, writable: true };
   const durable = { ...state.durable, resumable: { term: state.durable.term, attempts: 0 } };
   const next: Leader = { ...state, stage: "leading", server, durable };
   const tookMs = Math.round(at - state.since);
-  const sentence = `leading term ${state.durable.term}, writable ${tookMs} ms after the election`;
-  const [answered, standAnswers] = finishRequest(next, { kind: "stand", refused: null });
+  const message = `leading term ${state.durable.term}, writable ${tookMs} ms after the election`;
+  const [answered, standAnswers] = finishRequest(next, { kind: "campaign", refused: null });
   const refused = { name: "elected_again" } as const;
   const [after, more] = finishRequest(answered, { kind: "disable", refused });
   const answers = [...standAnswers, ...more];
   return [after, [
     ...heartbeats(config, next, at),
-    { kind: "log", sentence },
+    { kind: "log", message },
     ...answers,
     persistingInBackground(durable),
   ]];

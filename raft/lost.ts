@@ -5,27 +5,33 @@
  */
 import type { Effect } from "./effect.ts";
 import type { Follower, State } from "./state.ts";
-import type { Config, Durable, Position, ServerView } from "./types.ts";
-import { addressOf, EMPTY_POSITION } from "./types.ts";
+import {
+  addressOf,
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Position,
+  type ServerView,
+} from "./types.ts";
 import { persisting, stopReplicating } from "./common.ts";
 import { withErrant } from "./errant.ts";
 
 /** Transactions that the server originated and lacks, but the leader has. */
 export function lostOwn(
   config: Config,
-  server: Pick<ServerView, "held" | "origin">,
+  server: Pick<ServerView, "position" | "origin">,
   leaderSet: Position,
 ): Position {
-  const missing = config.positions.subtract(leaderSet, server.held);
+  const missing = config.positions.subtract(leaderSet, server.position);
   return config.positions.ofOrigin(missing, server.origin);
 }
 
 /** Only a promoted leader counts: a candidate may lack acknowledged transactions. */
 export function caughtUpWithLeader(state: State, view: ServerView): state is Follower {
-  if (!view.inStep || state.role !== "follower" || state.leader === null) return false;
+  if (!view.caughtUp || state.role !== "follower" || state.leader === null) return false;
   const { leader, durable } = state;
   const address = addressOf(leader.source);
-  return (leader.opened || leader.interim) && leader.term === durable.term &&
+  return (leader.writable || leader.interim) && leader.term === durable.term &&
     view.receivingFrom === address &&
     durable.lastLeader?.term === leader.term;
 }
@@ -35,7 +41,7 @@ export function caughtUpWithLeader(state: State, view: ServerView): state is Fol
  */
 export function missingOf(config: Config, state: Follower, view: ServerView): Position {
   const base = state.leader?.base.position ?? EMPTY_POSITION;
-  return config.positions.subtract(base, withErrant(config, view.held, view.errants?.set));
+  return config.positions.subtract(base, withErrant(config, view.position, view.errants?.set));
 }
 
 /**
@@ -51,7 +57,7 @@ export function noticeSkipped<S extends State>(
   if (state.role !== "follower") return [state, []];
   const { server, invalid } = state;
   if (invalid !== null && view.origin !== server.origin) return [{ ...state, invalid: null }, []];
-  if (invalid !== null || !server.inStep || !caughtUpWithLeader(state, view)) return [state, []];
+  if (invalid !== null || !server.caughtUp || !caughtUpWithLeader(state, view)) return [state, []];
   const missing = missingOf(config, state, view);
   return missing === EMPTY_POSITION ? [state, []] : markInvalid(config, state, missing);
 }

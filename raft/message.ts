@@ -26,8 +26,8 @@ export type Message =
   | TransferGrant
   | Takeover
   | BootstrapMessage
-  | Survey
-  | SurveyReply
+  | Inventory
+  | InventoryReply
   | OverrideRequest
   | Verdict;
 
@@ -48,7 +48,7 @@ export interface Heartbeat {
   /** The end of the primary's binary log at the last poll. Opaque to the protocol. */
   readonly logEnd: string | null;
   /** The promotion is complete: marker acknowledged, server writable. */
-  readonly opened: boolean;
+  readonly writable: boolean;
   /**
    * The marker is acknowledged and the server stays read-only (interim.ts). Older releases see a
    * running promotion.
@@ -62,7 +62,7 @@ export interface Heartbeat {
    */
   readonly forHeld?: { readonly spare: boolean; readonly purged: Position };
   /** A switchover in progress, with the nodes that should already replicate from its target. */
-  readonly handover: TransferNotice | null;
+  readonly transfer: TransferNotice | null;
   readonly pause?: PauseNotice;
 }
 
@@ -91,9 +91,9 @@ export interface HeartbeatReply {
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;
-  readonly held: Position;
+  readonly position: Position;
   /**
-   * The server has transactions that `held` excludes, so no replica is pointed at it before it
+   * The server has transactions that `position` excludes, so no replica is pointed at it before it
    * leads.
    */
   readonly errant: boolean;
@@ -101,11 +101,11 @@ export interface HeartbeatReply {
   readonly errantSet?: Position;
   readonly emptied?: boolean;
   /** Why this node cannot become the primary, or null. */
-  readonly unfit: string | null;
-  readonly unfitName?: string;
+  readonly ineligible: string | null;
+  readonly ineligibleName?: string;
   /** The MySQL that the running receiver reads from, as `host:port`. */
   readonly receivingFrom: string | null;
-  readonly inStep: boolean;
+  readonly caughtUp: boolean;
   /** Number of transactions received but not yet applied. */
   readonly unapplied: number;
   /** Estimated time to apply them. Omitted by older releases. */
@@ -113,7 +113,7 @@ export interface HeartbeatReply {
   /** Time spent so far on the next of them; 0 if there is none. */
   readonly applyingMs: Millis;
   /** See `ServerView`. */
-  readonly trouble: string | null;
+  readonly healthWarning: string | null;
   /** Transactions that its binary log cannot send to a replica. Omitted by older releases. */
   readonly purged?: Position;
   /** Its receiver is configured to acknowledge. */
@@ -135,7 +135,7 @@ export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "preVote";
   readonly term: number;
   readonly membership: Membership;
-  readonly held: Position;
+  readonly position: Position;
   readonly errantSet?: Position;
   /**
    * See `HeartbeatReply`. Among candidates with equal data, the one with less to apply continues.
@@ -167,10 +167,10 @@ export interface Vote extends Partial<Pick<Durable, "checked">> {
   readonly suspect?: boolean;
   readonly term: number;
   /** The previous leader demoted its server in favor of this candidate. */
-  readonly consented: boolean;
+  readonly transferGranted: boolean;
   readonly membership: Membership;
   /** Read after the receiver was stopped, from the current mysqld process. */
-  readonly held: Position;
+  readonly position: Position;
   /** See `HeartbeatReply`. */
   readonly errant: boolean;
   readonly errantSet?: Position;
@@ -187,7 +187,7 @@ export interface VoteReply {
   readonly refused: string | null;
   readonly refusedName?: string;
   readonly termOfVoter: number;
-  readonly held: Position;
+  readonly position: Position;
   /** The voter's member list, if it is newer than the candidate's. */
   readonly membership: Membership | null;
   /** Time since this voter heard the old leader; null if it never heard one. */
@@ -208,7 +208,7 @@ export interface Resign {
 export interface ResignReply {
   readonly kind: "resignReply";
   readonly term: number;
-  readonly held: Position;
+  readonly position: Position;
   /** See `HeartbeatReply`. Among nodes with equal data, the one with less to apply is chosen. */
   readonly unapplied: number;
   readonly unappliedMs?: Millis;
@@ -216,9 +216,9 @@ export interface ResignReply {
   readonly suspect?: boolean;
   readonly zone?: string;
   /** See `ServerView`. */
-  readonly trouble: string | null;
-  readonly unfit: string | null;
-  readonly unfitName?: string;
+  readonly healthWarning: string | null;
+  readonly ineligible: string | null;
+  readonly ineligibleName?: string;
 }
 
 /**
@@ -227,14 +227,14 @@ export interface ResignReply {
  * included. That vote counts once the candidate has `until`.
  */
 export interface TransferGrant {
-  readonly kind: "consent";
+  readonly kind: "transferGrant";
   readonly term: number;
   /** In a switchover, the transactions that the candidate must receive first. Otherwise empty. */
   readonly until: Position;
   /** Null if the old leader's server is down, because it then cannot vote. */
   readonly vote: VoteReply | null;
   /** The old leader's host has released the virtual IP. */
-  readonly released: boolean;
+  readonly vipReleased: boolean;
 }
 
 /** An operator's switchover request, sent by the target to the leader. */
@@ -249,19 +249,19 @@ export interface Takeover {
  * others.
  */
 export type BootstrapMessage =
-  | { readonly kind: "foundingPromise"; readonly founding: Bootstrap }
-  | { readonly kind: "foundingRelease"; readonly cluster: string }
+  | { readonly kind: "bootstrapReserve"; readonly bootstrap: Bootstrap }
+  | { readonly kind: "bootstrapCancel"; readonly cluster: string }
   /** `begun`: another node has already stored the list, so no other bootstrap can complete. */
-  | { readonly kind: "foundingStore"; readonly membership: Membership; readonly begun: boolean }
-  | { readonly kind: "foundingGo"; readonly cluster: string; readonly first: NodeId };
+  | { readonly kind: "bootstrapStore"; readonly membership: Membership; readonly begun: boolean }
+  | { readonly kind: "bootstrapStart"; readonly cluster: string; readonly first: NodeId };
 
 /** Asks for a node's GTID set and leader before a forced failover. Changes nothing. */
-export interface Survey {
-  readonly kind: "survey";
+export interface Inventory {
+  readonly kind: "inventory";
 }
 
-export interface SurveyReply extends Partial<Pick<Durable, "checked" | "committed">> {
-  readonly kind: "surveyReply";
+export interface InventoryReply extends Partial<Pick<Durable, "checked" | "committed">> {
+  readonly kind: "inventoryReply";
   readonly term: number;
   readonly membership: Membership | null;
   /** The node itself if it leads, or the leader that it heard recently. */
@@ -269,16 +269,16 @@ export interface SurveyReply extends Partial<Pick<Durable, "checked" | "committe
   /** Time since it last heard a leader; null if its agent never did. */
   readonly leaderSilentMs: Millis | null;
   readonly lastLeader: Durable["lastLeader"];
-  readonly held: Position;
+  readonly position: Position;
   readonly promised: Position;
   readonly uncertain: boolean;
-  /** Its server responds, so `held` is current. A voter must also be able to vote. */
+  /** Its server responds, so `position` is current. A voter must also be able to vote. */
   readonly ready: boolean;
   /** It could grant a vote now. */
   readonly votes: boolean;
   /** What would prevent its campaign if it were a voter, or null. */
-  readonly unfit: string | null;
-  readonly unfitName?: string;
+  readonly ineligible: string | null;
+  readonly ineligibleName?: string;
 }
 
 /** Forces a new member list that evicts the nodes which an operator declared lost. */
@@ -295,8 +295,8 @@ export interface Verdict {
   readonly refused: string | null;
   readonly refusedName?: string;
   /** The node's GTID set and identity, from which a bootstrap chooses the first leader. */
-  readonly held: Position;
+  readonly position: Position;
   readonly member: string;
   readonly membership: Membership | null;
-  readonly founding: Bootstrap | null;
+  readonly bootstrap: Bootstrap | null;
 }

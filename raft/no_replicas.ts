@@ -1,7 +1,6 @@
 /** Detects a primary from which too few replicas can replicate, while another node could lead. */
 import type { Leader } from "./state.ts";
-import type { Config, Millis, NodeId } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "./types.ts";
 import { hasAnswered, replicates, unreplicableSet } from "./peer_status.ts";
 import { otherCouldServe } from "./followable.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
@@ -24,7 +23,7 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
     hasAnswered(config, state, { id, at })
   );
   const able = unconnected.some((id) =>
-    state.replies[id]?.unfit === null && unreplicableSet(config, state, id) === EMPTY_POSITION
+    state.replies[id]?.ineligible === null && unreplicableSet(config, state, id) === EMPTY_POSITION
   );
   const replaceable = (able || couldElect(config, state, unconnected)) &&
     unconnected.length >= quorum(membership).q;
@@ -41,12 +40,12 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
 function couldElect(config: Config, state: Leader, ids: readonly NodeId[]): boolean {
   const { membership } = state.durable;
   if (state.stage !== "promoting" || membership === null) return false;
-  const held = (id: NodeId) => state.replies[id]?.held ?? EMPTY_POSITION;
+  const position = (id: NodeId) => state.replies[id]?.position ?? EMPTY_POSITION;
   return ids.some((id) => {
-    const candidate = held(id);
+    const candidate = position(id);
     if (config.positions.contains(state.base.position, candidate)) return false;
     const votes = ids.filter((voter) =>
-      dataRefusal(config, membership.cluster, { candidate, promised: held(voter) }) === null
+      dataRefusal(config, membership.cluster, { candidate, promised: position(voter) }) === null
     );
     return memberOf(membership, id)?.kind === "voter" && votes.length >= votesNeeded(membership);
   });

@@ -16,8 +16,8 @@ import { keepsLeading, leaveWritable } from "./resume.ts";
 export function onOperatorRequest(config: Config, state: State, event: OperatorRequest): Step {
   const { request } = event;
   switch (event.kind) {
-    case "stand":
-      return stand(config, state, event);
+    case "campaign":
+      return onCampaignRequest(config, state, event);
     case "leave":
       return leave(config, state, event);
     case "changeMember":
@@ -105,7 +105,7 @@ export function onTransferFailed(state: State): Step {
 }
 
 /** Tries to become the leader: by a switchover if there is a leader, otherwise by an election. */
-function stand(config: Config, state: State, event: OperatorRequest): Step {
+function onCampaignRequest(config: Config, state: State, event: OperatorRequest): Step {
   const { request, at } = event;
   const readOnly = divergedBy(config, state.server) ?? readOnlyPolicy(config);
   if (state.role === "leader") {
@@ -117,7 +117,11 @@ function stand(config: Config, state: State, event: OperatorRequest): Step {
   if (state.pendingRequest !== null) return refuse(state, request, { name: "request_pending" });
   // Without a leader, the others may need this node's data; see interim.ts.
   if (readOnly !== null && state.leader !== null) return refuse(state, request, readOnly);
-  const pendingRequest = { kind: "stand", request, giveUpAt: at + 2 * config.transferMs } as const;
+  const pendingRequest = {
+    kind: "campaign",
+    request,
+    giveUpAt: at + 2 * config.transferMs,
+  } as const;
   const requesting: Follower = { ...state, pendingRequest };
   if (state.leader === null) return campaign(config, requesting, { at, ask: true });
   const takeover = { kind: "takeover", term: state.leader.term } as const;
@@ -143,7 +147,7 @@ function leave(config: Config, state: State, event: OperatorRequest & { kind: "l
   }
   const leaving: Leader = { ...free, pendingRequest };
   // A switchover in progress serves the purpose. If it is aborted, the server is fenced.
-  if (free.handover !== null) return [leaving, cancelled];
+  if (free.transfer !== null) return [leaving, cancelled];
   const found = transferCandidate(config, free, at);
   const [next, effects] = "because" in found
     ? leaveDemoted(config, leaving, { at, because: found.because })

@@ -13,9 +13,9 @@ import { formatDuration } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";
 
 /** Called before every event, so that a pause expires on every node without a message. */
-export function pauseWatched(config: Config, state: State, at: Millis): Step {
+export function expirePause(config: Config, state: State, at: Millis): Step {
   const { pause } = state.durable;
-  const over = state.paused && pause !== null && at + state.dateAhead >= pause.until;
+  const over = state.paused && pause !== null && at + state.wallClockOffset >= pause.until;
   return over ? pauseOver(config, state, at) : [state, []];
 }
 
@@ -28,25 +28,25 @@ export function onPauseNotice(
   config: Config,
   state: State,
   heard: {
-    readonly word: PauseNotice | undefined;
+    readonly notice: PauseNotice | undefined;
     readonly at: Millis;
     readonly fromLeader?: boolean;
   },
 ): Step {
-  const { word, at, fromLeader = false } = heard;
+  const { notice, at, fromLeader = false } = heard;
   const known = state.durable.pause?.number ?? 0;
-  if (word === undefined || word.number < known) return [state, []];
-  if (word.number === known && !(fromLeader && differs(state, word, at))) return [state, []];
-  const { number, reason, leftMs } = word;
+  if (notice === undefined || notice.number < known) return [state, []];
+  if (notice.number === known && !(fromLeader && differs(state, notice, at))) return [state, []];
+  const { number, reason, leftMs } = notice;
   const durable: Durable = {
     ...state.durable,
-    pause: { number, reason, until: at + state.dateAhead + leftMs },
+    pause: { number, reason, until: at + state.wallClockOffset + leftMs },
   };
   const written = persisting(durable);
   if (leftMs > 0) {
     const because = reason === "" ? "" : `: ${reason}`;
-    const sentence = `failovers are paused for ${formatDuration(leftMs)}${because}`;
-    return [{ ...state, durable, paused: true }, [written, { kind: "log", sentence }]];
+    const message = `failovers are paused for ${formatDuration(leftMs)}${because}`;
+    return [{ ...state, durable, paused: true }, [written, { kind: "log", message }]];
   }
   if (!state.paused) return [{ ...state, durable }, [written]];
   const [next, effects] = pauseOver(config, { ...state, durable }, at);
@@ -59,13 +59,13 @@ const toleranceMs = 2_000;
 function differs(state: State, { leftMs }: PauseNotice, at: Millis): boolean {
   const { pause } = state.durable;
   if (leftMs === 0 || pause === null) return state.paused;
-  return Math.abs(at + state.dateAhead + leftMs - pause.until) > toleranceMs;
+  return Math.abs(at + state.wallClockOffset + leftMs - pause.until) > toleranceMs;
 }
 
 function pauseOver(config: Config, state: State, at: Millis): Step {
   const logged = [{
     kind: "log",
-    sentence: "the pause has ended: automatic failover is enabled",
+    message: "the pause has ended: automatic failover is enabled",
   }] as const;
   const next = { ...state, paused: false };
   if (next.role !== "follower") return [next, logged];
@@ -78,9 +78,9 @@ function pauseOver(config: Config, state: State, at: Millis): Step {
 export function onPauseRequest(
   config: Config,
   state: State,
-  { word, at, request }: Event & { readonly kind: "pause" },
+  { notice, at, request }: Event & { readonly kind: "pause" },
 ): Step {
-  const [next, effects] = onPauseNotice(config, state, { word, at });
+  const [next, effects] = onPauseNotice(config, state, { notice, at });
   return [next, [...effects, { kind: "answer", request, refused: null }]];
 }
 
@@ -89,7 +89,7 @@ export function pauseField(state: Common, at: Millis): { readonly pause?: PauseN
   const { pause } = state.durable;
   if (pause === null) return {};
   const { number, reason, until } = pause;
-  return { pause: { number, reason, leftMs: Math.max(0, until - state.dateAhead - at) } };
+  return { pause: { number, reason, leftMs: Math.max(0, until - state.wallClockOffset - at) } };
 }
 
 /**
@@ -117,7 +117,7 @@ export function sincePause(config: Config, state: Common, at: Millis): Millis | 
   const { lastLeader, pause } = state.durable;
   // This host has no virtual IP from an earlier term: every fence and agent start removes it.
   if (pause === null || lastLeader?.id === config.id) return null;
-  const endedAt = pause.until - state.dateAhead;
+  const endedAt = pause.until - state.wallClockOffset;
   // The last long renewal may have come just before the end of the pause, and a heartbeat just
   // after. A leader in its promotion does not count: it may still have been waiting for that lease.
   if (state.primaryHeardAt >= endedAt + config.leaseMs) return null;

@@ -1,12 +1,19 @@
 /** What a leader knows about the other members from their latest heartbeat replies. */
 import type { Leader } from "./state.ts";
-import type { Config, Membership, Millis, NodeId, Position } from "./types.ts";
+import {
+  addressOf,
+  type Config,
+  EMPTY_POSITION,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "./types.ts";
 import { isNewer, storedBy } from "./list_version.ts";
 import type { Heartbeat } from "./message.ts";
 import { isNeverWritable, preferred } from "./priority.ts";
 import { ackers, otherVoters, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { addressOf, EMPTY_POSITION } from "./types.ts";
 import { withErrant } from "./errant.ts";
 
 /** Whether the node answered a heartbeat that was sent within the lease period. */
@@ -43,9 +50,9 @@ export function unreplicableSet(
   { server, replies }: Leader,
   id: NodeId,
 ): Position {
-  const { held, errantSet } = replies[id] ?? {};
-  if (held === undefined || positions.contains(held, server.purged)) return EMPTY_POSITION;
-  const lacked = positions.subtract(server.purged, withErrant({ positions }, held, errantSet));
+  const { position, errantSet } = replies[id] ?? {};
+  if (position === undefined || positions.contains(position, server.purged)) return EMPTY_POSITION;
+  const lacked = positions.subtract(server.purged, withErrant({ positions }, position, errantSet));
   // The member commits these itself, as empty transactions.
   return positions.subtract(lacked, server.errants?.skip ?? EMPTY_POSITION);
 }
@@ -55,8 +62,8 @@ export function unreplicableSet(
  * that has them has not diverged.
  */
 export function loadedBy({ positions }: Config, { server, base, durable }: Leader): Position {
-  // Loaded data is in `purged`; empty transactions that replace errant ones are only in `held`.
-  const beyond = positions.subtract(positions.union(server.purged, server.held), base.position);
+  // Loaded data is in `purged`; empty transactions that replace errant ones are only in `position`.
+  const beyond = positions.subtract(positions.union(server.purged, server.position), base.position);
   return positions.withoutOrigin(beyond, base.origin, durable.membership?.cluster ?? "");
 }
 
@@ -78,7 +85,7 @@ export function firstField(
   if (membership === null) return {};
   const able = ackers(membership).flatMap(({ id }) => {
     const reply = state.replies[id];
-    return reply?.unfit === null && hasAnswered(config, state, { id, at })
+    return reply?.ineligible === null && hasAnswered(config, state, { id, at })
       ? [{ ...reply, id }]
       : [];
   });
@@ -92,7 +99,8 @@ export function firstField(
  */
 export function isNeverPrimary({ replies }: Leader, id: NodeId): boolean {
   const reply = replies[id];
-  return reply !== undefined && (isNeverWritable(reply) || reply.unfitName === "replica_delayed");
+  return reply !== undefined &&
+    (isNeverWritable(reply) || reply.ineligibleName === "replica_delayed");
 }
 
 /**
@@ -105,7 +113,7 @@ export function votesLacking(config: Config, state: Leader, at: Millis): Reason 
   const others = otherVoters(membership, config.id);
   const answering = others.filter((id) => hasAnswered(config, state, { id, at }));
   const uncertain = answering.filter((id) =>
-    state.replies[id]?.unfitName === "transactions_uncertain"
+    state.replies[id]?.ineligibleName === "transactions_uncertain"
   );
   const needed = votesNeeded(membership);
   if (answering.length === others.length) return null;
@@ -130,5 +138,5 @@ export function isCaughtUp(
   state: Leader,
   who: { readonly id: NodeId; readonly at: Millis },
 ): boolean {
-  return state.replies[who.id]?.inStep === true && hasAnswered(config, state, who);
+  return state.replies[who.id]?.caughtUp === true && hasAnswered(config, state, who);
 }

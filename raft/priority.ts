@@ -84,8 +84,8 @@ export function readOnlyPolicy(
 }
 
 /** Whether the node's only reported blocker is that it is configured to stay read-only. */
-export function isNeverWritable({ unfitName }: { readonly unfitName?: string }): boolean {
-  return unfitName === "super_idle" || unfitName === "priority_zero";
+export function isNeverWritable({ ineligibleName }: { readonly ineligibleName?: string }): boolean {
+  return ineligibleName === "super_idle" || ineligibleName === "priority_zero";
 }
 
 /** The message fields that rank this node. */

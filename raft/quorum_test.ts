@@ -5,8 +5,8 @@ import type { Member, MemberKind, Membership, NodeId } from "./types.ts";
 const votersMax = 16;
 
 function listOf(kinds: readonly MemberKind[], unsettled = false): Membership {
-  const members = kinds.map((kind, place): Member => {
-    const id = `n${place}` as NodeId;
+  const members = kinds.map((kind, index): Member => {
+    const id = `n${index}` as NodeId;
     return { id, member: `member-${id}`, kind };
   });
   return unsettled

@@ -44,9 +44,11 @@ export function reportedRefusal(
 
 /** The wire form of the reason why this node cannot become the primary. */
 export function reportedIneligibility(
-  unfit: Reason | null,
-): { readonly unfit: string | null; readonly unfitName?: ReasonName } {
-  return unfit === null ? { unfit } : { unfit: peerReasonMessage(unfit), unfitName: unfit.name };
+  ineligible: Reason | null,
+): { readonly ineligible: string | null; readonly ineligibleName?: ReasonName } {
+  return ineligible === null
+    ? { ineligible }
+    : { ineligible: peerReasonMessage(ineligible), ineligibleName: ineligible.name };
 }
 
 function hasFixedMessage(reason: Reason): reason is { readonly name: keyof typeof fixedMessages } {
@@ -252,9 +254,9 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
 
 /** Describes a server that cannot be used: "MySQL is down: ...". */
 export function serverStateMessage(
-  { health, unfit }: Pick<ServerView, "health" | "unfit">,
+  { health, ineligible }: Pick<ServerView, "health" | "ineligible">,
 ): string {
-  return `MySQL is ${healthLabels[health]}: ${reasonMessage(unfit ?? "no reason known")}`;
+  return `MySQL is ${healthLabels[health]}: ${reasonMessage(ineligible ?? "no reason known")}`;
 }
 
 const healthLabels: Readonly<Record<ServerView["health"], string>> = {

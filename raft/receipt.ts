@@ -7,13 +7,19 @@
 import { persisting, persistingInBackground } from "./common.ts";
 import type { Effect } from "./effect.ts";
 import type { State } from "./state.ts";
-import type { Config, Durable, Position, RelayLog, ServerView } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Position,
+  type RelayLog,
+  type ServerView,
+} from "./types.ts";
 import { sameRun } from "./restart.ts";
 import { withErrant } from "./errant.ts";
 
 /** Updates the durable state from a poll of a replica. */
-export function receiptSeen(
+export function withRelayLog(
   config: Config,
   { durable: before, server: last }: State,
   seen: { readonly durable: Durable; readonly view: ServerView },
@@ -24,8 +30,8 @@ export function receiptSeen(
   const kept = sameLog(durable.relayLog, relayLog) ? durable : { ...durable, relayLog };
   // A replaced server has different data and is already uncertain.
   if (before.origin !== "" && before.origin !== view.origin) return kept;
-  const all = withErrant(config, view.held, view.errants?.set);
-  const forgotten = config.positions.subtract(last.held, all);
+  const all = withErrant(config, view.position, view.errants?.set);
+  const forgotten = config.positions.subtract(last.position, all);
   const because = view.relayLogLost ??
     (sameRun(before.incarnation, view.incarnation)
       ? emptied(config, { before, last, view })
@@ -59,7 +65,7 @@ export function persistingPoll(before: Durable, after: Durable): readonly Effect
  * transaction. A candidate may not, and the relay log may then be the only source for manual
  * recovery.
  */
-export function mayForget(state: State | null): boolean {
+export function mayDiscardRelayLog(state: State | null): boolean {
   return state?.role === "follower" && state.leader !== null && state.durable.uncertain !== null;
 }
 
@@ -94,7 +100,7 @@ function discontinuity(before: RelayLog | null, now: RelayLog | null): string | 
 }
 
 function lacking(config: Config, promised: Position, view: ServerView): string | null {
-  return lackingSet(config.positions.subtract(promised, view.held));
+  return lackingSet(config.positions.subtract(promised, view.position));
 }
 
 function lackingSet(set: Position): string | null {

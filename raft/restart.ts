@@ -8,11 +8,11 @@ import type { State } from "./state.ts";
 import type { Config, Durable, Forgets, Incarnation, Position, ServerView } from "./types.ts";
 
 /** Updates the durable state from a poll. Returns the same object if nothing changed. */
-export function runSeen(config: Config, durable: Durable, view: ServerView): Durable {
+export function withProcess(config: Config, durable: Durable, view: ServerView): Durable {
   const { incarnation, origin } = view;
   const replaced = durable.origin !== "" && origin !== "" && origin !== durable.origin;
   if (!replaced && sameRun(durable.incarnation, incarnation) && durable.origin === origin) {
-    return looseSeen(durable, view);
+    return withUnsafeSettings(durable, view);
   }
   const because = replaced ? "its server was replaced by another one" : forgotten(durable, view);
   return {
@@ -34,15 +34,15 @@ export function runSeen(config: Config, durable: Durable, view: ServerView): Dur
 export function afterRewind(
   config: Config,
   durable: Durable,
-  { before, held }: { readonly before: Position; readonly held: Position },
+  { before, position }: { readonly before: Position; readonly position: Position },
 ): Durable {
   const certain = durable.uncertain === null &&
     config.positions.contains(before, durable.promised);
-  return certain ? { ...durable, promised: held, origin: "" } : durable;
+  return certain ? { ...durable, promised: position, origin: "" } : durable;
 }
 
 /** Records any setting under which the next restart could lose received transactions. */
-export function looseSeen(durable: Durable, view: ServerView): Durable {
+export function withUnsafeSettings(durable: Durable, view: ServerView): Durable {
   if (!sameRun(durable.incarnation, view.incarnation)) return durable;
   const { forgets } = durable;
   const next = seenSoFar(durable, view);
@@ -55,11 +55,11 @@ export function looseSeen(durable: Durable, view: ServerView): Durable {
  * Whether the receiver was stopped in the mysqld process that was last polled. For a newer process
  * it is not yet known what the restart lost, and a vote would wrongly count as certain.
  */
-export function isFrozen(
+export function isReceiverStopped(
   { durable }: State,
   event: OperationDone,
-): event is Extract<OperationDone, { readonly kind: "frozen" }> {
-  return event.kind === "frozen" && sameRun(durable.incarnation, event.incarnation);
+): event is Extract<OperationDone, { readonly kind: "receiverStopped" }> {
+  return event.kind === "receiverStopped" && sameRun(durable.incarnation, event.incarnation);
 }
 
 /** Whether the node is expected to remain certain after a restart of mysqld alone. */

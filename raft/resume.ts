@@ -7,7 +7,7 @@ import type { Event } from "./event.ts";
 import type { Fencing, Leader, State } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, ServerView } from "./types.ts";
 import { commonOf, persisting, persistingInBackground, type Step } from "./common.ts";
-import { beginning, fenceServer, heartbeats } from "./leader.ts";
+import { fenceServer, heartbeats, initialLeaderFields } from "./leader.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import { sameRun } from "./restart.ts";
 
@@ -39,9 +39,9 @@ export function beginResume(state: State, at: Millis): Step {
     ...commonOf(state),
     role: "fencing",
     fenceOp: 0,
-    lookBy: at + firstPollMs,
-    released: false,
-    because,
+    pollDeadline: at + firstPollMs,
+    vipReleased: false,
+    reason: because,
     why: because,
   };
   return [waiting, []];
@@ -58,7 +58,7 @@ export function onResumed(
   // The first poll can finish before the process has been identified.
   if (view.health === "unknown" || view.writable && view.incarnation === null) return [state, []];
   // The restart may have been for a configuration that keeps this node read-only.
-  const may = mayResume(config.id, state.durable, at + state.dateAhead) &&
+  const may = mayResume(config.id, state.durable, at + state.wallClockOffset) &&
     readOnlyPolicy(config) === null;
   if (!may || !isStillWritable(state.durable, view)) {
     return onResumeFailed({ ...state, server: view });
@@ -70,7 +70,7 @@ export function onResumed(
     resumed: true,
     server: view,
     leaderHeardAt: at,
-    ...beginning(config, at),
+    ...initialLeaderFields(config, at),
     stage: "leading",
     votes: {},
     promoteOp: 0,
@@ -79,13 +79,13 @@ export function onResumed(
     acks: {},
   };
   const { term } = state.durable;
-  const sentence = `resumed leading term ${term}: MySQL stayed writable`;
+  const message = `resumed leading term ${term}: MySQL stayed writable`;
   return [leader, [
-    { kind: "leadOn", term },
+    { kind: "resumeLeading", term },
     // First, so that an agent that cannot write its state does not delay the election.
     persisting(durable),
     ...heartbeats(config, leader, at),
-    { kind: "log", sentence },
+    { kind: "log", message },
   ]];
 }
 
@@ -115,9 +115,9 @@ export function onResumeFailed(state: Fencing): Step {
 
 /** Whether the next agent process can resume if this one stops now. */
 export function keepsLeading(state: State): boolean {
-  if (state.role === "fencing") return state.lookBy !== null;
+  if (state.role === "fencing") return state.pollDeadline !== null;
   return state.role === "leader" && state.stage === "leading" &&
-    state.handover === null && state.durable.membership?.unsettled !== true;
+    state.transfer === null && state.durable.membership?.unsettled !== true;
 }
 
 function isStillWritable({ incarnation }: Durable, view: ServerView): boolean {

@@ -35,7 +35,10 @@ export interface Common {
   /**
    * The GTID set of the read-only server with its receiver stopped. Null once it may have changed.
    */
-  readonly frozen: { readonly held: Position; readonly incarnation: Incarnation | null } | null;
+  readonly receiverStopped: {
+    readonly position: Position;
+    readonly incarnation: Incarnation | null;
+  } | null;
   /** The requested replication source. */
   readonly following: Following | null;
   /** A resigned leader's search for its successor. */
@@ -53,11 +56,11 @@ export interface Common {
   /** The latest reason that blocks the node; part of its status message. */
   readonly why: Reason | null;
   /** Wall-clock time minus monotonic time on this host. */
-  readonly dateAhead: Millis;
+  readonly wallClockOffset: Millis;
   /** Automatic failover is paused; see pause.ts. */
   readonly paused: boolean;
   /** The last leader asked other nodes to campaign before this one. */
-  readonly second: boolean;
+  readonly campaignsLater: boolean;
   /** When this suspect node became an interim leader; null once another node is the primary. */
   readonly suspectInterimAt: Millis | null;
   /**
@@ -91,10 +94,10 @@ export interface KnownLeader {
   readonly source: Source;
   readonly base: Heartbeat["base"];
   readonly logEnd: string | null;
-  readonly opened: boolean;
+  readonly writable: boolean;
   /** The leader's promotion is complete and its server stays read-only; see interim.ts. */
   readonly interim: boolean;
-  readonly handover: TransferNotice | null;
+  readonly transfer: TransferNotice | null;
   readonly forHeld?: Heartbeat["forHeld"];
 }
 
@@ -116,13 +119,13 @@ export interface Ballot {
 export interface Candidate extends Common {
   readonly role: "candidate";
   /**
-   * asking: requesting pre-votes. freezing: stopping the receiver. voting: own vote persisted,
+   * preVoting: requesting pre-votes. stoppingReceiver: stopping the receiver. voting: own vote persisted,
    * requesting votes.
    */
-  readonly phase: "asking" | "freezing" | "voting";
+  readonly phase: "preVoting" | "stoppingReceiver" | "voting";
   /** The term of this election. Equals `durable.term` once the node has voted for itself. */
   readonly term: number;
-  readonly askOp: number;
+  readonly stopOp: number;
   /**
    * The apply backlog as sent in the pre-votes, so that rival candidates compare the same numbers.
    */
@@ -137,9 +140,9 @@ export interface Candidate extends Common {
   /** When the votes were requested. A new leader's lease runs from this time. */
   readonly askedAt: Millis;
   /** The old leader named this node, so voters need not wait for their election timeout. */
-  readonly consented: boolean;
+  readonly transferGranted: boolean;
   /** The old leader confirmed that its host has released the virtual IP. */
-  readonly released: boolean;
+  readonly vipReleased: boolean;
 }
 
 export interface Leader extends Common {
@@ -165,7 +168,7 @@ export interface Leader extends Common {
    * Since when commits have been blocked while a quorum cannot replicate from this server, or null.
    */
   readonly noReplicasSince: Millis | null;
-  readonly handover: LeaderTransfer | null;
+  readonly transfer: LeaderTransfer | null;
   readonly change: LeaderChange | null;
   /** Earlier member lists known to this leader, back to the last one that enough voters stored. */
   readonly previous: readonly Membership[];
@@ -174,10 +177,10 @@ export interface Leader extends Common {
 /** A switchover before its point of no return, which is the sending of the transfer grant. */
 export interface LeaderTransfer {
   readonly candidate: NodeId;
-  readonly stage: "pointing" | "closing";
+  readonly stage: "repointing" | "demoting";
   readonly repointed: readonly NodeId[];
   readonly giveUpAt: Millis;
-  readonly closeOp: number;
+  readonly demoteOp: number;
   /**
    * The target's takeover request, answered with a verdict. Null if this node started the
    * switchover.
@@ -192,11 +195,11 @@ export interface LeaderTransfer {
 export interface LeaderChange {
   readonly target: NodeId;
   /**
-   * storing: voters are storing a new list. arranging: setting the wait count before a vote
-   * changes. settling: setting it afterwards. shutting: revoking the access of an evicted node.
+   * storing: voters are storing a new list. verifying: setting the wait count before a vote
+   * changes. settling: setting it afterwards. revoking: revoking the access of an evicted node.
    */
-  readonly stage: "storing" | "arranging" | "settling" | "shutting";
-  readonly arrangeOp: number;
+  readonly stage: "storing" | "verifying" | "settling" | "revoking";
+  readonly waitCountOp: number;
   /** The learner that gets its vote is a witness. */
   readonly witness?: boolean;
   /** The operator's request, answered when the new list is stored. */
@@ -213,15 +216,15 @@ export interface Fencing extends Common {
    * If set, the fence waits until this time for a poll that lets the leadership resume; see
    * resume.ts.
    */
-  readonly lookBy: Millis | null;
+  readonly pollDeadline: Millis | null;
   /** The virtual IP has been removed from this host. */
-  readonly released: boolean;
-  readonly because: Reason;
+  readonly vipReleased: boolean;
+  readonly reason: Reason;
 }
 
 export interface PendingRequest {
   /** disable: switch over first, then stop voting and acknowledging. */
-  readonly kind: "stand" | "leave" | "disable";
+  readonly kind: "campaign" | "leave" | "disable";
   readonly request: number;
   readonly giveUpAt: Millis;
 }
@@ -231,9 +234,9 @@ export interface Succession {
   readonly replies: Readonly<Record<NodeId, ResignReply>>;
   readonly decideAt: Millis;
   /** Voters that had been unreachable for a lease period at the resignation. */
-  readonly silent: readonly NodeId[];
+  readonly unreachable: readonly NodeId[];
   /** The promotion had completed. Otherwise the previous leader may still have the virtual IP. */
-  readonly opened: boolean;
+  readonly writable: boolean;
 }
 
 /** Whether this node is the leader and its server has been made writable. */
@@ -255,8 +258,8 @@ export function hasMarker({ stage }: Pick<Leader, "stage">): boolean {
  * heartbeat lists it. Its server cannot complete a commit after another leader's election, because
  * the voters have stopped their receivers.
  */
-export function isManaged({ membership, founding, term }: Durable): boolean {
-  return membership !== null && (founding === null || term > 0);
+export function isManaged({ membership, bootstrap, term }: Durable): boolean {
+  return membership !== null && (bootstrap === null || term > 0);
 }
 
 /** Whether the server's GTIDs may name other transactions than on the other members. */

@@ -5,10 +5,16 @@
  */
 import type { Event, OperationDone } from "./event.ts";
 import { type Follower, isManaged, type State } from "./state.ts";
-import type { Config, Durable, Millis, ServerView } from "./types.ts";
-import { EMPTY_POSITION, UNSEEN_SERVER } from "./types.ts";
-import { ballotFrozen } from "./ballot.ts";
-import { candidateFrozen, candidateTick, yieldToRival } from "./candidate.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Millis,
+  type ServerView,
+  UNSEEN_SERVER,
+} from "./types.ts";
+import { onBallotReceiverStopped } from "./ballot.ts";
+import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./candidate.ts";
 import { checkState } from "./check.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower } from "./common.ts";
 import { followerTick, onLeaderGone } from "./follower.ts";
@@ -18,8 +24,8 @@ import { unreachable } from "./invariant.ts";
 import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
 import { onOperatorRequest, onTransferFailed } from "./operator.ts";
-import { pauseWatched } from "./pause.ts";
-import { persistingPoll, receiptSeen } from "./receipt.ts";
+import { expirePause } from "./pause.ts";
+import { persistingPoll, withRelayLog } from "./receipt.ts";
 import { onMessage } from "./dispatch.ts";
 import {
   beginResume,
@@ -28,7 +34,7 @@ import {
   onResumeFailed,
   withResumeSucceeded,
 } from "./resume.ts";
-import { afterRewind, runSeen, sameRun } from "./restart.ts";
+import { afterRewind, sameRun, withProcess } from "./restart.ts";
 import { successionReady, successionTick } from "./succession.ts";
 
 export { nextDeadline } from "./timing.ts";
@@ -52,7 +58,7 @@ export function start(
     server: UNSEEN_SERVER,
     seed: begin.seed,
     op: 0,
-    frozen: null,
+    receiverStopped: null,
     following: null,
     succession: null,
     gone: {},
@@ -60,9 +66,9 @@ export function start(
     primaryHeardAt: -Infinity,
     pendingRequest: null,
     why: null,
-    dateAhead: begin.date - begin.at,
+    wallClockOffset: begin.date - begin.at,
     paused: durable.pause !== null && begin.date < durable.pause.until,
-    second: false,
+    campaignsLater: false,
     suspectInterimAt: null,
     awaitsLeaderUntil: -Infinity,
     role: "follower",
@@ -81,7 +87,7 @@ export function start(
 
 /** Advances the node by one event. */
 export function step(config: Config, state: State, event: Event): Step {
-  const [timed, answers] = pauseWatched(config, state, event.at);
+  const [timed, answers] = expirePause(config, state, event.at);
   const [before, fencing] = checkLease(config, timed, event.at);
   const [next, effects] = dispatch(config, before, event);
   const [last, more] = expireRequest(config, next, event.at);
@@ -122,21 +128,21 @@ function dispatch(config: Config, state: State, event: Event): Step {
         ? onLeaderGone(config, known, event.at)
         : [known, []];
     }
-    case "tookBack": {
+    case "rewound": {
       const durable = afterRewind(config, state.durable, event);
       return durable === state.durable
         ? [state, []]
         : [{ ...state, durable }, [persisting(durable)]];
     }
-    case "frozen":
+    case "receiverStopped":
     case "promoted":
     case "fenced":
-    case "released":
-    case "closed":
-    case "arranged":
+    case "vipReleased":
+    case "demoted":
+    case "waitCountSet":
     case "opFailed":
       return operationDone(config, state, event);
-    case "stand":
+    case "campaign":
     case "disable":
     case "enable":
     case "leave":
@@ -163,7 +169,9 @@ function roleTick(config: Config, state: State, at: Millis): Step {
     case "leader":
       return withResumeSucceeded(config, leaderTick(config, state, at), at);
     case "fencing":
-      return state.lookBy !== null && at >= state.lookBy ? onResumeFailed(state) : [state, []];
+      return state.pollDeadline !== null && at >= state.pollDeadline
+        ? onResumeFailed(state)
+        : [state, []];
   }
 }
 
@@ -172,22 +180,27 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
   const reset = onGtidReset(config, state, event);
   if (reset !== null) return reset;
   if (state.role === "leader") return leaderServer(config, state, event);
-  if (state.role === "fencing" && state.lookBy !== null) return onResumed(config, state, event);
+  if (state.role === "fencing" && state.pollDeadline !== null) {
+    return onResumed(config, state, event);
+  }
   const { view, at } = event;
   const durable = incarnationSeen(config, state, view);
-  const frozen = sameRun(state.frozen?.incarnation ?? null, view.incarnation) &&
-      view.health === "alive" && !view.open
-    ? state.frozen
+  const receiverStopped = sameRun(state.receiverStopped?.incarnation ?? null, view.incarnation) &&
+      view.health === "alive" && !view.superWritable
+    ? state.receiverStopped
     : null;
   const [noticed, noticing] = noticeSkipped(config, { ...state, durable }, view);
-  const seen: State = { ...noticed, server: view, frozen };
+  const seen: State = { ...noticed, server: view, receiverStopped };
   const written = [...persistingPoll(state.durable, durable), ...noticing];
-  if (seen.role === "candidate" && seen.phase === "voting" && frozen === null && !view.open) {
+  if (
+    seen.role === "candidate" && seen.phase === "voting" && receiverStopped === null &&
+    !view.superWritable
+  ) {
     // The GTID set in the vote requests is no longer valid.
     const [lost, answers] = yieldToRival(config, seen, { at, why: { name: "vote_interrupted" } });
     return [lost, [...written, ...answers]];
   }
-  const mustFence = isManaged(durable) && view.open && view.health !== "dead";
+  const mustFence = isManaged(durable) && view.superWritable && view.health !== "dead";
   if (seen.role === "fencing" || !mustFence) return [seen, written];
   const why = { name: "server_open" } as const;
   const from = seen.role === "candidate"
@@ -206,35 +219,38 @@ function incarnationSeen(config: Config, state: State, view: ServerView): Durabl
   const { durable } = state;
   // A dead server is reported with its last poll, and a rewind may have removed that server_uuid.
   if (view.incarnation === null || view.health === "dead") return durable;
-  const run = runSeen(config, durable, view);
+  const run = withProcess(config, durable, view);
   // Outside a cluster the server acknowledged nothing, so a restart or reset loses nothing.
   if (durable.membership === null) return run === durable ? run : { ...run, uncertain: null };
-  const next = receiptSeen(config, state, { durable: run, view });
+  const next = withRelayLog(config, state, { durable: run, view });
   if (!caughtUpWithLeader(state, view)) return next;
   if (missingOf(config, state, view) !== EMPTY_POSITION) return next;
-  const kept = config.positions.contains(view.held, next.promised);
+  const kept = config.positions.contains(view.position, next.promised);
   if (next.uncertain === null && kept) return next;
-  return { ...next, uncertain: null, promised: view.held };
+  return { ...next, uncertain: null, promised: view.position };
 }
 
 function operationDone(config: Config, state: State, event: OperationDone): Step {
   switch (state.role) {
     case "follower":
-      return ballotFrozen(config, state, event);
+      return onBallotReceiverStopped(config, state, event);
     case "candidate":
-      return candidateFrozen(config, state, event);
+      return onCandidateReceiverStopped(config, state, event);
     case "leader":
       return leaderOperation(config, state, event);
     case "fencing": {
       if (event.op !== state.fenceOp) return [state, []];
-      if (event.kind === "released") {
-        return successionReady(config, { ...state, released: true }, event.at);
+      if (event.kind === "vipReleased") {
+        return successionReady(config, { ...state, vipReleased: true }, event.at);
       }
       if (event.kind !== "fenced") {
         return fenceServer(state, { name: "fence_failed", because: failureOf(event) });
       }
-      const closed: State = { ...state, server: { ...state.server, open: false, writable: false } };
-      const next = toFollower(config, closed, { at: event.at, why: state.because });
+      const closed: State = {
+        ...state,
+        server: { ...state.server, superWritable: false, writable: false },
+      };
+      const next = toFollower(config, closed, { at: event.at, why: state.reason });
       // A pending leave request waits until a successor leads or none is found.
       const [settled, answers] = next.succession === null ? onTransferFailed(next) : [next, []];
       const [after, effects] = successionReady(config, settled, event.at);

@@ -2,14 +2,13 @@
 import type { Effect } from "./effect.ts";
 import type { ResignReply } from "./message.ts";
 import type { State, Succession } from "./state.ts";
-import type { Config, Millis, NodeId } from "./types.ts";
-import { EMPTY_POSITION } from "./types.ts";
+import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "./types.ts";
 import type { Step } from "./common.ts";
 import { ackers, quorum, voters } from "./quorum.ts";
 import { onTransferFailed } from "./operator.ts";
 import { comparePreference, isNeverWritable } from "./priority.ts";
 import { dataRefusal } from "./vote.ts";
-import { released, successionDeadline } from "./timing.ts";
+import { isVipReleased, successionDeadline } from "./timing.ts";
 
 /** Handles a voter's reply to the resignation. */
 export function resignAnswered(
@@ -29,12 +28,12 @@ export function resignAnswered(
 export function successionReady(config: Config, state: State, at: Millis): Step {
   const { succession } = state;
   const { membership } = state.durable;
-  if (succession === null || membership === null || !released(state)) return [state, []];
+  if (succession === null || membership === null || !isVipReleased(state)) return [state, []];
   const others = voters(membership).filter((voter) => voter.id !== config.id);
   const missing = others.filter(({ id }) => succession.replies[id] === undefined);
   // Do not wait for voters that were already unreachable, if those that replied form a quorum.
   const enough = others.length - missing.length >= quorum(membership).q &&
-    missing.every(({ id }) => succession.silent.includes(id));
+    missing.every(({ id }) => succession.unreachable.includes(id));
   const complete = missing.length === 0 || enough;
   return complete ? decide(config, state, succession) : successionTick(config, state, at);
 }
@@ -53,15 +52,15 @@ function decide(config: Config, state: State, succession: Succession): Step {
     return state.role === "fencing" ? [decided, []] : onTransferFailed(decided);
   }
   const message = {
-    kind: "consent",
+    kind: "transferGrant",
     term: succession.term,
     until: EMPTY_POSITION,
     vote: null,
-    released: config.knowsAddress && succession.opened && released(state),
+    vipReleased: config.hasVip && succession.writable && isVipReleased(state),
   } as const;
   const effects: Effect[] = [
     { kind: "send", to: best, message },
-    { kind: "log", sentence: `named ${best} as successor` },
+    { kind: "log", message: `named ${best} as successor` },
   ];
   return [decided, effects];
 }
@@ -78,23 +77,24 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
   );
   const able = answered.filter((id) => {
     const reply = succession.replies[id];
-    if (reply?.unfitName === "diverged") return true;
-    return reply?.unfit === null || (reply !== undefined && isNeverWritable(reply));
+    if (reply?.ineligibleName === "diverged") return true;
+    return reply?.ineligible === null || (reply !== undefined && isNeverWritable(reply));
   });
   const complete = able.filter((id) => {
-    const candidate = succession.replies[id]?.held ?? EMPTY_POSITION;
+    const candidate = succession.replies[id]?.position ?? EMPTY_POSITION;
     // Compare as voters do: extra transactions from an earlier term do not block a candidate.
     return answered.every((other) => {
-      const { held: promised = EMPTY_POSITION, unfitName } = succession.replies[other] ?? {};
+      const { position: promised = EMPTY_POSITION, ineligibleName } = succession.replies[other] ??
+        {};
       // Neither do those of a diverged replica, although it has the term marker.
-      if (succession.opened && unfitName === "transactions_extra") return true;
+      if (succession.writable && ineligibleName === "transactions_extra") return true;
       return dataRefusal(config, membership.cluster, { candidate, promised }) === null;
     });
   });
   const reported = (id: NodeId) => succession.replies[id] ?? { unapplied: Infinity };
-  const hasWarning = (id: NodeId) => Number(succession.replies[id]?.trouble !== null);
+  const hasWarning = (id: NodeId) => Number(succession.replies[id]?.healthWarning !== null);
   // A read-only node is chosen only if no other node has all the data.
-  const readOnly = (id: NodeId) => Number(succession.replies[id]?.unfit !== null);
+  const readOnly = (id: NodeId) => Number(succession.replies[id]?.ineligible !== null);
   const [best] = complete.toSorted((one, other) =>
     readOnly(one) - readOnly(other) || hasWarning(one) - hasWarning(other) ||
     comparePreference(reported(one), reported(other), config.zone)

@@ -24,7 +24,7 @@ export function takeOverField(
 /** Why the winner of an election stays read-only; null if an operator chose it or paused failovers. */
 export function suspectInterim(config: Config, state: Candidate): Reason | null {
   const { server, votes, pendingRequest, paused, suspectInterimAt } = state;
-  if (!server.suspect || pendingRequest?.kind === "stand" || paused) return null;
+  if (!server.suspect || pendingRequest?.kind === "campaign" || paused) return null;
   // Such a node is an interim leader anyway, without a time limit.
   if (readOnlyPolicy(config) !== null) return null;
   // It has already tried, and no other node became the primary.

@@ -15,13 +15,13 @@ export function nextDeadline(config: Config, state: State): Millis {
   );
 }
 
-function pauseDeadline({ paused, durable: { pause }, dateAhead }: State): Millis {
-  return paused && pause !== null ? pause.until - dateAhead : Infinity;
+function pauseDeadline({ paused, durable: { pause }, wallClockOffset }: State): Millis {
+  return paused && pause !== null ? pause.until - wallClockOffset : Infinity;
 }
 
 /** Whether the virtual IP is released. A fence reports this before it completes. */
-export function released(state: State): boolean {
-  return state.role !== "fencing" || state.released;
+export function isVipReleased(state: State): boolean {
+  return state.role !== "fencing" || state.vipReleased;
 }
 
 /** How long a resigned leader waits for the voters' GTID sets. */
@@ -41,7 +41,7 @@ export function successionMaxMs(config: Config): Millis {
 export function successionDeadline(config: Config, state: State): Millis {
   if (state.succession === null) return Infinity;
   const { decideAt } = state.succession;
-  return released(state) ? decideAt : decideAt + addressWaitMs(config);
+  return isVipReleased(state) ? decideAt : decideAt + addressWaitMs(config);
 }
 
 function addressWaitMs(config: Config): Millis {
@@ -57,10 +57,12 @@ function roleDeadline(config: Config, state: State): Millis {
     case "leader": {
       const next = Math.min(state.heartbeatAt, fenceDeadline(config, state));
       // No tick ends a demotion, so its transfer's deadline could stay in the past.
-      return state.handover?.stage === "pointing" ? Math.min(next, state.handover.giveUpAt) : next;
+      return state.transfer?.stage === "repointing"
+        ? Math.min(next, state.transfer.giveUpAt)
+        : next;
     }
     case "fencing":
-      return state.lookBy ?? Infinity;
+      return state.pollDeadline ?? Infinity;
   }
 }
 
@@ -94,7 +96,7 @@ export function retryTimer(config: Config, state: Common, at: Millis): [number, 
 }
 
 /** How long a node delays its campaign in favor of better candidates. */
-function deferenceMs(config: Config, { durable, server, second }: Common): Millis {
+function deferenceMs(config: Config, { durable, server, campaignsLater }: Common): Millis {
   const { uncertain, lastLeader } = durable;
   // An uncertain node needs all votes, whereas its own vote counts fully for the leader that it
   // last followed. If it campaigned first, that leader would lose this advantage, because a node
@@ -109,7 +111,7 @@ function deferenceMs(config: Config, { durable, server, second }: Common): Milli
     Math.max(server.unapplied * applyMs, server.unappliedMs ?? 0),
     longestMs,
   );
-  return Math.max(applyingMs, priorityWaitMs(config, longestMs), second ? longestMs : 0);
+  return Math.max(applyingMs, priorityWaitMs(config, longestMs), campaignsLater ? longestMs : 0);
 }
 
 /**
@@ -142,8 +144,8 @@ export function fenceDeadline(config: Config, state: Leader): Millis {
 
 /** 0 while the wait count or the set of acknowledging replicas is wrong or may be changing. */
 export function gracePeriodMs(config: Config, state: Leader): Millis {
-  const { stage, handover, change, server, durable: { membership } } = state;
-  if (stage !== "leading" || handover !== null || change !== null) return 0;
+  const { stage, transfer, change, server, durable: { membership } } = state;
+  if (stage !== "leading" || transfer !== null || change !== null) return 0;
   if (membership === null || membership.unsettled || server.unmanagedAcknowledger) return 0;
   return (server.waitsFor ?? 0) >= quorum(membership).k ? config.graceMs : 0;
 }

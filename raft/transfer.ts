@@ -7,8 +7,15 @@ import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import { hasMarker, type Leader, type LeaderTransfer } from "./state.ts";
 import type { VoteReply } from "./message.ts";
-import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
-import { addressOf, EMPTY_POSITION } from "./types.ts";
+import {
+  addressOf,
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "./types.ts";
 import {
   acknowledges,
   hasAnswered,
@@ -40,18 +47,18 @@ export function beginTransfer(
   const { candidate, takeover, at } = wanted;
   const refused = transferRefusal(config, state, wanted);
   if (refused !== null) return [state, answer(state, takeover, refused)];
-  const handover: LeaderTransfer = {
+  const transfer: LeaderTransfer = {
     candidate,
-    stage: "pointing",
+    stage: "repointing",
     // Replicas are repointed early only if the candidate is caught up, so that commits are still
     // acknowledged.
     repointed: ready(config, state, candidate) ? repointable(config, state, { candidate, at }) : [],
     giveUpAt: at + config.transferMs,
-    closeOp: 0,
+    demoteOp: 0,
     takeover,
   };
-  const next: Leader = { ...state, handover };
-  const logged = { kind: "log", sentence: `switching over to ${candidate}` } as const;
+  const next: Leader = { ...state, transfer };
+  const logged = { kind: "log", message: `switching over to ${candidate}` } as const;
   const [after, effects] = transferOnView(config, next, at);
   return [after, [logged, ...heartbeats(config, next, at), ...effects]];
 }
@@ -84,13 +91,13 @@ export function bySuitability(config: Config, state: Leader): readonly NodeId[] 
     ? []
     : ackers(membership).map(({ id }) => id).filter((id) => id !== config.id);
   const reported = (id: NodeId): Preference => state.replies[id] ?? { unapplied: 0 };
-  const hasWarning = (id: NodeId) => state.replies[id]?.trouble ? 1 : 0;
+  const hasWarning = (id: NodeId) => state.replies[id]?.healthWarning ? 1 : 0;
   const stopped = (id: NodeId) => Number(!replicates(config, state, id));
   const behind = (id: NodeId) => Number(!ready(config, state, id));
-  const held = (id: NodeId) => state.replies[id]?.held ?? EMPTY_POSITION;
+  const position = (id: NodeId) => state.replies[id]?.position ?? EMPTY_POSITION;
   // Replicas that have caught up differ only by the age of their replies.
   const lacks = (id: NodeId, other: NodeId) =>
-    Number(behind(id) && !stopped(id) && !config.positions.contains(held(id), held(other)));
+    Number(behind(id) && !stopped(id) && !config.positions.contains(position(id), position(other)));
   return others.toSorted((one, other) =>
     stopped(one) - stopped(other) || compareSuspicion(reported(one), reported(other)) ||
     behind(one) - behind(other) || hasWarning(one) - hasWarning(other) ||
@@ -132,7 +139,7 @@ export function transferRefusal(
   const { membership, term } = state.durable;
   if (node === config.id) return { name: "leading", term };
   if (!hasMarker(state)) return { name: "promotion_pending" };
-  if (state.handover !== null) return { name: "handover_pending", node: state.handover.candidate };
+  if (state.transfer !== null) return { name: "handover_pending", node: state.transfer.candidate };
   if (state.change !== null) return { name: "change_pending", node: state.change.target };
   const entry = memberOf(membership, node);
   if (entry?.kind !== "voter") {
@@ -146,15 +153,15 @@ export function transferRefusal(
   if (membership === null || !isSame(storedBy(reply), membership)) {
     return { name: "successor_list_outdated", node };
   }
-  if (reply.unfit !== null) {
-    const { unfit: because, unfitName: reason = null } = reply;
+  if (reply.ineligible !== null) {
+    const { ineligible: because, ineligibleName: reason = null } = reply;
     return { name: "successor_unfit", node, because, reason };
   }
   // An interim leader is completing a failover, which an emptied MEMORY table does not block.
   if (reply.emptied === true && state.stage === "leading") {
     return { name: "successor_emptied", node };
   }
-  if (reply.trouble === "agent_login_failed") return { name: "successor_login_failed", node };
+  if (reply.healthWarning === "agent_login_failed") return { name: "successor_login_failed", node };
   const transactions = unreplicableSet(config, state, node);
   if (transactions !== EMPTY_POSITION) {
     return { name: "successor_out_of_reach", node, transactions };
@@ -164,14 +171,14 @@ export function transferRefusal(
 
 /** Whether the candidate replicates from the primary and has caught up. */
 function ready(config: Config, state: Leader, candidate: NodeId): boolean {
-  return replicates(config, state, candidate) && state.replies[candidate]?.inStep === true;
+  return replicates(config, state, candidate) && state.replies[candidate]?.caughtUp === true;
 }
 
 /** Refuses a candidate with errant transactions, which would spread to its replicas. */
 function errant(config: Config, state: Leader, candidate: NodeId): Reason | null {
   const { positions } = config;
-  const held = state.replies[candidate]?.held ?? EMPTY_POSITION;
-  const beyond = positions.subtract(held, state.base.position);
+  const position = state.replies[candidate]?.position ?? EMPTY_POSITION;
+  const beyond = positions.subtract(position, state.base.position);
   const cluster = state.durable.membership?.cluster ?? "";
   const own = positions.withoutOrigin(beyond, state.base.origin, cluster);
   const extra = positions.subtract(own, loadedBy(config, state));
@@ -198,7 +205,7 @@ function repointable(
   if (q > 2) return [];
   const others = ackers(membership).map((member) => member.id).filter((id) =>
     id !== config.id && id !== candidate && acknowledges(config, state, id) &&
-    state.replies[id]?.unfit === null && hasAnswered(config, state, { id, at })
+    state.replies[id]?.ineligible === null && hasAnswered(config, state, { id, at })
   );
   return others.slice(0, Math.max(0, others.length + 1 - k));
 }
@@ -215,18 +222,18 @@ const applyingMsMax = 500;
  * replicas have connected to it. The last two conditions are relaxed after half of the timeout.
  */
 export function transferOnView(config: Config, state: Leader, at: Millis): Step {
-  const { handover } = state;
-  if (handover === null || handover.stage !== "pointing") return [state, []];
-  const { candidate, repointed } = handover;
+  const { transfer } = state;
+  if (transfer === null || transfer.stage !== "repointing") return [state, []];
+  const { candidate, repointed } = transfer;
   const reply = state.replies[candidate];
   if (reply === undefined) return [state, []];
   const { source, unapplied } = reply;
   if (!ready(config, state, candidate)) return [state, []];
   if (!hasAnswered(config, state, { id: candidate, at })) return [state, []];
-  const late = isLate(config, handover, at);
+  const late = isLate(config, transfer, at);
   if (late ? isFarBehind(config, state, candidate) : lagClass(reply) > 0) return [state, []];
   // It takes this long to see whether a transaction that has just started is a large one.
-  const begunAt = handover.giveUpAt - config.transferMs;
+  const begunAt = transfer.giveUpAt - config.transferMs;
   if (unapplied > 0 && at < begunAt + applyingMsMax) return [state, []];
   if (appliesLong(state, candidate) && !(late && isStopping(state))) return [state, []];
   // Repointing early only saves time; the primary gets its acknowledgements without those replicas.
@@ -236,12 +243,12 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   );
   if (!moved && !late) return [state, []];
   const op = state.op + 1;
-  const closing: LeaderTransfer = { ...handover, stage: "closing", closeOp: op };
+  const demoting: LeaderTransfer = { ...transfer, stage: "demoting", demoteOp: op };
   // The drain needs its own time: a leave request that expires during it fences the server.
   const pendingRequest = state.pendingRequest?.kind === "leave"
     ? { ...state.pendingRequest, giveUpAt: at + config.transferMs }
     : state.pendingRequest;
-  return [{ ...state, op, pendingRequest, handover: closing }, [{ kind: "close", op }]];
+  return [{ ...state, op, pendingRequest, transfer: demoting }, [{ kind: "demote", op }]];
 }
 
 /** After half of the timeout, conditions that only shorten the downtime are dropped. */
@@ -254,9 +261,9 @@ function isLate(config: Config, { giveUpAt }: LeaderTransfer, at: Millis): boole
  * is not replicating or lags far behind gets half of the timeout.
  */
 export function transferTick(config: Config, state: Leader, at: Millis): Step {
-  const { handover } = state;
-  if (handover === null || handover.stage !== "pointing") return [state, []];
-  const because = abortReason(config, { ...state, handover }, at);
+  const { transfer } = state;
+  if (transfer === null || transfer.stage !== "repointing") return [state, []];
+  const because = abortReason(config, { ...state, transfer }, at);
   return because === null ? [state, []] : cancel(config, state, { at, because });
 }
 
@@ -280,16 +287,16 @@ function appliesLong({ replies }: Leader, candidate: NodeId): boolean {
 
 function abortReason(
   config: Config,
-  state: Leader & { readonly handover: LeaderTransfer },
+  state: Leader & { readonly transfer: LeaderTransfer },
   at: Millis,
 ): Reason | null {
-  const { candidate: node, giveUpAt } = state.handover;
-  const silent = !hasAnswered(config, state, { id: node, at });
+  const { candidate: node, giveUpAt } = state.transfer;
+  const unreachable = !hasAnswered(config, state, { id: node, at });
   // A stopping agent would fence its server after an abort, so it waits until the deadline.
-  if (silent && (state.pendingRequest?.kind !== "leave" || at >= giveUpAt)) {
+  if (unreachable && (state.pendingRequest?.kind !== "leave" || at >= giveUpAt)) {
     return { name: "successor_silent", node, before: true };
   }
-  if (!isLate(config, state.handover, at)) return null;
+  if (!isLate(config, state.transfer, at)) return null;
   const because = unready(config, state, node);
   if (because !== null) return because;
   return at < giveUpAt ? null : { name: "successor_not_in_step", node };
@@ -312,32 +319,38 @@ function unready(config: Config, state: Leader, node: NodeId): Reason | null {
  * grant.
  */
 export function transferDemoted(config: Config, state: Leader, event: OperationDone): Step {
-  const { handover } = state;
-  if (handover === null || handover.stage !== "closing") return [state, []];
-  if (event.kind !== "closed") {
+  const { transfer } = state;
+  if (transfer === null || transfer.stage !== "demoting") return [state, []];
+  if (event.kind !== "demoted") {
     return cancel(config, state, { at: event.at, because: failureOf(event) });
   }
-  const { candidate, takeover } = handover;
+  const { candidate, takeover } = transfer;
   const { term } = state.durable;
-  const durable: Durable = votedFor(config, state, { candidate, held: event.held });
+  const durable: Durable = votedFor(config, state, { candidate, position: event.position });
   const closed: Leader = {
     ...state,
     durable,
-    frozen: { held: event.held, incarnation: event.incarnation },
-    server: { ...state.server, held: event.held, open: false, writable: false },
+    receiverStopped: { position: event.position, incarnation: event.incarnation },
+    server: { ...state.server, position: event.position, superWritable: false, writable: false },
     leaderHeardAt: event.at,
   };
   const why = { name: "handed_over", node: candidate } as const;
-  const vote = ownVote(durable, event.held);
+  const vote = ownVote(durable, event.position);
   // An interim leader without a configured virtual IP cannot have waited for the previous holder's
   // lease.
-  const released = config.knowsAddress;
-  const message = { kind: "consent", term, until: event.held, vote, released } as const;
+  const vipReleased = config.hasVip;
+  const message = {
+    kind: "transferGrant",
+    term,
+    until: event.position,
+    vote,
+    vipReleased,
+  } as const;
   return [toFollower(config, closed, { at: event.at, why }), [
     persisting(durable),
     { kind: "send", to: candidate, message },
     ...answer(closed, takeover, null),
-    { kind: "log", sentence: reasonMessage(why) },
+    { kind: "log", message: reasonMessage(why) },
   ]];
 }
 
@@ -345,7 +358,7 @@ export function transferDemoted(config: Config, state: Leader, event: OperationD
 function votedFor(
   config: Config,
   state: Leader,
-  to: { readonly candidate: NodeId; readonly held: Position },
+  to: { readonly candidate: NodeId; readonly position: Position },
 ): Durable {
   const { durable } = state;
   return {
@@ -353,19 +366,19 @@ function votedFor(
     resigned: durable.term,
     term: durable.term + 1,
     votedFor: to.candidate,
-    promised: config.positions.union(durable.promised, to.held),
+    promised: config.positions.union(durable.promised, to.position),
     lastLeader: null,
   };
 }
 
-function ownVote(durable: Durable, held: Position): VoteReply {
+function ownVote(durable: Durable, position: Position): VoteReply {
   return {
     kind: "voteReply",
     term: durable.term,
     granted: "yes",
     refused: null,
     termOfVoter: durable.term,
-    held,
+    position,
     membership: null,
     leaderSilentMs: 0,
   };
@@ -388,16 +401,16 @@ function cancel(
   state: Leader,
   how: { readonly at: Millis; readonly because: Cause },
 ): Step {
-  const takeover = state.handover?.takeover ?? null;
+  const takeover = state.transfer?.takeover ?? null;
   const refused = { name: "handover_given_up", because: how.because } as const;
   if (state.pendingRequest?.kind === "leave") return leaveDemoted(config, state, how);
-  const aborted: Leader = { ...state, handover: null, why: refused };
+  const aborted: Leader = { ...state, transfer: null, why: refused };
   const [next, answers] = finishRequest(aborted, { kind: "disable", refused });
   return [next, [
     ...heartbeats(config, next, how.at),
     ...answers,
     ...answer(next, takeover, refused),
-    { kind: "log", sentence: reasonMessage(refused) },
+    { kind: "log", message: reasonMessage(refused) },
   ]];
 }
 

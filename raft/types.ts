@@ -143,13 +143,13 @@ export interface Config {
   /** As a voter the node stays read-only, as with priority 0. */
   readonly superIdle: boolean;
   /** A virtual IP is configured here. A read-only node may lack it although the others have one. */
-  readonly knowsAddress: boolean;
+  readonly hasVip: boolean;
   /** The node's site or availability zone; empty for none. */
   readonly zone: string;
   readonly positions: Positions;
 }
 
-/** Identifies one mysqld process. A frozen GTID set is valid only within one process. */
+/** Identifies one mysqld process. The GTID set of a stopped receiver is valid only within one process. */
 export interface Incarnation {
   /** Boot id of the host. */
   readonly boot: string;
@@ -168,13 +168,13 @@ export interface ServerView {
    * Executed and received transactions, without known errant ones. Exact only while nothing commits
    * here.
    */
-  readonly held: Position;
+  readonly position: Position;
   /**
    * Upper bound of what a held replica has acknowledged or applied. Omitted otherwise. See held.ts.
    */
   readonly acknowledged?: Position;
   /**
-   * There are errant transactions. `held` excludes them, but a replica of this server would get
+   * There are errant transactions. `position` excludes them, but a replica of this server would get
    * them.
    */
   readonly errant: boolean;
@@ -185,7 +185,7 @@ export interface ServerView {
   /** Executed transactions that are not in the binary log, so no replica can get them from here. */
   readonly purged: Position;
   /** super_read_only is off, so at least privileged users can commit. */
-  readonly open: boolean;
+  readonly superWritable: boolean;
   /** read_only and offline_mode are off too, so every client can commit. */
   readonly writable: boolean;
   /** Acknowledgements that every commit waits for, according to the verified semi-sync settings. */
@@ -193,7 +193,7 @@ export interface ServerView {
   /** A replica outside the cluster acknowledges commits, and an election would not stop it. */
   readonly unmanagedAcknowledger?: boolean;
   /** Why this server cannot become the primary now, or null. */
-  readonly unfit: Cause | null;
+  readonly ineligible: Cause | null;
   /** `host:port` of the running receiver's source, or null. */
   readonly receivingFrom: string | null;
   /**
@@ -206,7 +206,7 @@ export interface ServerView {
   /**
    * The receiver has reached an end of the primary's binary log that was read after it connected.
    */
-  readonly inStep: boolean;
+  readonly caughtUp: boolean;
   /** Number of transactions received but not yet applied. A new leader applies them first. */
   readonly unapplied: number;
   /** Estimated time to apply them at the recent rate. */
@@ -217,7 +217,7 @@ export interface ServerView {
    * The name of a health warning that could soon stop this server from acknowledging or leading, or
    * null. Such a node ranks last among equals, but may still vote and lead.
    */
-  readonly trouble: string | null;
+  readonly healthWarning: string | null;
   /** Its data may differ although its GTID set does not; see suspect.ts. */
   readonly suspect?: boolean;
   /**
@@ -307,7 +307,7 @@ export interface Durable {
   /** The server_uuid of a primary whose GTID history was reset; see gtid_reset.ts. */
   readonly resetOrigin?: string;
   /** The bootstrap for which this new node is reserved. */
-  readonly founding: Bootstrap | null;
+  readonly bootstrap: Bootstrap | null;
 }
 
 /** The leader of a term, and the server_uuid of its transactions. */
@@ -332,7 +332,7 @@ export interface Pause {
 /** A bootstrap in progress: its cluster UUID, its coordinator and its members. */
 export interface Bootstrap {
   readonly cluster: string;
-  readonly founder: NodeId;
+  readonly coordinator: NodeId;
   readonly members: readonly NodeId[];
 }
 
@@ -354,7 +354,7 @@ export function freshDurable(member: string): Durable {
     forgets: { process: null, host: null },
     relayLog: null,
     origin: "",
-    founding: null,
+    bootstrap: null,
   };
 }
 
@@ -365,20 +365,20 @@ export const LOG_END_MS = 1_000;
 export const UNSEEN_SERVER: ServerView = {
   health: "unknown",
   incarnation: null,
-  held: EMPTY_POSITION,
+  position: EMPTY_POSITION,
   errant: false,
   origin: "",
   purged: EMPTY_POSITION,
-  open: false,
+  superWritable: false,
   writable: false,
-  unfit: { name: "server_unseen" },
+  ineligible: { name: "server_unseen" },
   receivingFrom: null,
   logEnd: null,
   logEndAt: -Infinity,
-  inStep: false,
+  caughtUp: false,
   unapplied: 0,
   applying: null,
-  trouble: null,
+  healthWarning: null,
   received: EMPTY_POSITION,
   relayLog: null,
   relayLogLost: null,

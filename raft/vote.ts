@@ -1,8 +1,15 @@
 /** The rules for granting a vote. */
 import type { Vote } from "./message.ts";
 import type { Common, Follower, KnownLeader } from "./state.ts";
-import type { Config, Durable, Millis, NodeId, Position, ServerView } from "./types.ts";
-import { addressOf } from "./types.ts";
+import {
+  addressOf,
+  type Config,
+  type Durable,
+  type Millis,
+  type NodeId,
+  type Position,
+  type ServerView,
+} from "./types.ts";
 import { canVote, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { isNewer, type ListVersion } from "./list_version.ts";
@@ -74,8 +81,8 @@ export function liveLeader(config: Config, state: Common, at: Millis): Reason | 
 }
 
 /** Whether the leader's server was writable, and this node's receiver is still connected to it. */
-export function primaryStillRuns({ opened, source }: KnownLeader, server: ServerView): boolean {
-  return opened && server.receivingFrom === addressOf(source);
+export function primaryStillRuns({ writable, source }: KnownLeader, server: ServerView): boolean {
+  return writable && server.receivingFrom === addressOf(source);
 }
 
 /**

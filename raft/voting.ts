@@ -16,7 +16,7 @@ import {
   type Step,
   withTerm,
 } from "./common.ts";
-import { binding } from "./held.ts";
+import { requiredOfCandidate } from "./held.ts";
 import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
 import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./diverged.ts";
@@ -42,7 +42,7 @@ export function answerPreVote(
     pauseUnknown(state, ask) ??
     divergedRefusal(config, cluster, {
       candidate: ask,
-      voter: asVoter(config, durable, state.server.held),
+      voter: asVoter(config, durable, state.server.position),
     });
 }
 
@@ -70,7 +70,7 @@ export function followerVote(
   const { envelope, vote, request, at } = asked;
   const refused = voteRefusal(config, state, asked);
   if (refused !== null) {
-    const next = campaignSoonIfAhead(config, state, { held: vote.held, at });
+    const next = campaignSoonIfAhead(config, state, { position: vote.position, at });
     return [next, [refuseVote(state, { request, term: vote.term, refused })]];
   }
   const ask = { request, from: envelope.from, vote };
@@ -81,7 +81,9 @@ export function followerVote(
     const pending = { name: "vote_pending" } as const;
     return [state, [refuseVote(state, { request, term: vote.term, refused: pending })]];
   }
-  if (config.witness || state.frozen !== null) return decideVote(config, state, { ...ask, at });
+  if (config.witness || state.receiverStopped !== null) {
+    return decideVote(config, state, { ...ask, at });
+  }
   const durable = withTerm(state.durable, vote.term);
   const ballot: Ballot = {
     op: 0,
@@ -100,14 +102,14 @@ export function followerVote(
 export function campaignSoonIfAhead(
   config: Config,
   state: State,
-  asked: { readonly held: Position; readonly at: Millis },
+  asked: { readonly position: Position; readonly at: Millis },
 ): State {
-  const { held, at } = asked;
+  const { position, at } = asked;
   if (state.role !== "follower" || state.ballot !== null) return state;
   if (liveLeader(config, state, at) !== null) return state;
   const { positions } = config;
-  const mine = positions.union(state.durable.promised, state.server.held);
-  const ahead = mine !== held && positions.contains(mine, held);
+  const mine = positions.union(state.durable.promised, state.server.position);
+  const ahead = mine !== position && positions.contains(mine, position);
   return ahead ? { ...state, electionAt: Math.min(state.electionAt, at) } : state;
 }
 
@@ -134,7 +136,7 @@ function voteRefusal(
     // Do not stop the receiver for a candidate that is already known to lack data.
     divergedRefusal(config, envelope.cluster ?? "", {
       candidate: vote,
-      voter: asVoter(config, durable, state.server.held),
+      voter: asVoter(config, durable, state.server.position),
     });
 }
 
@@ -142,7 +144,7 @@ function voteRefusal(
  * Whether the current leader named this candidate, so that the election disrupts no live leader.
  */
 function hasTransferGrant({ leader }: Follower, vote: Vote): boolean {
-  return vote.consented && vote.term === (leader?.term ?? 0) + 1;
+  return vote.transferGranted && vote.term === (leader?.term ?? 0) + 1;
 }
 
 /** Compares the data, persists the vote, replies, and points the receiver at the likely winner. */
@@ -172,15 +174,17 @@ export function decideVote(
     const refused = { name: "leader_known", node: state.leader.id, term: vote.term } as const;
     return [state, [refuseVote(state, { request, term: vote.term, refused })]];
   }
-  const held = config.witness ? termed.promised : state.frozen?.held ?? state.server.held;
-  const promised = positions.union(termed.promised, binding(config, state, held));
+  const position = config.witness
+    ? termed.promised
+    : state.receiverStopped?.position ?? state.server.position;
+  const promised = positions.union(termed.promised, requiredOfCandidate(config, state, position));
   const { cluster } = vote.membership;
-  const voter = { ...termed, promised, held: promised };
+  const voter = { ...termed, promised, position: promised };
   const refused = divergedRefusal(config, cluster, { candidate: vote, voter });
-  const diverged = isDiverged(config, cluster, { copy: voter, sound: vote });
+  const diverged = isDiverged(config, cluster, { replica: voter, reference: vote });
   const [seed, electionAt] = electionTimer(config, state, at);
   if (refused !== null) {
-    const ahead = !diverged && positions.contains(promised, vote.held);
+    const ahead = !diverged && positions.contains(promised, vote.position);
     const durable: Durable = { ...termed, promised };
     const next: Follower = { ...state, durable, seed, electionAt, leader: null, why: refused };
     const effects: Effect[] = [
@@ -196,7 +200,7 @@ export function decideVote(
     ...ask,
     durable: termed,
     promised,
-    held,
+    position,
     diverged,
   });
 }
@@ -211,7 +215,7 @@ function grant(
     readonly at: Millis;
     readonly durable: Durable;
     readonly promised: Durable["promised"];
-    readonly held: Durable["promised"];
+    readonly position: Durable["promised"];
     /**
      * The voter has diverged. Its receiver is not repointed, so `lastLeader` stays valid for its
      * next vote.
@@ -219,7 +223,7 @@ function grant(
     readonly diverged: boolean;
   },
 ): Step {
-  const { vote, from, request, at, held, diverged } = ask;
+  const { vote, from, request, at, position, diverged } = ask;
   const granted = grantOf(ask.durable, from, vote);
   const durable: Durable = {
     ...withList(ask.durable, vote.membership),
@@ -236,7 +240,7 @@ function grant(
     granted,
     refused: null,
     termOfVoter: durable.term,
-    held,
+    position,
     membership: null,
     leaderSilentMs,
     ...!diverged && takeOverField(config, state, vote),
@@ -252,7 +256,7 @@ function grant(
   // A candidate's errant or diverged transactions must not spread before it has won.
   const mayDiverge = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
   const early = !diverged && !hasReusedGtids(durable) && !mayDiverge &&
-    config.positions.contains(vote.held, held);
+    config.positions.contains(vote.position, position);
   if (config.witness || !early) return [voted, effects];
   // Connect now, so that the winner does not have to wait for its first acknowledgement.
   const [pointed, more] = pointAt(config, voted, { source: vote.source, term: vote.term });

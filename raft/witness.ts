@@ -16,7 +16,7 @@ export function isWitnessToBe(
   who: { readonly member: Member; readonly at: Millis },
 ): boolean {
   const { member: { id, kind }, at } = who;
-  const reason = state.replies[id]?.unfitName;
+  const reason = state.replies[id]?.ineligibleName;
   return kind === "learner" && reason === "witness" && hasAnswered(config, state, { id, at });
 }
 

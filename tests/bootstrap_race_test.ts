@@ -33,20 +33,22 @@ class Nodes {
   }
 
   /** Replays what a bootstrapping node had sent before its agent was killed. */
-  promise(founder: string, members: readonly string[]): void {
+  promise(coordinator: string, members: readonly string[]): void {
     const founding = {
       cluster: "uuid-0",
-      founder: founder as NodeId,
+      coordinator: coordinator as NodeId,
       members: members as NodeId[],
     };
-    for (const id of members) this.#tell(founder, id, { kind: "foundingPromise", founding });
+    for (const id of members) {
+      this.#tell(coordinator, id, { kind: "bootstrapReserve", bootstrap: founding });
+    }
   }
 
   /** Only the bootstrapping node has stored the list. */
-  store(founder: string, ids: readonly string[]): void {
+  store(coordinator: string, ids: readonly string[]): void {
     const members = ids.map((id) => ({ id: id as NodeId, member: id, kind: "voter" }) as const);
     const membership = { cluster: "uuid-0", epoch: 1, members };
-    this.#tell(founder, founder, { kind: "foundingStore", membership, begun: false });
+    this.#tell(coordinator, coordinator, { kind: "bootstrapStore", membership, begun: false });
   }
 
   #tell(from: string, to: string, message: Message): void {
@@ -115,7 +117,7 @@ class Nodes {
   }
 
   #introduce(id: string): NodeInfo {
-    const { membership, founding } = this.state(id).durable;
+    const { membership, bootstrap: founding } = this.state(id).durable;
     return {
       id,
       member: id,
@@ -146,7 +148,7 @@ Deno.test("of three nodes that bootstrap the same cluster at once, one succeeds 
   const found = clusters(nodes, three);
   assert.ok(found[0] !== null);
   assert.equal(new Set(found).size, 1);
-  for (const id of three) assert.equal(nodes.state(id).durable.founding, null, id);
+  for (const id of three) assert.equal(nodes.state(id).durable.bootstrap, null, id);
 });
 
 Deno.test("of two bootstraps with different lists at most one succeeds, and no other node stays reserved", async () => {
@@ -158,7 +160,7 @@ Deno.test("of two bootstraps with different lists at most one succeeds, and no o
   const done = formed.filter(({ kind }) => kind === "done");
   assert.equal(done.length, 1, JSON.stringify(formed));
   const members = ids.filter((id) => nodes.state(id).durable.membership !== null);
-  for (const id of ids) assert.equal(nodes.state(id).durable.founding, null, id);
+  for (const id of ids) assert.equal(nodes.state(id).durable.bootstrap, null, id);
   assert.ok(members.length === 3 || members.length === 2);
 });
 
@@ -167,7 +169,7 @@ Deno.test("an abandoned bootstrap is canceled in favour of another one", async (
   nodes.promise("a:1", ["a:1", "b:1"]);
   const done = await nodes.form("c:1", ["b:1"]);
   assert.equal(done.kind, "done", JSON.stringify(done));
-  assert.equal(nodes.state("a:1").durable.founding, null);
+  assert.equal(nodes.state("a:1").durable.bootstrap, null);
 });
 
 Deno.test("a bootstrap whose initiator is unreachable is kept, and the error says where to finish it", async () => {
@@ -180,7 +182,7 @@ Deno.test("a bootstrap whose initiator is unreachable is kept, and the error say
     refused.because.join("; "),
     /b:1: .*reserved for a bootstrap started by a:1 .*on a:1/,
   );
-  assert.equal(nodes.state("c:1").durable.founding, null);
+  assert.equal(nodes.state("c:1").durable.bootstrap, null);
   nodes.away = "";
   assert.equal((await nodes.form("a:1", ids)).kind, "done");
 });

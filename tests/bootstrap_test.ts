@@ -14,7 +14,7 @@ Deno.test("a node with its first member list no longer reports that it is not in
   assert.match(describe(config, state), /^Not in a cluster yet/);
   const members = [{ id, member: "m", kind: "voter" }] as const;
   const membership = { cluster: "cluster", epoch: 1, members };
-  const message = { kind: "foundingStore", membership, begun: true } as const;
+  const message = { kind: "bootstrapStore", membership, begun: true } as const;
   const envelope = { from: id, to: id, member: "m", cluster: null, message } as const;
   [state] = step(config, state, { kind: "received", at: 5_010, request: 1, envelope });
   assert.match(describe(config, state), /^The cluster is not yet protected/);

@@ -16,7 +16,15 @@ const worldCalls = new Set(["fetch", "setTimeout", "setInterval", "queueMicrotas
 const worldMembers = new Set(["Date.now", "Math.random", "AbortSignal.timeout"]);
 
 /** Identifiers that hold xenon's own messages. Output of other programs is named differently. */
-const sentenceNames = new Set(["because", "why", "sentence", "sentences", "unfit", "refused"]);
+const sentenceNames = new Set([
+  "because",
+  "why",
+  "sentence",
+  "sentences",
+  "unfit",
+  "ineligible",
+  "refused",
+]);
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
 /** Exempt files: one finds failover phases in logs, the other avoids repeating a message. */
 const sentenceReaders = ["lab/timeline.ts", "cmd/calls/ask.ts"];

@@ -18,7 +18,7 @@ export function configOf(name: string, changes: Partial<Config> = {}): Config {
     witness: false,
     priority: 100,
     superIdle: false,
-    knowsAddress: true,
+    hasVip: true,
     zone: "",
     positions: listPositions,
     ...changes,

@@ -1,6 +1,6 @@
 /** Tests when a forced failover is allowed, and which member list results from it. */
 import assert from "node:assert/strict";
-import type { SurveyReply } from "../raft/message.ts";
+import type { InventoryReply } from "../raft/message.ts";
 import { assess, listWithout } from "../raft/forced_quorum.ts";
 import { quorum, votesNeeded } from "../raft/quorum.ts";
 import type { Member, MemberKind, Membership, NodeId, Position } from "../raft/types.ts";
@@ -19,21 +19,21 @@ function listOf(...entries: readonly string[]): Membership {
 const three = listOf("a", "b", "c");
 
 /** Responses from the given nodes. All others are unreachable. */
-function surveyed(told: Readonly<Record<string, Partial<SurveyReply>>>, membership = three) {
+function surveyed(told: Readonly<Record<string, Partial<InventoryReply>>>, membership = three) {
   return new Map(
-    Object.entries(told).map(([id, reply]): [NodeId, SurveyReply] => [id as NodeId, {
-      kind: "surveyReply",
+    Object.entries(told).map(([id, reply]): [NodeId, InventoryReply] => [id as NodeId, {
+      kind: "inventoryReply",
       term: 4,
       membership,
       leader: null,
       leaderSilentMs: 9_000,
       lastLeader: { id: "a" as NodeId, term: 4 },
-      held: "m4,a1" as Position,
+      position: "m4,a1" as Position,
       promised: "" as Position,
       uncertain: false,
       ready: true,
       votes: true,
-      unfit: null,
+      ineligible: null,
       ...reply,
     }]),
   );
@@ -41,14 +41,14 @@ function surveyed(told: Readonly<Record<string, Partial<SurveyReply>>>, membersh
 
 function refusedFor(
   id: string,
-  told: Readonly<Record<string, Partial<SurveyReply>>>,
+  told: Readonly<Record<string, Partial<InventoryReply>>>,
   membership = three,
 ) {
   const found = assess(config, id as NodeId, surveyed(told, membership));
   return found?.refused ?? null;
 }
 
-const held = (text: string) => ({ held: text as Position });
+const held = (text: string) => ({ position: text as Position });
 
 Deno.test("a forced failover is allowed only if there is no leader and none can be elected", () => {
   assert.equal(refusedFor("c", { c: {} }), null);
@@ -76,7 +76,7 @@ Deno.test("a forced failover loses nothing that a reachable node has", () => {
     transactions: "a2",
   });
   assert.equal(refusedFor("d", ahead, five), null);
-  const dead = { ready: false, votes: false, unfit: "my server is dead" };
+  const dead = { ready: false, votes: false, ineligible: "my server is dead" };
   assert.equal(refusedFor("c", { c: {}, d: dead }, five)?.name, "survivor_unready");
   // An idle member may have transactions that no remaining voter has.
   const reports = listOf("a", "b", "c", "r:idle");
@@ -87,9 +87,9 @@ Deno.test("a forced failover loses nothing that a reachable node has", () => {
 });
 
 Deno.test("a forced failover overrides lost acknowledged transactions, but no other blocker", () => {
-  const lost = { unfit: "my server lost a2", unfitName: "transactions_lost" };
+  const lost = { ineligible: "my server lost a2", ineligibleName: "transactions_lost" };
   assert.equal(refusedFor("c", { c: lost }), null);
-  const witness = { unfit: "a witness holds no data", unfitName: "witness" };
+  const witness = { ineligible: "a witness holds no data", ineligibleName: "witness" };
   assert.equal(refusedFor("c", { c: witness })?.name, "successor_unfit");
   assert.equal(refusedFor("d", { c: {} })?.name, "no_member");
 });

@@ -44,7 +44,7 @@ Deno.test("a state's reason matches its status message", () => {
     leader,
     invalid: null,
     why: null,
-    server: { unfit: null },
+    server: { ineligible: null },
     durable,
   };
   const told = (change: object) => reasonOf(config, { ...follower, ...change } as unknown as State);

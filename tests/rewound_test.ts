@@ -6,9 +6,9 @@ import { freshDurable, type Position, type ServerView, UNSEEN_SERVER } from "../
 
 const config = configOf("a");
 
-function seen(process: string, origin: string, held: string): ServerView {
+function seen(process: string, origin: string, position: string): ServerView {
   const incarnation = { boot: "boot", process };
-  return { ...UNSEEN_SERVER, health: "alive", incarnation, origin, held: held as Position };
+  return { ...UNSEEN_SERVER, health: "alive", incarnation, origin, position: position as Position };
 }
 
 Deno.test("a rewound server is not treated as a replaced data directory, whatever is reported while it is down", () => {
@@ -23,8 +23,8 @@ Deno.test("a rewound server is not treated as a replaced data directory, whateve
   // A transaction that awaits acknowledgement is in the binary log but not in gtid_executed.
   const before = seen("one", "a", "a1");
   tell(before);
-  const sets = { before: "a1,a2" as Position, held: "a1" as Position };
-  [state] = step(config, state, { kind: "tookBack", at: 2, ...sets });
+  const sets = { before: "a1,a2" as Position, position: "a1" as Position };
+  [state] = step(config, state, { kind: "rewound", at: 2, ...sets });
   tell({ ...before, health: "dead" });
   tell(seen("two", "b", "a1"));
   assert.equal(state.durable.uncertain, null);

@@ -3,11 +3,11 @@
  * with the state. With REWRITE=1 they are regenerated from the core; review the diff before keeping
  * it.
  *
- *     leading 3040 members=a,b,c term=2 held=m1
+ *     leading 3040 members=a,b,c term=2 position=m1
  *     = leader ...
  *
  *     heartbeatReply 3050 from=b receiving=a
- *       arrange ...
+ *       setWaitCount ...
  *     = leader ...
  *
  * The first command sets the initial state: `start` is a new agent process, `started` has fenced
@@ -22,7 +22,7 @@ import { configOf } from "./node_config.ts";
 import {
   members,
   number,
-  position,
+  positionOf,
   readWords,
   text,
   toEvent,
@@ -73,7 +73,7 @@ function tell(node: Node | null, command: string): Told {
     witness: words.given.has("witness"),
     priority: number(words, "priority", 100),
     superIdle: words.given.has("superIdle"),
-    knowsAddress: !words.given.has("noAddress"),
+    hasVip: !words.given.has("noAddress"),
     zone: text(words, "zone", ""),
     lagMsMax: number(words, "maxLag", 3_000),
   });
@@ -88,12 +88,12 @@ function tell(node: Node | null, command: string): Told {
 
 /** The commands that produce a scenario's initial state. */
 function opening({ name, at, given }: Words): readonly string[] {
-  const { held = "", by = "b", term = "1", ...rest } = Object.fromEntries(given);
+  const { position = "", by = "b", term = "1", ...rest } = Object.fromEntries(given);
   const others = Object.entries(rest).map(([key, value]) => `${key}=${value}`).join(" ");
   const started = (termBefore: number, seenAt: number) => [
     `start 0 term=${termBefore} ${others}`,
     `fenced ${seenAt - 10}`,
-    `server ${seenAt} held=${held}`,
+    `server ${seenAt} position=${position}`,
   ];
   if (name === "started") return started(Number(term), at);
   if (name !== "leading") return [];
@@ -102,7 +102,7 @@ function opening({ name, at, given }: Words): readonly string[] {
     ...started(Number(term) - 1, 20),
     `tick ${at - 40}`,
     ...voters.map((from, index) => `preVoteReply ${at - 30 + index} from=${from} term=${term}`),
-    `frozen ${at - 20} held=${held}`,
+    `receiverStopped ${at - 20} position=${position}`,
     ...voters.map((from, index) => `voteReply ${at - 10 + index} from=${from} term=${term}`),
     `promoted ${at}`,
   ];
@@ -119,7 +119,7 @@ function begin(config: Config, words: Words): readonly [State, readonly Effect[]
     membership: words.given.has("fresh") ? null : members(words),
     term: number(words, "term", 0),
     votedFor: voted === undefined ? null : voted as NodeId,
-    promised: position(words, "promised"),
+    promised: positionOf(words, "promised"),
     pause: words.given.has("pauseUntil")
       ? { number: 1, until: number(words, "pauseUntil", 0), reason: "" }
       : null,

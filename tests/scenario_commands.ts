@@ -24,9 +24,9 @@ export interface Words {
 /** Splits a command line. A word without `=` is a flag. */
 export function readWords(line: string): Words {
   const [name = "", ...rest] = line.trim().split(/\s+/);
-  const at = rest.find((word) => /^\d+$/.test(word));
-  const pairs = rest.filter((word) => word !== at).map((word): [string, string] => {
-    const [key = "", value = "yes"] = word.split(/=(.*)/s);
+  const at = rest.find((notice) => /^\d+$/.test(notice));
+  const pairs = rest.filter((notice) => notice !== at).map((notice): [string, string] => {
+    const [key = "", value = "yes"] = notice.split(/=(.*)/s);
     return [key, value];
   });
   return { name, at: Number(at ?? 0), given: new Map(pairs) };
@@ -36,7 +36,7 @@ export function readWords(line: string): Words {
 export function toEvent(words: Words, state: State): Event {
   const { name, at } = words;
   const op = number(words, "op", state.op);
-  const held = position(words, "held");
+  const position = positionOf(words, "position");
   const incarnation = run(words);
   switch (name) {
     case "tick":
@@ -45,21 +45,21 @@ export function toEvent(words: Words, state: State): Event {
       return { kind: "server", at, view: view(words, state) };
     case "gone":
       return { kind: "peerGone", at, peer: id(words, "peer") };
-    case "frozen":
-    case "closed":
-      return { kind: name, at, op, held, incarnation };
+    case "receiverStopped":
+    case "demoted":
+      return { kind: name, at, op, position, incarnation };
     case "promoted":
     case "fenced":
-    case "arranged":
+    case "waitCountSet":
       return { kind: name, at, op };
     case "opFailed":
       return {
         kind: name,
         at,
         op,
-        because: text(words, "because", "it broke").replaceAll("_", " "),
+        error: text(words, "because", "it broke").replaceAll("_", " "),
       };
-    case "stand":
+    case "campaign":
     case "disable":
     case "enable":
       return { kind: name, at, request: number(words, "request", 1) };
@@ -74,12 +74,12 @@ export function toEvent(words: Words, state: State): Event {
       };
     }
     case "pause": {
-      const word = {
+      const notice = {
         number: number(words, "number", 1),
         leftMs: number(words, "for", 0),
         reason: "",
       };
-      return { kind: name, at, request: number(words, "request", 1), word };
+      return { kind: name, at, request: number(words, "request", 1), notice };
     }
     case "add":
     case "remove":
@@ -125,7 +125,7 @@ export function sourceOf(id: string): Source {
   return { id: id as NodeId, host: id, port: 3306 };
 }
 
-export function position(words: Words, key: string): Position {
+export function positionOf(words: Words, key: string): Position {
   return text(words, key, "") as Position;
 }
 
@@ -161,27 +161,27 @@ function view(words: Words, state: State): ServerView {
   return {
     health: text(words, "health", "alive") as ServerView["health"],
     incarnation: run(words),
-    held: words.given.has("held") ? position(words, "held") : state.server.held,
+    position: words.given.has("position") ? positionOf(words, "position") : state.server.position,
     errant: words.given.has("errant"),
     origin: text(words, "origin", "a"),
-    purged: position(words, "purged"),
-    open: words.given.has("open"),
+    purged: positionOf(words, "purged"),
+    superWritable: words.given.has("open"),
     writable: words.given.has("open") && !words.given.has("readOnly"),
-    unfit: words.given.has("delayed")
+    ineligible: words.given.has("delayed")
       ? { name: "replica_delayed", seconds: 3600 }
-      : words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+      : words.given.get("ineligible")?.replaceAll("_", " ") ?? null,
     unmanagedAcknowledger: words.given.has("unmanaged"),
     waitsFor: number(words, "waitsFor", 0),
-    ...words.given.has("acknowledged") ? { acknowledged: position(words, "acknowledged") } : {},
+    ...words.given.has("acknowledged") ? { acknowledged: positionOf(words, "acknowledged") } : {},
     receivingFrom: from === undefined ? null : `${from}:3306`,
     logEnd: words.given.get("logEnd") ?? null,
     logEndAt: number(words, "logEndAt", 0),
-    inStep: words.given.has("inStep"),
+    caughtUp: words.given.has("caughtUp"),
     unapplied: number(words, "unapplied", 0),
     applying: null,
     suspect: words.given.has("suspect"),
-    trouble: words.given.get("trouble") ?? null,
-    received: position(words, "received"),
+    healthWarning: words.given.get("healthWarning") ?? null,
+    received: positionOf(words, "received"),
     relayLog: relayLog(words),
     relayLogLost: words.given.has("unreadable") ? "its relay log cannot be read" : null,
     startForgot: forgets,
@@ -216,10 +216,10 @@ function received(words: Words, state: State): Event {
 
 function toMessage(words: Words, state: State): Message {
   const term = number(words, "term", state.durable.term);
-  const held = position(words, "held");
+  const position = positionOf(words, "position");
   const refused = words.given.get("refused")?.replaceAll("_", " ") ?? null;
   const from = text(words, "from", "b");
-  if (words.name.startsWith("founding")) return foundingStep(words);
+  if (words.name.startsWith("bootstrap")) return bootstrapStep(words);
   const membership = words.given.has("members") ? members(words) : state.durable.membership;
   const source = sourceOf(from);
   const errant = words.given.has("errant");
@@ -227,38 +227,47 @@ function toMessage(words: Words, state: State): Message {
   if (membership === null) throw new RangeError("Cannot speak without a member list");
   switch (words.name) {
     case "heartbeat": {
-      const base = { position: position(words, "base"), origin: text(words, "origin", from) };
-      const opened = words.given.has("opened");
-      const loaded = position(words, "loaded");
+      const base = { position: positionOf(words, "base"), origin: text(words, "origin", from) };
+      const writable = words.given.has("writable");
+      const loaded = positionOf(words, "loaded");
       const first = words.given.get("first");
       const said = {
-        ...{ term, membership, source, sentAt: words.at, base, loaded, opened },
+        ...{ term, membership, source, sentAt: words.at, base, loaded, writable },
         ...words.given.has("interim") ? { interim: true } : {},
         ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };
-      return { kind: "heartbeat", ...said, logEnd: null, handover: null, ...pauseNotice(words) };
+      return { kind: "heartbeat", ...said, logEnd: null, transfer: null, ...pauseNotice(words) };
     }
     case "preVote":
-      return { kind: "preVote", term, membership, held, unapplied, ...pauseNotice(words) };
+      return { kind: "preVote", term, membership, position, unapplied, ...pauseNotice(words) };
     case "vote": {
-      const consented = words.given.has("consented");
-      return { kind: "vote", term, consented, membership, held, errant, lastLeader: null, source };
+      const transferGranted = words.given.has("transferGranted");
+      return {
+        kind: "vote",
+        term,
+        transferGranted,
+        membership,
+        position,
+        errant,
+        lastLeader: null,
+        source,
+      };
     }
     case "resign":
       return { kind: "resign", term };
-    case "consent":
-      return consent(words, { term, held });
+    case "transferGrant":
+      return grant(words, { term, position });
     case "takeover":
       return { kind: "takeover", term };
-    case "survey":
-      return { kind: "survey" };
+    case "inventory":
+      return { kind: "inventory" };
     case "override": {
       const before = { term: number(words, "beforeTerm", 0), epoch: membership.epoch - 1 };
       return { kind: "override", membership, before };
     }
     default:
-      return toAnswer(words, { term, held, refused, source, state });
+      return toAnswer(words, { term, position, refused, source, state });
   }
 }
 
@@ -276,25 +285,25 @@ function policyWord(words: Words): Policy {
   };
 }
 
-/** A bootstrap step: `founding=u1 members=a,b,c`. */
-function foundingStep(words: Words): Message {
-  const cluster = text(words, "founding", "u1");
+/** A bootstrap step: `bootstrap=u1 members=a,b,c`. */
+function bootstrapStep(words: Words): Message {
+  const cluster = text(words, "bootstrap", "u1");
   const list = { ...members(words), cluster };
   switch (words.name) {
-    case "foundingPromise":
+    case "bootstrapReserve":
       return {
         kind: words.name,
-        founding: {
+        bootstrap: {
           cluster,
-          founder: id(words, "from"),
+          coordinator: id(words, "from"),
           members: list.members.map(({ id }) => id),
         },
       };
-    case "foundingRelease":
+    case "bootstrapCancel":
       return { kind: words.name, cluster };
-    case "foundingStore":
+    case "bootstrapStore":
       return { kind: words.name, membership: list, begun: words.given.has("begun") };
-    case "foundingGo":
+    case "bootstrapStart":
       return { kind: words.name, cluster, first: text(words, "first", "a") as NodeId };
     default:
       throw new RangeError(`Cannot read the command ${JSON.stringify(words.name)}`);
@@ -302,24 +311,24 @@ function foundingStep(words: Words): Message {
 }
 
 /** With the flag "vote", the grant includes the old leader's vote for the next term. */
-function consent(
+function grant(
   words: Words,
-  told: { readonly term: number; readonly held: Position },
+  told: { readonly term: number; readonly position: Position },
 ): Message {
-  const { term, held } = told;
+  const { term, position } = told;
   const vote = {
     kind: "voteReply",
     term: term + 1,
     granted: "yes",
     refused: null,
     termOfVoter: term + 1,
-    held,
+    position,
     membership: null,
     leaderSilentMs: 0,
   } as const;
-  const until = position(words, "until");
+  const until = positionOf(words, "until");
   const given = words.given.has("vote");
-  return { kind: "consent", term, until, vote: given ? vote : null, released: given };
+  return { kind: "transferGrant", term, until, vote: given ? vote : null, vipReleased: given };
 }
 
 /** The list in a voter's reply, if the scenario names one. */
@@ -328,7 +337,9 @@ function listOf(words: Words): Membership | null {
 }
 
 function recordOf(words: Words) {
-  const committed = words.given.has("committed") ? { committed: position(words, "committed") } : {};
+  const committed = words.given.has("committed")
+    ? { committed: positionOf(words, "committed") }
+    : {};
   const refusedName = words.given.get("refusedName");
   return { membership: listOf(words), ...committed, ...refusedName && { refusedName } };
 }
@@ -337,22 +348,27 @@ function toAnswer(
   words: Words,
   told: {
     readonly term: number;
-    readonly held: Position;
+    readonly position: Position;
     readonly refused: string | null;
     readonly source: Source;
     readonly state: State;
   },
 ): Message {
-  const { term, held, refused, source, state } = told;
-  const unfitName = words.given.get("unfitName");
-  const because = words.given.get("unfit")?.replaceAll("_", " ") ?? unfitName ?? null;
-  const unfit = { unfit: because, ...unfitName === undefined ? {} : { unfitName } };
+  const { term, position, refused, source, state } = told;
+  const ineligibleName = words.given.get("ineligibleName");
+  const because = words.given.get("ineligible")?.replaceAll("_", " ") ?? ineligibleName ?? null;
+  const ineligible = {
+    ineligible: because,
+    ...ineligibleName === undefined ? {} : { ineligibleName },
+  };
   const ownTerm = words.name === "preVoteReply" ? term - 1 : term;
   const termOfVoter = number(words, "termOfVoter", ownTerm);
   const from = words.given.get("receiving");
   const receivingFrom = from === undefined ? null : `${from}:3306`;
   const unapplied = number(words, "unapplied", 0);
-  const trouble = words.given.get("trouble") ?? null;
+  const healthWarning = words.given.get("healthWarning") ?? null;
+  const unappliedMs = number(words, "unappliedMs", 0);
+  const ranking = { healthWarning, ...ineligible, ...policyWord(words) };
   switch (words.name) {
     case "preVoteReply":
       return { kind: "preVoteReply", term, refused, termOfVoter, ...recordOf(words) };
@@ -364,7 +380,7 @@ function toAnswer(
         : "yes";
       const canTakeOver = words.given.has("canTakeOver");
       const leaderSilentMs = words.given.has("silence") ? number(words, "silence", 0) : null;
-      const told = { term, granted, refused, termOfVoter, held, leaderSilentMs } as const;
+      const told = { term, granted, refused, termOfVoter, position, leaderSilentMs } as const;
       return { kind: "voteReply", ...told, membership: listOf(words), canTakeOver };
     }
     case "heartbeatReply": {
@@ -375,29 +391,19 @@ function toAnswer(
       const sentAt = number(words, "sentAt", words.at);
       const errant = words.given.has("errant");
       const stored = { listTerm, epoch };
-      const told = { term, sentAt, ...stored, refused, held, errant, receivingFrom, source };
+      const told = { term, sentAt, ...stored, refused, position, errant, receivingFrom, source };
       const acknowledges = !words.given.has("silent");
-      const inStep = words.given.has("inStep");
-      const unappliedMs = number(words, "unappliedMs", 0);
+      const caughtUp = words.given.has("caughtUp");
       const applying = { unapplied, unappliedMs, applyingMs: number(words, "applyingMs", 0) };
-      const purged = position(words, "purged");
-      const more = { inStep, trouble, acknowledges, purged, ...unfit, ...policyWord(words) };
+      const purged = positionOf(words, "purged");
+      const more = { caughtUp, acknowledges, purged, ...ranking };
       return { kind: "heartbeatReply", ...told, ...applying, ...more };
     }
     case "resignReply":
-      return {
-        kind: "resignReply",
-        term,
-        held,
-        unapplied,
-        unappliedMs: number(words, "unappliedMs", 0),
-        trouble,
-        ...unfit,
-        ...policyWord(words),
-      };
+      return { kind: "resignReply", term, position, unapplied, unappliedMs, ...ranking };
     case "verdict": {
       const { member, membership } = state.durable;
-      return { kind: "verdict", refused, held, member, membership, founding: null };
+      return { kind: "verdict", refused, position, member, membership, bootstrap: null };
     }
     default:
       throw new RangeError(`Cannot read the command ${JSON.stringify(words.name)}`);

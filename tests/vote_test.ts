@@ -131,16 +131,16 @@ Deno.test("an uncertain voter votes fully only for the leader that it followed l
 });
 
 Deno.test("a diverged replica gets no vote, and votes only if it acknowledged nothing", () => {
-  const copy = (held: string, leader: string, term: number) => {
+  const copy = (position: string, leader: string, term: number) => {
     const lastLeader = { id: id(leader), term };
     const checked = [{ ...lastLeader, origin: term === 1 ? "a" : "b" }];
-    return { held: held as Position, promised: held as Position, lastLeader, checked };
+    return { position: position as Position, promised: position as Position, lastLeader, checked };
   };
   const sound = copy("m1,m2,a1,b1", "b", 2);
   const stray = copy("m1,m2,a1,a2,b1,b2", "a", 1);
   // Twenty leaders were elected since then, and none became writable.
   const afterVain = Array.from({ length: 20 }, (_, index) => index + 3).reduce((known, term) => {
-    const by = { leader: { id: id("c"), term, origin: "c" }, held: known.held };
+    const by = { leader: { id: id("c"), term, origin: "c" }, position: known.position };
     return { ...known, checked: [...checkedBy({ positions: listPositions }, durable(known), by)] };
   }, sound);
   assert.equal(afterVain.checked.length, 9);

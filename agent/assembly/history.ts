@@ -59,7 +59,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
         webhooks.led(writableLeader(state, self) !== null);
       },
       promotes: (sentence, at) => recorder.promotes(sentence, at),
-      tookBack: (before, held) => recorder.tookBack(before, held),
+      rewound: (before, held) => recorder.rewound(before, held),
     }, log),
     methods: serve({
       "node.history": () => ({ parts: history.parts, disturbances: history.disturbances }),

@@ -43,7 +43,7 @@ export class Node implements RunningNode {
       onPoll: (view, facts) => this.#onPoll(view, facts),
       onState: (state) => this.#onState(state),
       leaderEnd: () => this.#leaderEnd,
-      isWritable: () => acceptsWrites(this.state) && this.state.handover === null,
+      isWritable: () => acceptsWrites(this.state) && this.state.transfer === null,
       leave: () => this.leave(),
     });
   }
@@ -226,7 +226,7 @@ export class Node implements RunningNode {
       view: {
         ...annotated,
         ...errants.tracker.view(),
-        trouble: health.heartbeatWarning,
+        healthWarning: health.heartbeatWarning,
         suspect: this.#parts.suspicion.current !== null,
         unappliedMs,
         unmanagedAcknowledger: health.troubles.some(({ name }) => name === "outsider_acknowledges"),

@@ -134,7 +134,7 @@ export class NodeParts {
   readonly post = (event: Event): void => {
     const { config, log, history } = this.#context;
     if (config.log.level === "DEBUG") log.write("debug", describeEvent(event), {});
-    if (event.kind === "tookBack") history.historyRecorder.tookBack(event.before, event.held);
+    if (event.kind === "rewound") history.historyRecorder.rewound(event.before, event.position);
     this.loop.post(event);
   };
 

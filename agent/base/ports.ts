@@ -173,5 +173,5 @@ export interface HistoryRecorder {
   /** Reports the progress of a promotion. */
   promotes(sentence: string, at: number): void;
   /** The server was rewound. */
-  tookBack(before: Position, held: Position): void;
+  rewound(before: Position, held: Position): void;
 }

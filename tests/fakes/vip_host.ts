@@ -46,7 +46,7 @@ export class VipTestHost {
     const { signal } = this.leadership;
     return {
       oldLeaderSilentMs: 60_000,
-      released: true,
+      vipReleased: true,
       sincePauseMs: null,
       opened: Promise.resolve(),
       signal,

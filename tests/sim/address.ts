@@ -32,7 +32,7 @@ const stuckMsMax = 400;
 export class HostAddress {
   readonly index: number;
   readonly #clock: Clock;
-  readonly #dice: Random;
+  readonly #random: Random;
   /** Called whenever a command has added or renewed the address. */
   onLanded: (host: HostAddress) => void = () => {};
   /** When the lease expires. */
@@ -40,10 +40,10 @@ export class HostAddress {
   #excuse: Excuse = { ms: 0, late: false, orphaned: false };
   #command: AddressCommand | null = null;
 
-  constructor(index: number, world: { readonly clock: Clock; readonly dice: Random }) {
+  constructor(index: number, world: { readonly clock: Clock; readonly random: Random }) {
     this.index = index;
     this.#clock = world.clock;
-    this.#dice = world.dice;
+    this.#random = world.random;
   }
 
   get present(): boolean {
@@ -73,7 +73,7 @@ export class HostAddress {
     const { now } = this.#clock;
     const command: AddressCommand = {
       killed: false,
-      landsAt: now + this.#dice.between(0.5, commandMsMax),
+      landsAt: now + this.#random.between(0.5, commandMsMax),
       late: false,
       orphaned: false,
     };
@@ -85,7 +85,7 @@ export class HostAddress {
       this.#command = null;
       const { late, orphaned } = command;
       this.#excuse = { ms: how.wordAgeMs + this.#clock.now - now, late, orphaned };
-      this.#until = this.#clock.now + how.leaseMs + this.#dice.between(0, kernelLateMs);
+      this.#until = this.#clock.now + how.leaseMs + this.#random.between(0, kernelLateMs);
       this.onLanded(this);
       returned();
     };
@@ -94,8 +94,8 @@ export class HostAddress {
 
   /** A freeze of the agent may also delay its command, slightly beyond the freeze. */
   freeze(forMs: number): void {
-    if (this.#command === null || this.#dice.chance(0.3)) return;
-    this.#command.landsAt += forMs + this.#dice.between(0, stuckMsMax);
+    if (this.#command === null || this.#random.chance(0.3)) return;
+    this.#command.landsAt += forMs + this.#random.between(0, stuckMsMax);
     this.#command.late = true;
   }
 

@@ -58,7 +58,7 @@ export class AddressKeeper {
   }
 
   /** Resumes renewing the address that the previous process left. */
-  leadOn(): void {
+  resumeLeading(): void {
     this.#turn++;
     this.#wanted = true;
   }
@@ -68,7 +68,7 @@ export class AddressKeeper {
     const { flaws, addressMs, now, config } = this.#agent;
     this.#turn++;
     // After a pause the lease is so long that only the probe would find it, and the model has none.
-    const waits = config.knowsAddress || promotion.sincePauseMs !== null;
+    const waits = config.hasVip || promotion.sincePauseMs !== null;
     const atOnce = flaws.addressTakenAtOnce || !waits;
     const waitMs = atOnce ? 0 : waitBeforeAddMs(promotion, addressMs);
     this.#freeAt = now() + waitMs;

@@ -9,7 +9,7 @@ import type { State } from "../../raft/state.ts";
 import { silence } from "../../raft/common.ts";
 import { relayLogReplacement } from "../../raft/held.ts";
 import { quorum } from "../../raft/quorum.ts";
-import { mayForget } from "../../raft/receipt.ts";
+import { mayDiscardRelayLog } from "../../raft/receipt.ts";
 import { mayResume } from "../../raft/resume.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
 import { Askers } from "./askers.ts";
@@ -17,30 +17,30 @@ import { AddressKeeper } from "./address_keeper.ts";
 import { isAnswer } from "./late_answers.ts";
 import {
   accountOf,
-  arrange,
-  close,
+  demote,
   endLeft,
   fence,
   fillMarkers,
   freeze,
   type Outcome,
   promote,
+  setWaitCount,
   type Site,
   statement,
 } from "./procedures.ts";
-import type { Happening, Surroundings } from "./surroundings.ts";
-import { TakingBack } from "./rewind.ts";
+import type { Environment, UntimedEvent } from "./surroundings.ts";
+import { Rewinder } from "./rewind.ts";
 import { Watch } from "./watch.ts";
 import { AgentGone, Work } from "./work.ts";
 
-const lookMs = 100;
+const pollMs = 100;
 const closeLimitMs = 1000;
 const wakeUpMs = 10;
 const dayMs = 86_400_000;
 
 export class SimAgent {
   readonly index: number;
-  readonly #world: Surroundings;
+  readonly #environment: Environment;
   disk: Durable;
   state: State | null = null;
   /** Number of the agent's current process; 0 before the first. */
@@ -52,7 +52,7 @@ export class SimAgent {
   readonly #askers = new Askers();
   #effects: Effect[] = [];
   #writing = false;
-  readonly #takingBack = new TakingBack();
+  readonly #rewinder = new Rewinder();
   #work: Work | null = null;
   #following: Following | null = null;
   #tickAt = Infinity;
@@ -64,19 +64,19 @@ export class SimAgent {
   #leads: number | null = null;
   readonly #clockOffset: number;
 
-  constructor(index: number, world: Surroundings, disk: Durable) {
+  constructor(index: number, world: Environment, disk: Durable) {
     this.index = index;
-    this.#world = world;
+    this.#environment = world;
     this.disk = disk;
-    this.#clockOffset = Math.floor(world.dice.between(0, 1e6));
+    this.#clockOffset = Math.floor(world.random.between(0, 1e6));
     this.#watch = new Watch(world, {
-      seen: (view) => this.happens({ kind: "server", view }),
+      seen: (view) => this.handle({ kind: "server", view }),
       leads: () => this.#leads,
       following: () => this.#following,
-      mayForget: () => mayForget(this.state),
+      mayForget: () => mayDiscardRelayLog(this.state),
       replacesRelayLog: () => {
-        const { held, executed } = world.site.server;
-        const unapplied = world.config.positions.subtract(held.text(), executed.text());
+        const { position, executed } = world.site.server;
+        const unapplied = world.config.positions.subtract(position.text(), executed.text());
         return this.state !== null &&
           relayLogReplacement(world.config, this.state, unapplied) !== null;
       },
@@ -87,7 +87,7 @@ export class SimAgent {
 
   /** Starts a new process from the state on disk. */
   boot(): void {
-    const { clock, core, config, dice } = this.#world;
+    const { clock, core, config, random } = this.#environment;
     this.run++;
     this.alive = true;
     this.pausedUntil = 0;
@@ -99,41 +99,48 @@ export class SimAgent {
       failed: (op, because) => {
         // Deferred, because a fence aborts other work while the core's effects are running.
         if (op === null) return;
-        clock.after(0, () => this.run === run && this.happens({ kind: "opFailed", op, because }));
+        clock.after(
+          0,
+          () => this.run === run && this.handle({ kind: "opFailed", op, error: because }),
+        );
       },
       frozenForMs: () => Math.max(0, this.pausedUntil - clock.now),
     });
     this.#note(() => "agent starts");
     // Kill the previous process's statements before sending any.
-    this.#work.add({ scope: "plain", op: null, begin: () => endLeft(this.#world.site.server) });
-    const seed = 1 + dice.below(2 ** 31);
+    this.#work.add({
+      scope: "plain",
+      op: null,
+      begin: () => endLeft(this.#environment.site.server),
+    });
+    const seed = 1 + random.below(2 ** 31);
     const from = { at: this.localNow(), date: this.localNow() + dayMs, seed };
     const [state, effects] = core.start(config, this.disk, from);
     this.#adopt(state, effects);
-    this.#look(run);
+    this.#poll(run);
   }
 
   /** Polls the server periodically and reports changes to the core. */
-  #look(run: number): void {
+  #poll(run: number): void {
     if (this.run !== run) return;
-    this.lookNow();
+    this.pollNow();
     this.#probeLeader();
-    this.#world.clock.after(lookMs, () => this.#look(run));
+    this.#environment.clock.after(pollMs, () => this.#poll(run));
   }
 
   /** As agent/features/failover/leader_probe.ts does after a missed heartbeat. */
   #probeLeader(): void {
     const { state } = this;
-    const { clock, config, refusesConnections } = this.#world;
+    const { clock, config, refusesConnections } = this.#environment;
     if (state?.role !== "follower" || state.leader === null || clock.now < this.pausedUntil) return;
     const peer = state.leader.id;
     const overdue = silence(state, this.localNow()) >= 1.5 * config.heartbeatMs;
-    if (overdue && refusesConnections(peer)) this.happens({ kind: "peerGone", peer });
+    if (overdue && refusesConnections(peer)) this.handle({ kind: "peerGone", peer });
   }
 
-  lookNow(): void {
-    if (!this.alive || this.isWitness || this.#world.clock.now < this.pausedUntil) return;
-    this.#watch.look();
+  pollNow(): void {
+    if (!this.alive || this.isWitness || this.#environment.clock.now < this.pausedUntil) return;
+    this.#watch.poll();
   }
 
   crash(): void {
@@ -144,7 +151,7 @@ export class SimAgent {
     this.#work?.stop();
     this.#work = null;
     this.#keeper = null;
-    this.#world.address.orphan();
+    this.#environment.address.orphan();
     this.#effects = [];
     this.#writing = false;
     this.#askers.clear();
@@ -158,72 +165,74 @@ export class SimAgent {
   pause(forMs: number): void {
     if (!this.alive) return;
     this.#note(() => `agent is frozen for ${Math.round(forMs)} ms`);
-    this.pausedUntil = Math.max(this.pausedUntil, this.#world.clock.now + forMs);
-    this.#world.address.freeze(forMs);
+    this.pausedUntil = Math.max(this.pausedUntil, this.#environment.clock.now + forMs);
+    this.#environment.address.freeze(forMs);
   }
 
   get isWitness(): boolean {
-    return this.#world.config.witness;
+    return this.#environment.config.witness;
   }
 
   localNow(): number {
-    return this.#world.clock.now + this.#clockOffset;
+    return this.#environment.clock.now + this.#clockOffset;
   }
 
   /** Queues an event. A frozen agent handles it when it resumes. */
-  happens(happening: Happening): void {
+  handle(untimed: UntimedEvent): void {
     if (!this.alive || this.state === null) return;
-    const { clock, core, config, dice } = this.#world;
+    const { clock, core, config, random } = this.#environment;
     const run = this.run;
     if (clock.now < this.pausedUntil) {
-      clock.after(this.pausedUntil - clock.now + dice.between(0, 20), () => {
-        if (this.run === run) this.happens(happening);
+      clock.after(this.pausedUntil - clock.now + random.between(0, 20), () => {
+        if (this.run === run) this.handle(untimed);
       });
       return;
     }
-    const event = { ...happening, at: this.localNow() } as Event;
+    const event = { ...untimed, at: this.localNow() } as Event;
     if (event.kind !== "tick") this.#note(() => `< ${core.describeEvent(event)}`);
     const [state, effects] = core.step(config, this.state, event);
     this.#adopt(state, effects);
   }
 
   /** Delivers a message from another agent or a bootstrap, and routes the reply to its sender. */
-  hears(
+  receive(
     envelope: Envelope,
     answer = (message: Message) => this.#report(envelope.from, message),
   ): void {
     if (!this.alive) return;
     if (isAnswer(envelope.message)) {
-      return this.happens({ kind: "received", envelope, request: null });
+      return this.handle({ kind: "received", envelope, request: null });
     }
-    this.happens({ kind: "received", envelope, request: this.#askers.add(answer) });
+    this.handle({ kind: "received", envelope, request: this.#askers.add(answer) });
   }
 
   #adopt(state: State, effects: readonly Effect[]): void {
     const before = this.state;
     const run = this.run;
     this.state = state;
-    this.#takingBack.changed(this.#world.config, before, state);
+    this.#rewinder.changed(this.#environment.config, before, state);
     const moved = before?.role !== state.role;
     if (moved || before?.why !== state.why) {
-      this.#note(() => `= ${this.#world.core.describeState(this.#world.config, state)}`);
+      this.#note(() =>
+        `= ${this.#environment.core.describeState(this.#environment.config, state)}`
+      );
     }
     for (const effect of effects) {
-      this.#note(() => `  > ${this.#world.core.describeEffect(effect)}`);
+      this.#note(() => `  > ${this.#environment.core.describeEffect(effect)}`);
     }
     this.#effects.push(...effects);
     this.#interpret();
     if (this.run !== run) return;
-    if (moved) this.#world.hook("role", this.index);
+    if (moved) this.#environment.hook("role", this.index);
     if (this.run !== run) return;
     if (state.role === "leader") this.#keeper?.renew();
-    this.#world.observer.stepped(this);
+    this.#environment.observer.stepped(this);
     this.#arm();
   }
 
   #arm(): void {
     if (this.state === null) return;
-    const { clock, core, config } = this.#world;
+    const { clock, core, config } = this.#environment;
     const deadline = core.nextDeadline(config, this.state);
     if (!Number.isFinite(deadline) || deadline >= this.#tickAt) return;
     this.#tickAt = deadline;
@@ -232,13 +241,13 @@ export class SimAgent {
       if (this.run !== run || this.#tickAt !== deadline) return;
       this.#tickAt = Infinity;
       const due = this.state !== null && core.nextDeadline(config, this.state) <= this.localNow();
-      if (due || clock.now < this.pausedUntil) this.happens({ kind: "tick" });
+      if (due || clock.now < this.pausedUntil) this.handle({ kind: "tick" });
       this.#arm();
     });
   }
 
   #interpret(): void {
-    const { clock, dice } = this.#world;
+    const { clock, random } = this.#environment;
     const run = this.run;
     const resume = () => {
       if (this.run === run) this.#interpret();
@@ -252,7 +261,7 @@ export class SimAgent {
         continue;
       }
       this.#writing = true;
-      clock.after(dice.between(0.1, this.diskMs), () => {
+      clock.after(random.between(0.1, this.diskMs), () => {
         if (this.run === run) this.#written(effect.durable, run);
       });
     }
@@ -261,8 +270,8 @@ export class SimAgent {
   #written(durable: Durable, run: number): void {
     const before = this.disk;
     this.disk = durable;
-    this.#world.observer.persisted(this.index, before, durable);
-    this.#world.hook("persist", this.index);
+    this.#environment.observer.persisted(this.index, before, durable);
+    this.#environment.hook("persist", this.index);
     if (this.run !== run) return;
     this.#writing = false;
     this.#interpret();
@@ -275,17 +284,17 @@ export class SimAgent {
       case "reply":
         return this.#askers.answer(effect.request, effect.message);
       case "answer":
-        return this.#world.observer.answered(this.index, effect.request, effect.refused);
+        return this.#environment.observer.answered(this.index, effect.request, effect.refused);
       case "follow":
         this.#following = effect.following;
         return this.#watch.keepFollowing();
       case "log":
         return;
-      case "leadOn":
+      case "resumeLeading":
         this.#leads = effect.term;
-        this.#keeper?.leadOn();
+        this.#keeper?.resumeLeading();
         this.#restoreWaitCount();
-        return this.#world.observer.leadsOn(this.index, this.run, effect.term);
+        return this.#environment.observer.resumesLeading(this.index, this.run, effect.term);
       default:
         return this.#operate(effect);
     }
@@ -312,30 +321,30 @@ export class SimAgent {
     const op = effect.op;
     if (work === null) return;
     switch (effect.kind) {
-      case "freeze":
+      case "stopReceiver":
         this.#following = null;
         return work.add({ scope: "plain", op, begin: () => freeze(site, effect.until) });
       case "promote":
         this.#following = null;
         this.#leads = effect.promotion.term;
         this.#keeper?.take(effect.promotion);
-        this.#world.observer.leads(this.index, this.run, effect.promotion.term);
+        this.#environment.observer.leads(this.index, this.run, effect.promotion.term);
         return work.add({ scope: "leadership", op, begin: () => promote(site, effect.promotion) });
       case "fence":
         this.#leads = null;
-        this.#watch.fenced(effect.why);
+        this.#watch.fenced(effect.reason);
         return work.preempt(
           { scope: "plain", op, begin: () => fence(site) },
           site.flaws.fenceKeepsScope,
         );
-      case "close":
-        return work.add({ scope: "leadership", op, begin: () => close(site, closeLimitMs) });
-      case "arrange": {
-        const cutOff = effect.cutOff === null ? null : accountOf(effect.cutOff);
+      case "demote":
+        return work.add({ scope: "leadership", op, begin: () => demote(site, closeLimitMs) });
+      case "setWaitCount": {
+        const revoke = effect.revoke === null ? null : accountOf(effect.revoke);
         return work.add({
           scope: "leadership",
           op,
-          begin: () => arrange(site, { k: effect.k, cutOff }),
+          begin: () => setWaitCount(site, { k: effect.k, revoke }),
         });
       }
     }
@@ -343,12 +352,12 @@ export class SimAgent {
 
   /** Whether the stopped server must stay down for now. Any rewind runs before the start. */
   holdsStart(deadMs: number): boolean {
-    if (this.state === null || this.#world.clock.now < this.pausedUntil) return false;
-    return this.#takingBack.holdsStart(this.#world, { agent: this, state: this.state, deadMs });
+    if (this.state === null || this.#environment.clock.now < this.pausedUntil) return false;
+    return this.#rewinder.holdsStart(this.#environment, { agent: this, state: this.state, deadMs });
   }
 
   #report(to: NodeId, message: Envelope["message"]): void {
-    const { config, observer, post } = this.#world;
+    const { config, observer, post } = this.#environment;
     const envelope: Envelope = {
       cluster: this.disk.membership?.cluster ?? null,
       from: config.id,
@@ -365,9 +374,9 @@ export class SimAgent {
     const laterMs = outcome.kind === "promoted" ? this.#keeper?.openAfterMs ?? 0 : 0;
     if (laterMs > 0) return this.#later(laterMs, () => this.#ended(op, outcome));
     // The "fenced" and "closed" events also promise that the address is gone.
-    if (outcome.kind === "fenced" || outcome.kind === "closed") this.#keeper?.drop();
-    this.happens({ ...outcome, op } as Happening);
-    if (outcome.kind === "frozen") this.#world.hook("frozen", this.index);
+    if (outcome.kind === "fenced" || outcome.kind === "demoted") this.#keeper?.drop();
+    this.handle({ ...outcome, op } as UntimedEvent);
+    if (outcome.kind === "receiverStopped") this.#environment.hook("receiverStopped", this.index);
     const term = this.#leads;
     if (outcome.kind === "promoted" && term !== null && this.#site().server.openedFor === term) {
       this.#keeper?.opened();
@@ -383,17 +392,17 @@ export class SimAgent {
   }
 
   get hasAddress(): boolean {
-    return this.#world.address.present;
+    return this.#environment.address.present;
   }
 
   get config(): Config {
-    return this.#world.config;
+    return this.#environment.config;
   }
 
   /** Schedules work in this process. A frozen agent runs it when it resumes. */
   #later(afterMs: number, action: () => void): void {
     const { run } = this;
-    const { clock } = this.#world;
+    const { clock } = this.#environment;
     clock.after(afterMs, () => {
       if (this.run !== run) return;
       const frozenMs = this.pausedUntil - clock.now;
@@ -403,7 +412,7 @@ export class SimAgent {
   }
 
   #newKeeper(): AddressKeeper {
-    const { config, address, addressMs, site } = this.#world;
+    const { config, address, addressMs, site } = this.#environment;
     return new AddressKeeper({
       stays: mayResume(config.id, this.disk, this.localNow() + dayMs),
       config,
@@ -412,7 +421,7 @@ export class SimAgent {
       addressMs,
       now: () => this.localNow(),
       state: () => this.state,
-      sent: () => this.#world.hook("address", this.index),
+      sent: () => this.#environment.hook("address", this.index),
       later: (afterMs, action) => this.#later(afterMs, action),
     });
   }
@@ -420,17 +429,17 @@ export class SimAgent {
   #site(): Site {
     const run = this.run;
     return {
-      ...this.#world.site,
+      ...this.#environment.site,
       at: (point) => {
-        this.#world.hook(point, this.index);
+        this.#environment.hook(point, this.index);
         if (this.run !== run) throw new AgentGone();
       },
-      opened: (term) => this.#world.observer.opened(this.index, term),
-      stopServer: (how) => this.#world.stopServer(this.index, how),
+      opened: (term) => this.#environment.observer.opened(this.index, term),
+      stopServer: (how) => this.#environment.stopServer(this.index, how),
     };
   }
 
   #note(line: () => string): void {
-    this.#world.trace?.(this.index, line);
+    this.#environment.trace?.(this.index, line);
   }
 }

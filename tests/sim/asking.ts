@@ -34,10 +34,10 @@ export function ask(
   const [from, target] = [at, to].map((index) => nameOf(index) as NodeId) as [NodeId, NodeId];
   const envelope = { cluster, from, member, to: target, message };
   // A request to the same agent bypasses the network.
-  if (to === at) return own.hears(envelope, hear);
+  if (to === at) return own.receive(envelope, hear);
   for (const delayMs of network.arrivals(at, to)) {
     clock.after(delayMs, () =>
-      agents[to]?.hears(envelope, (answer) => {
+      agents[to]?.receive(envelope, (answer) => {
         for (const backMs of network.arrivals(to, at)) clock.after(backMs, () => hear(answer));
       }));
   }

@@ -9,8 +9,8 @@ import { ask, type AskingWorld } from "./asking.ts";
 import type { Random } from "./random.ts";
 import { nameOf } from "./view.ts";
 
-export interface FounderWorld extends AskingWorld {
-  readonly dice: Random;
+export interface CoordinatorContext extends AskingWorld {
+  readonly random: Random;
 }
 
 /** The members' replies; null after a timeout. */
@@ -20,8 +20,8 @@ const roundMs = 400;
 const vainMax = 3;
 const againMsMax = 1200;
 
-export class Founder {
-  readonly #world: FounderWorld;
+export class Coordinator {
+  readonly #environment: CoordinatorContext;
   /** The node on which the operator runs "cluster add". */
   readonly #at: number;
   readonly #members: readonly Member[];
@@ -33,7 +33,7 @@ export class Founder {
   #vain = 0;
 
   constructor(
-    world: FounderWorld,
+    world: CoordinatorContext,
     wanted: {
       readonly at: number;
       readonly members: readonly Member[];
@@ -44,20 +44,20 @@ export class Founder {
   ) {
     this.#mark = wanted.mark ?? "";
     this.#untilMs = wanted.untilMs;
-    this.#world = world;
+    this.#environment = world;
     this.#at = wanted.at;
     this.#members = wanted.members;
   }
 
   /** Runs the command, and repeats it until this node is in a cluster. */
   run(): void {
-    const { clock, dice } = this.#world;
-    clock.after(dice.between(50, againMsMax), () => {
+    const { clock, random } = this.#environment;
+    clock.after(random.between(50, againMsMax), () => {
       const agent = this.#agent(this.#at);
       const disks = this.#members.map((member) => this.#agent(indexOf(member.id)).disk);
       // A list that any node has stored must be completed.
       if (clock.now > this.#untilMs && disks.every((disk) => disk.membership === null)) return;
-      const done = disks.every((disk) => disk.membership !== null && disk.founding === null);
+      const done = disks.every((disk) => disk.membership !== null && disk.bootstrap === null);
       if (done) return;
       this.run();
       if (agent.alive) this.#found(agent);
@@ -66,17 +66,17 @@ export class Founder {
 
   #found(own: SimAgent): void {
     const disks = this.#members.map((member) => this.#agent(indexOf(member.id)).disk);
-    const begun = disks.find((disk) => disk.founding !== null && disk.membership !== null);
+    const begun = disks.find((disk) => disk.bootstrap !== null && disk.membership !== null);
     const members = this.#members.map((member) => member.id);
     const list = begun?.membership?.members.map((member) => member.id) ?? members;
     if (list.join() !== members.join()) return;
-    const settled = disks.some((disk) => disk.membership !== null && disk.founding === null);
+    const settled = disks.some((disk) => disk.membership !== null && disk.bootstrap === null);
     if (settled && begun === undefined) return;
     const drawn = `${nameOf(this.#at)}${own.run}-${++this.#drawn}${this.#mark}`;
     const cluster = begun?.membership?.cluster ?? drawn;
     if (begun !== undefined) return this.#store(cluster, { begun: true });
-    const founding = { cluster, founder: nameOf(this.#at) as NodeId, members };
-    this.#tellHereFirst({ kind: "foundingPromise", founding }, (verdicts) => {
+    const bootstrap = { cluster, coordinator: nameOf(this.#at) as NodeId, members };
+    this.#tellHereFirst({ kind: "bootstrapReserve", bootstrap }, (verdicts) => {
       if (refused(verdicts)) this.#givenUp(cluster, verdicts);
       else this.#store(cluster, { begun: false });
     });
@@ -86,7 +86,7 @@ export class Founder {
   #givenUp(cluster: string, verdicts: readonly (Verdict | null)[]): void {
     this.#release(cluster);
     const rivals = verdicts.flatMap((verdict) =>
-      verdict !== null && verdict.refused !== null ? verdict.founding ?? [] : []
+      verdict !== null && verdict.refused !== null ? verdict.bootstrap ?? [] : []
     ).filter((other) => other.cluster !== cluster);
     if (rivals.length > 0 && ++this.#vain % vainMax === 0) rivals.forEach((one) => this.#end(one));
   }
@@ -94,31 +94,31 @@ export class Founder {
   /**
    * Once the coordinator is released, its list is never stored, so the others can be released too.
    */
-  #end({ cluster, founder, members }: Bootstrap): void {
-    const release = { kind: "foundingRelease", cluster } as const;
+  #end({ cluster, coordinator, members }: Bootstrap): void {
+    const release = { kind: "bootstrapCancel", cluster } as const;
     const named = (wanted: (id: NodeId) => boolean) =>
       this.#members.filter(({ id }) => members.includes(id) && wanted(id));
-    this.#tellEach(named((id) => id === founder), release, ([own]) => {
+    this.#tellEach(named((id) => id === coordinator), release, ([own]) => {
       if (own === undefined || own === null || own.refused !== null) return;
       if (own.membership?.cluster === cluster) return;
-      this.#tellEach(named((id) => id !== founder), release, () => {});
+      this.#tellEach(named((id) => id !== coordinator), release, () => {});
     });
   }
 
   #release(cluster: string): void {
-    this.#tellAll({ kind: "foundingRelease", cluster }, () => {});
+    this.#tellAll({ kind: "bootstrapCancel", cluster }, () => {});
   }
 
   #store(cluster: string, how: { readonly begun: boolean }): void {
     const membership = { cluster, epoch: 1, members: this.#members };
-    this.#tellHereFirst({ kind: "foundingStore", membership, ...how }, (verdicts) => {
+    this.#tellHereFirst({ kind: "bootstrapStore", membership, ...how }, (verdicts) => {
       const [own] = verdicts;
       if (refused(verdicts)) {
         const nowhere = !how.begun && own !== null && own?.refused !== null;
         return nowhere ? this.#release(cluster) : undefined;
       }
       const first = this.#members.find((member) => member.kind !== "witness")?.id ?? ("" as NodeId);
-      this.#tellAll({ kind: "foundingGo", cluster, first }, () => {});
+      this.#tellAll({ kind: "bootstrapStart", cluster, first }, () => {});
     });
   }
 
@@ -138,7 +138,7 @@ export class Founder {
 
   /** Continues when all have replied or the round times out, if the agent is still running. */
   #tellEach(members: readonly Member[], message: BootstrapMessage, then: Heard): void {
-    const { clock } = this.#world;
+    const { clock } = this.#environment;
     const run = this.#agent(this.#at).run;
     const verdicts: (Verdict | null)[] = members.map(() => null);
     let over = false;
@@ -149,7 +149,7 @@ export class Founder {
     };
     members.forEach((member, place) => {
       const to = indexOf(member.id);
-      ask(this.#world, { at: this.#at, to, cluster: null, message }, (answer) => {
+      ask(this.#environment, { at: this.#at, to, cluster: null, message }, (answer) => {
         if (over || answer.kind !== "verdict") return;
         verdicts[place] = answer;
         if (verdicts.every((verdict) => verdict !== null)) finish();
@@ -159,7 +159,7 @@ export class Founder {
   }
 
   #agent(index: number): SimAgent {
-    return this.#world.agents[index] as SimAgent;
+    return this.#environment.agents[index] as SimAgent;
   }
 }
 

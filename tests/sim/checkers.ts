@@ -47,10 +47,8 @@ export class Violation extends Error {
 /** A transaction that changed data on a replica never reaches another server. */
 function demandNotSpread({ index }: FakeServer, { origin, changedOn = index }: Transaction): void {
   if (changedOn === index) return;
-  const sentence = `${nameOf(index)} executed ${origin}, which changed data on ${
-    nameOf(changedOn)
-  }`;
-  throw new Violation("errantStays", sentence);
+  const message = `${nameOf(index)} executed ${origin}, which changed data on ${nameOf(changedOn)}`;
+  throw new Violation("errantStays", message);
 }
 
 interface Opening {
@@ -71,8 +69,8 @@ export class Checkers implements Observer {
   /** The latest acknowledged write of each origin, which suffices because sets have no gaps. */
   readonly #acknowledged = new Map<string, number>();
   /** The newest leader's origin, and its GTID set at the promotion. */
-  #began: { readonly origin: string; readonly held: TransactionSet } | null = null;
-  readonly #tookBack = new Set<number>();
+  #began: { readonly origin: string; readonly position: TransactionSet } | null = null;
+  readonly #rewound = new Set<number>();
   acknowledgedCount = 0;
   lastAcknowledgedAt = 0;
   /** Answered operator requests, as `node/request`. */
@@ -115,7 +113,7 @@ export class Checkers implements Observer {
     }
   };
 
-  leadsOn = (index: number, run: number, term: number): void => {
+  resumesLeading = (index: number, run: number, term: number): void => {
     const known = this.#leaders.get(term) ?? "nobody";
     if (known.startsWith(`${nameOf(index)} `)) this.#leaders.delete(term);
     this.leads(index, run, term);
@@ -138,14 +136,14 @@ export class Checkers implements Observer {
     // leader lacked.
     const healed = compactPositions.markerTerm(after.promised, "") >
       compactPositions.markerTerm(before.promised, "");
-    const givenUp = (list?.override?.term ?? 0) > (former?.override?.term ?? 0);
+    const forcedFailover = (list?.override?.term ?? 0) > (former?.override?.term ?? 0);
     const shrank = !compactPositions.contains(after.promised, before.promised);
-    if (shrank && !healed && !givenUp && !this.#tookBack.delete(index)) {
+    if (shrank && !healed && !forcedFailover && !this.#rewound.delete(index)) {
       went(`the promise shrank from ${before.promised} to ${after.promised}`);
     }
   };
 
-  tookBack = (index: number): void => void this.#tookBack.add(index);
+  rewound = (index: number): void => void this.#rewound.add(index);
 
   /** No node may be a member of two clusters. */
   #foundedOnce(membership: Durable["membership"]): void {
@@ -156,8 +154,8 @@ export class Checkers implements Observer {
       if (cluster === membership.cluster) continue;
       const both = ids.find((id) => others.includes(id));
       if (both === undefined) continue;
-      const sentence = `${both} is an initial member of ${cluster} and of ${membership.cluster}`;
-      throw new Violation("oneCluster", sentence);
+      const message = `${both} is an initial member of ${cluster} and of ${membership.cluster}`;
+      throw new Violation("oneCluster", message);
     }
   }
 
@@ -172,7 +170,7 @@ export class Checkers implements Observer {
     if (message.kind === "vote" && disk.term === message.term && disk.votedFor !== envelope.from) {
       unwritten(`its own vote of term ${message.term}`);
     }
-    if (message.kind === "consent" && disk.resigned < message.term) unwritten("a consent");
+    if (message.kind === "transferGrant" && disk.resigned < message.term) unwritten("a consent");
     if (message.kind !== "voteReply" || message.granted === "no") return;
     if (disk.disabled || this.isOff(index)) {
       throw new Violation("offIsOff", `${nameOf(index)} is disabled and votes in ${message.term}`);
@@ -218,10 +216,10 @@ export class Checkers implements Observer {
   connected = (connection: Connection): void => this.#demandStarved(connection.source);
 
   /** A forced failover may lose only the writes that none of these servers has. */
-  givenUp(left: readonly FakeServer[]): void {
+  forcedFailover(left: readonly FakeServer[]): void {
     this.#began = null;
     for (const [origin, number] of this.#acknowledged) {
-      const kept = Math.max(...left.map(({ held }) => held.count(origin)));
+      const kept = Math.max(...left.map(({ position }) => position.count(origin)));
       this.#acknowledged.set(origin, Math.min(number, kept));
     }
   }
@@ -269,7 +267,7 @@ export class Checkers implements Observer {
   }
 
   #demand(server: FakeServer, write: Transaction): void {
-    if (server.held.has(write)) return;
+    if (server.position.has(write)) return;
     const text = `${write.origin}${write.number}`;
     throw new Violation(
       "acknowledgedIsKept",
@@ -279,11 +277,11 @@ export class Checkers implements Observer {
 
   #demandAll(server: FakeServer, who: string): void {
     for (const [origin, number] of this.#acknowledged) {
-      if (server.held.has({ origin, number })) continue;
-      const held = server.held.count(origin);
+      if (server.position.has({ origin, number })) continue;
+      const position = server.position.count(origin);
       throw new Violation(
         "acknowledgedIsKept",
-        `${origin}${number} was acknowledged, but ${who} holds only ${origin}${held}`,
+        `${origin}${number} was acknowledged, but ${who} holds only ${origin}${position}`,
       );
     }
   }
@@ -294,13 +292,13 @@ export class Checkers implements Observer {
    */
   #demandUnmixed(server: FakeServer): void {
     const before = this.#began;
-    this.#began = { origin: server.origin, held: server.held.clone() };
+    this.#began = { origin: server.origin, position: server.position.clone() };
     if (before === null) return;
     for (const origin of this.#acknowledged.keys()) {
-      const number = server.held.count(origin);
+      const number = server.position.count(origin);
       // A server that still has this origin may create an errant transaction.
       const writes = [before, ...this.#servers].some((one) => one.origin === origin);
-      if (writes || number <= before.held.count(origin)) continue;
+      if (writes || number <= before.position.count(origin)) continue;
       throw new Violation("neverMixed", `${nameOf(server.index)} brings ${origin}${number} back`);
     }
   }

@@ -10,7 +10,7 @@ import type { FakeServer, Session } from "./fake_mysql.ts";
 export interface Habits {
   readonly betweenMs: number;
   /** How long a client waits for a reply before it searches for the primary. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** The probability that it stays with its server after a refusal. */
   readonly loyalty: number;
 }
@@ -23,7 +23,7 @@ const stayMsMax = 5000;
 
 export class Client {
   readonly #clock: Clock;
-  readonly #dice: Random;
+  readonly #random: Random;
   readonly #servers: readonly FakeServer[];
   readonly #habits: Habits;
   #server: FakeServer | null = null;
@@ -32,17 +32,17 @@ export class Client {
 
   constructor(
     servers: readonly FakeServer[],
-    world: { readonly clock: Clock; readonly dice: Random; readonly habits: Habits },
+    world: { readonly clock: Clock; readonly random: Random; readonly habits: Habits },
   ) {
     this.#servers = servers;
     this.#clock = world.clock;
-    this.#dice = world.dice;
+    this.#random = world.random;
     this.#habits = world.habits;
   }
 
   /** Writes until the run ends. */
   run(): void {
-    this.#clock.after(this.#habits.betweenMs * this.#dice.between(0.5, 1.5), () => this.#write());
+    this.#clock.after(this.#habits.betweenMs * this.#random.between(0.5, 1.5), () => this.#write());
   }
 
   #write(): void {
@@ -54,11 +54,11 @@ export class Client {
       if (heard) return;
       heard = true;
       if (outcome === "acknowledged") this.#contentAt = this.#clock.now;
-      else if (!this.#dice.chance(this.#habits.loyalty) || this.#isTired()) this.#server = null;
+      else if (!this.#random.chance(this.#habits.loyalty) || this.#isTired()) this.#server = null;
       this.run();
     };
-    this.#clock.after(this.#dice.between(0.2, 2), () => this.#arrive(server, began, next));
-    this.#clock.after(this.#habits.patienceMs, () => next("unknown"));
+    this.#clock.after(this.#random.between(0.2, 2), () => this.#arrive(server, began, next));
+    this.#clock.after(this.#habits.timeoutMs, () => next("unknown"));
   }
 
   #isTired(): boolean {
@@ -77,7 +77,9 @@ export class Client {
     };
     server.sessions.add(session);
     // Most statements are short; some transactions stay open for long.
-    const workMs = this.#dice.chance(0.05) ? this.#dice.between(20, 400) : this.#dice.between(0, 3);
+    const workMs = this.#random.chance(0.05)
+      ? this.#random.between(20, 400)
+      : this.#random.between(0, 3);
     const commit = () => {
       if (session.phase !== "executing" || server.process !== process) return;
       if (server.hung) return this.#clock.after(10, commit);
@@ -89,7 +91,7 @@ export class Client {
   #chosen(): FakeServer | null {
     if (this.#server?.alive) return this.#server;
     const open = this.#servers.filter((server) => server.alive && !server.readOnly);
-    this.#server = open.length === 0 ? null : this.#dice.pick(open);
+    this.#server = open.length === 0 ? null : this.#random.pick(open);
     this.#contentAt = this.#clock.now;
     return this.#server;
   }

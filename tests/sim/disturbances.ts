@@ -16,42 +16,44 @@ const standardTiming = {
   requestMs: 500,
 };
 
-type Disturbance = (dice: Random, nodes: readonly number[]) => readonly Fault[];
+type Disturbance = (random: Random, nodes: readonly number[]) => readonly Fault[];
 
 export function stableRun(disturbance: Disturbance, voters = 3): RunOptions {
   const nodes = Array.from({ length: voters }, (_, index) => index);
   return {
     shape: { hosts: voters, founders: voters, idle: [] },
     priorities: false,
-    givesUp: false,
+    forcesFailover: false,
     timing: standardTiming,
     stableFromMs,
-    aim: (dice) => disturbance(dice, nodes),
+    aim: (random) => disturbance(random, nodes),
   };
 }
 
 /** Any links or agents fail for up to 2 s, twice. */
-export const shortDisturbances: Disturbance = (dice, nodes) =>
+export const shortDisturbances: Disturbance = (random, nodes) =>
   [stableFromMs, stableFromMs + 3_300].flatMap((at) => {
-    const kind = dice.pick(["isolate", "isolateAgent", "agentPause", "agentCrash"] as const);
-    return nodes.filter(() => dice.chance(0.6))
-      .map((node) => fault(kind, { at, node, forMs: dice.pick([dice.between(50, 2_000), 2_000]) }));
+    const kind = random.pick(["isolate", "isolateAgent", "agentPause", "agentCrash"] as const);
+    return nodes.filter(() => random.chance(0.6))
+      .map((node) =>
+        fault(kind, { at, node, forMs: random.pick([random.between(50, 2_000), 2_000]) })
+      );
   });
 
 /** The leader's agent needs longer than the election timeout to return. */
-export const slowRestart: Disturbance = (dice) => [
-  fault(dice.pick(["restart", "agentCrash"]), { at: stableFromMs, node: "leader", forMs: 4_000 }),
+export const slowRestart: Disturbance = (random) => [
+  fault(random.pick(["restart", "agentCrash"]), { at: stableFromMs, node: "leader", forMs: 4_000 }),
 ];
 
 /** No two agents have contact for longer than the election timeout, so none can be elected. */
-export const totalOutage: Disturbance = (dice, nodes) => {
-  const kind = dice.pick(["isolate", "isolateAgent", "agentPause", "restart"] as const);
-  const forMs = dice.between(4_200, 5_400);
+export const totalOutage: Disturbance = (random, nodes) => {
+  const kind = random.pick(["isolate", "isolateAgent", "agentPause", "restart"] as const);
+  const forMs = random.between(4_200, 5_400);
   return nodes.map((node) => fault(kind, { at: stableFromMs, node, forMs }));
 };
 
 /** The leader is frozen during a renewal of the virtual IP, until just after its lease has ended. */
-export const lateRenewal: Disturbance = (dice) => {
+export const lateRenewal: Disturbance = (random) => {
   const when = { on: "address", at: stableFromMs, count: 1 } as const;
-  return [passing("agentPause", when, standardTiming.leaseMs + dice.between(0, 200))];
+  return [passing("agentPause", when, standardTiming.leaseMs + random.between(0, 200))];
 };

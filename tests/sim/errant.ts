@@ -40,7 +40,7 @@ export class ErrantRecord {
   /** Commits the errant transactions of a leader as empty ones. They are errant here until a primary has them. */
   skip(server: FakeServer, set: Position): void {
     for (const origin of set.split(" ").map((name) => name.slice(0, -1))) {
-      if (server.held.count(origin) === 0) this.open.add(origin);
+      if (server.position.count(origin) === 0) this.open.add(origin);
       server.apply({ origin, number: 1 });
     }
   }

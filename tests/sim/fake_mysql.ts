@@ -66,7 +66,7 @@ export class FakeServer {
   committed = 0;
   executed = new TransactionSet();
   /** Executed and received together. */
-  held = new TransactionSet();
+  position = new TransactionSet();
   /** Locked replication accounts. */
   readonly locked = new Set<string>();
 
@@ -178,7 +178,7 @@ export class FakeServer {
   receive(transaction: Transaction): void {
     this.relay.push(transaction);
     this.relayLog.received++;
-    this.held.add(transaction);
+    this.position.add(transaction);
   }
 
   setSemiSync(on: boolean, k: number): void {
@@ -214,7 +214,7 @@ export class FakeServer {
     this.relay = [];
     this.applied = 0;
     this.executed = new TransactionSet();
-    this.held = new TransactionSet();
+    this.position = new TransactionSet();
   }
 
   get applierFailed(): boolean {
@@ -260,7 +260,7 @@ export class FakeServer {
    * Truncates the binary log before the start. Prepared transactions disappear, while those that
    * the engine had committed stay executed. New transactions get a new origin.
    */
-  takeBack(kept: number, origin: string): void {
+  rewind(kept: number, origin: string): void {
     this.binlog = this.binlog.slice(0, kept);
     this.origin = origin;
   }
@@ -282,8 +282,8 @@ export class FakeServer {
     this.relay = this.relay.slice(this.applied, Math.max(this.applied, kept));
     this.relayLog.received = this.relay.length;
     this.applied = 0;
-    this.held = this.executed.clone();
-    for (const transaction of this.relay) this.held.add(transaction);
+    this.position = this.executed.clone();
+    for (const transaction of this.relay) this.position.add(transaction);
     this.semiSync = { on: false, k: 0 };
     this.superPending = false;
     this.superReadOnly = !this.#flaws.bootsOpen;
@@ -308,8 +308,8 @@ export class FakeServer {
   /** Truncates the relay log after `kept` entries. */
   forgetReceived(kept: number): void {
     this.relay = this.relay.slice(0, kept);
-    this.held = this.executed.clone();
-    for (const transaction of this.relay) this.held.add(transaction);
+    this.position = this.executed.clone();
+    for (const transaction of this.relay) this.position.add(transaction);
   }
 
   /** Rebuilds the server from the donor's executed transactions. */
@@ -379,7 +379,7 @@ export class FakeServer {
     for (let index = this.committed; index < place; index++) {
       const transaction = this.binlog[index] as Transaction;
       this.#execute(transaction);
-      this.held.add(transaction);
+      this.position.add(transaction);
     }
     this.committed = place;
     for (let first = this.#waiting[0]; first && first.index <= place; first = this.#waiting[0]) {

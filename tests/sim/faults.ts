@@ -103,7 +103,7 @@ const kinds: readonly FaultKind[] = [
 const points: readonly HookPoint[] = [
   "persist",
   "role",
-  "frozen",
+  "receiverStopped",
   "promoteStep",
   "fenceStep",
   "freezeStep",
@@ -121,25 +121,25 @@ const restartsPart = 0.3;
 const pausedPart = 0.25;
 
 /** Draws the plan of one run. */
-export function drawFaults(dice: Random, world: FaultWorld): readonly Fault[] {
-  const mix = kinds.filter(() => dice.chance(0.35));
-  const done = operations.filter(() => dice.chance(0.7));
+export function drawFaults(random: Random, world: FaultWorld): readonly Fault[] {
+  const mix = kinds.filter(() => random.chance(0.35));
+  const done = operations.filter(() => random.chance(0.7));
   if (mix.length === 0) return [];
-  const aim = dice.pick([0, 0.3, 0.6]);
+  const aim = random.pick([0, 0.3, 0.6]);
   // Faults come in bursts, so that one hits the recovery from another.
   const bursts = Array.from(
-    { length: 1 + dice.below(6) },
-    () => dice.between(0, world.untilMs - 2000),
+    { length: 1 + random.below(6) },
+    () => random.between(0, world.untilMs - 2000),
   );
-  const count = 1 + dice.below(dice.pick([3, 8, 16, faultsMax]));
-  const drawn = Array.from({ length: count }, () => drawFault(dice, world, { mix, aim, bursts }));
+  const count = 1 + random.below(random.pick([3, 8, 16, faultsMax]));
+  const drawn = Array.from({ length: count }, () => drawFault(random, world, { mix, aim, bursts }));
   const wishes = world.changes && done.length > 0
     ? Array.from(
-      { length: 2 + dice.below(operationsMax) },
-      () => drawFault(dice, world, { mix: done, aim: aim / 2, bursts }),
+      { length: 2 + random.below(operationsMax) },
+      () => drawFault(random, world, { mix: done, aim: aim / 2, bursts }),
     )
     : [];
-  const recipe = dice.chance(0.4) ? drawRecipe(dice, dice.pick(bursts)) : [];
+  const recipe = random.chance(0.4) ? drawRecipe(random, random.pick(bursts)) : [];
   return [...drawn, ...wishes, ...recipe];
 }
 
@@ -147,71 +147,75 @@ export function drawFaults(dice: Random, world: FaultWorld): readonly Fault[] {
  * Faults for features added later. They use a separate generator, so that other runs stay
  * unchanged.
  */
-export function drawLateAnswers(dice: Random, world: FaultWorld): readonly Fault[] {
-  if (!dice.chance(laterPart)) return [];
-  return Array.from({ length: 1 + dice.below(3) }, (): Fault => ({
+export function drawLateAnswers(random: Random, world: FaultWorld): readonly Fault[] {
+  if (!random.chance(laterPart)) return [];
+  return Array.from({ length: 1 + random.below(3) }, (): Fault => ({
     kind: "lateAnswers",
-    when: { at: dice.between(300, world.untilMs - 1000), on: null, count: 1 },
-    node: drawNode(dice, world, false),
+    when: { at: random.between(300, world.untilMs - 1000), on: null, count: 1 },
+    node: drawNode(random, world, false),
     other: 0,
-    forMs: dice.between(500, 4000),
+    forMs: random.between(500, 4000),
   }));
 }
 
 /** Only for runs in which every host returns in the end; see `drawShape`. */
-export function drawLooseness(dice: Random, world: FaultWorld): readonly Fault[] {
-  if (!dice.chance(loosePart)) return [];
-  return Array.from({ length: 1 + dice.below(world.nodes) }, (): Fault => ({
+export function drawLooseness(random: Random, world: FaultWorld): readonly Fault[] {
+  if (!random.chance(loosePart)) return [];
+  return Array.from({ length: 1 + random.below(world.nodes) }, (): Fault => ({
     kind: "looseRelayLog",
-    when: { at: dice.between(300, world.untilMs - 1000), on: null, count: 1 },
-    node: drawNode(dice, world, false),
+    when: { at: random.between(300, world.untilMs - 1000), on: null, count: 1 },
+    node: drawNode(random, world, false),
     other: 0,
-    forMs: dice.between(500, world.untilMs),
+    forMs: random.between(500, world.untilMs),
   }));
 }
 
 /** Drawn under the same condition as unsafe settings, for the same reason. */
-export function drawForgetting(dice: Random, world: FaultWorld): readonly Fault[] {
-  if (!dice.chance(forgettingPart)) return [];
-  return Array.from({ length: 1 + dice.below(3) }, (): Fault => ({
-    kind: dice.pick(["renamedHost", "emptiedRelayLog"]),
-    when: { at: dice.between(300, world.untilMs - 1000), on: null, count: 1 },
-    node: drawNode(dice, world, false),
+export function drawForgetting(random: Random, world: FaultWorld): readonly Fault[] {
+  if (!random.chance(forgettingPart)) return [];
+  return Array.from({ length: 1 + random.below(3) }, (): Fault => ({
+    kind: random.pick(["renamedHost", "emptiedRelayLog"]),
+    when: { at: random.between(300, world.untilMs - 1000), on: null, count: 1 },
+    node: drawNode(random, world, false),
     other: 0,
-    forMs: dice.between(20, 2000),
+    forMs: random.between(20, 2000),
   }));
 }
 
 /** Pauses, and agents that stop during them, most often the leader's. */
-export function drawPauses(dice: Random, world: FaultWorld): readonly Fault[] {
-  if (!dice.chance(pausedPart)) return [];
-  const at = dice.between(1000, world.untilMs - 4000);
+export function drawPauses(random: Random, world: FaultWorld): readonly Fault[] {
+  if (!random.chance(pausedPart)) return [];
+  const at = random.between(1000, world.untilMs - 4000);
   const pause = { kind: "pause", node: 0, other: 0 } as const;
-  const stops = Array.from({ length: 1 + dice.below(4) }, (): Fault => ({
-    kind: dice.pick(["leave", "leave", "agentCrash", "serverCrash"]),
-    when: { at: at + dice.between(0, 4000), on: null, count: 1 },
-    node: drawNode(dice, world, false),
+  const stops = Array.from({ length: 1 + random.below(4) }, (): Fault => ({
+    kind: random.pick(["leave", "leave", "agentCrash", "serverCrash"]),
+    when: { at: at + random.between(0, 4000), on: null, count: 1 },
+    node: drawNode(random, world, false),
     other: 0,
-    forMs: dice.between(50, 2000),
+    forMs: random.between(50, 2000),
   }));
   return [
-    { ...pause, when: { at, on: null, count: 1 }, forMs: dice.between(1000, world.untilMs) },
+    { ...pause, when: { at, on: null, count: 1 }, forMs: random.between(1000, world.untilMs) },
     ...stops,
   ];
 }
 
 /** Agents that return soon enough to resume, also in the middle of a protocol step. */
-export function drawRestarts(dice: Random, world: FaultWorld): readonly Fault[] {
-  if (!dice.chance(restartsPart)) return [];
+export function drawRestarts(random: Random, world: FaultWorld): readonly Fault[] {
+  if (!random.chance(restartsPart)) return [];
   const mix = ["restart", "agentCrash"] as const;
-  return Array.from({ length: 1 + dice.below(6) }, (): Fault => ({
-    ...drawFault(dice, world, { mix, aim: 0.4, bursts: [dice.between(0, world.untilMs - 2000)] }),
-    forMs: dice.between(10, 900),
+  return Array.from({ length: 1 + random.below(6) }, (): Fault => ({
+    ...drawFault(random, world, {
+      mix,
+      aim: 0.4,
+      bursts: [random.between(0, world.untilMs - 2000)],
+    }),
+    forMs: random.between(10, 900),
   }));
 }
 
 function drawFault(
-  dice: Random,
+  random: Random,
   world: FaultWorld,
   taste: {
     readonly mix: readonly FaultKind[];
@@ -219,24 +223,24 @@ function drawFault(
     readonly bursts: readonly number[];
   },
 ): Fault {
-  const kind = dice.pick(taste.mix);
-  const aimed = dice.chance(taste.aim);
+  const kind = random.pick(taste.mix);
+  const aimed = random.chance(taste.aim);
   const when = {
-    at: 300 + dice.pick(taste.bursts) + dice.between(0, 1500),
-    on: aimed ? dice.pick(points) : null,
-    count: 1 + dice.below(countMax),
+    at: 300 + random.pick(taste.bursts) + random.between(0, 1500),
+    on: aimed ? random.pick(points) : null,
+    count: 1 + random.below(countMax),
   };
-  const node = drawNode(dice, world, aimed);
-  return { kind, when, node, other: dice.below(world.nodes), forMs: duration(dice, kind) };
+  const node = drawNode(random, world, aimed);
+  return { kind, when, node, other: random.below(world.nodes), forMs: duration(random, kind) };
 }
 
 /**
  * Correlated faults: the leader's agent stops responding while its server runs, and a node that
  * passes a trigger point of the following election is hit twice at once.
  */
-function drawRecipe(dice: Random, at: number): readonly Fault[] {
-  const silence = dice.pick(["agentCrash", "isolateAgent", "agentPause", "isolate"] as const);
-  const pair = dice.pick<readonly FaultKind[]>([
+function drawRecipe(random: Random, at: number): readonly Fault[] {
+  const silence = random.pick(["agentCrash", "isolateAgent", "agentPause", "isolate"] as const);
+  const pair = random.pick<readonly FaultKind[]>([
     ["agentPause", "serverCrash"],
     ["slowStatements", "isolate"],
     ["slowStatements", "agentPause"],
@@ -246,35 +250,35 @@ function drawRecipe(dice: Random, at: number): readonly Fault[] {
     ["bothCrash"],
     ["powerLoss"],
   ]);
-  const when = { at, on: dice.pick(points), count: 1 + dice.below(countMax) };
+  const when = { at, on: random.pick(points), count: 1 + random.below(countMax) };
   const first = { at, on: null, count: 1 };
   return [
-    { kind: silence, when: first, node: "leader", other: 0, forMs: dice.between(1500, 5000) },
+    { kind: silence, when: first, node: "leader", other: 0, forMs: random.between(1500, 5000) },
     ...pair.map((kind): Fault => {
       const brief = kind === "serverCrash" || kind === "bothCrash";
-      const forMs = brief ? dice.between(10, 200) : dice.between(300, 2500);
+      const forMs = brief ? random.between(10, 200) : random.between(300, 2500);
       return { kind, when, node: "passing", other: 0, forMs };
     }),
   ];
 }
 
-function drawNode(dice: Random, world: FaultWorld, aimed: boolean): Fault["node"] {
-  if (aimed && dice.chance(0.6)) return "passing";
-  return dice.chance(0.4) ? "leader" : dice.below(world.nodes);
+function drawNode(random: Random, world: FaultWorld, aimed: boolean): Fault["node"] {
+  if (aimed && random.chance(0.6)) return "passing";
+  return random.chance(0.4) ? "leader" : random.below(world.nodes);
 }
 
-function duration(dice: Random, kind: FaultKind): number {
+function duration(random: Random, kind: FaultKind): number {
   if (
     kind === "slowDisk" || kind === "slowStatements" || kind === "slowNetwork" ||
     kind === "slowApplier"
   ) {
-    return dice.between(500, 4000);
+    return random.between(500, 4000);
   }
-  return dice.pick([
-    dice.between(10, 60),
-    dice.between(20, 300),
-    dice.between(300, 2500),
-    dice.between(1500, 5000),
+  return random.pick([
+    random.between(10, 60),
+    random.between(20, 300),
+    random.between(300, 2500),
+    random.between(1500, 5000),
   ]);
 }
 

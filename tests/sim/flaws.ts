@@ -55,9 +55,9 @@ export interface Flaws {
   /** An errant transaction is forgotten as soon as the primary has its GTID. */
   readonly forgetsAccepted: boolean;
   /** A rewound server reuses the rewound GTIDs. */
-  readonly takesBackUnderItsName: boolean;
+  readonly rewindKeepsUuid: boolean;
   /** A former leader rewinds before a later leader shows which writes were acknowledged. */
-  readonly takesBackUnasked: boolean;
+  readonly rewindsEarly: boolean;
   /** A resigning leader keeps the virtual IP until its lease expires. */
   readonly addressKept: boolean;
   /** The virtual IP is renewed without a fresh quorum confirmation. */
@@ -96,8 +96,8 @@ export const noFlaws: Flaws = {
   errantCounts: false,
   skipsNothing: false,
   forgetsAccepted: false,
-  takesBackUnderItsName: false,
-  takesBackUnasked: false,
+  rewindKeepsUuid: false,
+  rewindsEarly: false,
   addressKept: false,
   addressUnverified: false,
   addressTakenAtOnce: false,

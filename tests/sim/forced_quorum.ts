@@ -2,8 +2,8 @@
  * A majority is lost, and an operator forces a failover on a survivor, as in
  * `agent/features/members/failover_steps.ts`. Later the lost nodes return with all their data.
  */
-import { assess, listWithout, type SurveyResult } from "../../raft/forced_quorum.ts";
-import type { Message, SurveyReply } from "../../raft/message.ts";
+import { assess, type InventoryResult, listWithout } from "../../raft/forced_quorum.ts";
+import type { InventoryReply, Message } from "../../raft/message.ts";
 import { quorumOf, wasEvicted } from "../../raft/quorum.ts";
 import { hasMarker } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
@@ -17,7 +17,7 @@ import type { Shape } from "./shape.ts";
 import { compactPositions } from "./transactions.ts";
 import { nameOf } from "./view.ts";
 
-export interface GivenUpWorld extends AskingWorld {
+export interface SimCluster extends AskingWorld {
   readonly servers: readonly FakeServer[];
   readonly checkers: Checkers;
   readonly hosts: Hosts;
@@ -33,35 +33,35 @@ const config: Pick<Config, "positions"> = { positions: compactPositions };
 
 /** The lost hosts: enough to prevent an election, while at least one server survives. */
 export function drawMajority(seed: number, shape: Shape, wanted?: boolean): readonly number[] {
-  const dice = Random.aside(seed, 19);
+  const random = Random.aside(seed, 19);
   const { founders, witness, lateWitnesses, lost, fresh, changes, rivals } = shape;
   const plain = lost.length === 0 && lateWitnesses.length === 0 && !fresh && !changes && !rivals;
-  const drawn = dice.chance(givenUpPart) && plain;
+  const drawn = random.chance(givenUpPart) && plain;
   if (!(wanted ?? drawn)) return [];
-  const first = dice.below(founders);
+  const first = random.below(founders);
   const order = Array.from({ length: founders }, (_, place) => (first + place) % founders);
   const survivor = order.find((index) => index !== witness);
   const others = order.filter((index) => index !== survivor);
   const { n, q } = quorumOf(founders);
-  return others.slice(0, n - 1 - dice.below(q - 1));
+  return others.slice(0, n - 1 - random.below(q - 1));
 }
 
 /** An operator who tries one node after another until there is a leader. */
-export class GivenUp {
-  readonly #world: GivenUpWorld;
+export class ForcedFailover {
+  readonly #environment: SimCluster;
   readonly #lost: readonly number[];
   #requests = firstRequest;
   #returned = false;
 
-  constructor(world: GivenUpWorld, lost: readonly number[]) {
-    this.#world = world;
+  constructor(world: SimCluster, lost: readonly number[]) {
+    this.#environment = world;
     this.#lost = lost;
-    world.hosts.onGivenUp = (at) => this.report(at, () => {});
+    world.hosts.onForcedFailover = (at) => this.report(at, () => {});
   }
 
   /** Keeps trying, starting on the node `at`. */
   run(at: number): void {
-    const { clock, agents, hosts } = this.#world;
+    const { clock, agents, hosts } = this.#environment;
     clock.after(againMs, () => {
       const left = agents.filter(({ index, disk }) =>
         !this.#lost.includes(index) && disk.membership !== null
@@ -84,14 +84,14 @@ export class GivenUp {
    * any.
    */
   report(at: number, then: (better: number | null) => void): void {
-    const own = this.#world.agents[at] as SimAgent;
+    const own = this.#environment.agents[at] as SimAgent;
     const { membership } = own.disk;
     if (membership === null) return then(null);
     const members = membership.members.map(({ id }) => id);
-    this.#askEach(at, { members, message: { kind: "survey" } }, (answers) => {
-      const surveyed: SurveyResult = new Map(
-        [...answers].filter((entry): entry is [NodeId, SurveyReply] =>
-          entry[1].kind === "surveyReply"
+    this.#askEach(at, { members, message: { kind: "inventory" } }, (answers) => {
+      const surveyed: InventoryResult = new Map(
+        [...answers].filter((entry): entry is [NodeId, InventoryReply] =>
+          entry[1].kind === "inventoryReply"
         ),
       );
       const id = nameOf(at) as NodeId;
@@ -104,15 +104,17 @@ export class GivenUp {
       const list = listWithout(id, found, surveyed);
       const { term = 0, epoch } = found.membership;
       const message = { kind: "override", membership: list, before: { term, epoch } } as const;
-      const { checkers, servers } = this.#world;
-      checkers.givenUp([...surveyed.keys()].map((one) => servers[indexOf(one)] as FakeServer));
+      const { checkers, servers } = this.#environment;
+      checkers.forcedFailover(
+        [...surveyed.keys()].map((one) => servers[indexOf(one)] as FakeServer),
+      );
       const left = list.members.map((member) => member.id);
       this.#askEach(at, { members: left, message }, (verdicts) => {
         const stored = left.every((one) => {
           const verdict = verdicts.get(one);
           return verdict?.kind === "verdict" && verdict.refused === null;
         });
-        if (stored) own.happens({ kind: "stand", request: ++this.#requests });
+        if (stored) own.handle({ kind: "campaign", request: ++this.#requests });
         then(at);
       });
     });
@@ -120,7 +122,7 @@ export class GivenUp {
 
   /** Every returned node must know that it was evicted. */
   demandKnown(): void {
-    const { agents } = this.#world;
+    const { agents } = this.#environment;
     for (const index of this.#lost) {
       const knows = ({ disk }: SimAgent) => wasEvicted(disk.membership, nameOf(index) as NodeId);
       // The leader of two voters continues alone, so no failover was forced.
@@ -134,13 +136,13 @@ export class GivenUp {
     what: { readonly members: readonly NodeId[]; readonly message: Message },
     then: (answers: ReadonlyMap<NodeId, Message>) => void,
   ): void {
-    const { clock, agents } = this.#world;
+    const { clock, agents } = this.#environment;
     const own = agents[at] as SimAgent;
     const { run, disk } = own;
     const cluster = disk.membership?.cluster ?? null;
     const answers = new Map<NodeId, Message>();
     for (const id of what.members) {
-      ask(this.#world, { at, to: indexOf(id), cluster, message: what.message }, (answer) => {
+      ask(this.#environment, { at, to: indexOf(id), cluster, message: what.message }, (answer) => {
         answers.set(id, answer);
       });
     }

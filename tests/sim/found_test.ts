@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { twoFounders } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
-import { shortStory } from "./trace.ts";
+import { shortTrace } from "./trace.ts";
 import { restartedVoter } from "./injected_time_faults.ts";
 import { run, type RunOptions } from "./world.ts";
 
@@ -84,12 +84,12 @@ const all = [
 for (const [seed, story, options] of all) {
   Deno.test(`seed ${seed}: ${story}`, () => {
     const { violation } = run(seed, {
-      takesBack: false,
-      givesUp: false,
+      rewinds: false,
+      forcesFailover: false,
       lateWitnesses: false,
       ...options,
     });
-    assert.equal(violation, null, violation === null ? "" : shortStory(seed, options).join("\n"));
+    assert.equal(violation, null, violation === null ? "" : shortTrace(seed, options).join("\n"));
   });
 }
 

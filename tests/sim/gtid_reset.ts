@@ -7,7 +7,7 @@ import type { RunOptions } from "./world.ts";
 export const gtidResetRun: RunOptions = {
   shape: threeVoters,
   priorities: false,
-  givesUp: false,
+  forcesFailover: false,
   afterRecovery({ clock, servers, checkers }) {
     const server = servers.find(({ writable }) => writable);
     if (server === undefined) return;

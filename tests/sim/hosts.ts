@@ -16,7 +16,7 @@ import { errantFault } from "./errant.ts";
 
 export interface Cluster {
   readonly clock: Clock;
-  readonly dice: Random;
+  readonly random: Random;
   readonly network: Network;
   readonly lateAnswers: LateAnswers;
   readonly servers: readonly FakeServer[];
@@ -40,13 +40,13 @@ export class Hosts {
   readonly #operators: Operators;
   /** Servers that an operator has started. */
   readonly #wished = new Set<number>();
-  onGivenUp: (index: number) => void = () => {};
+  onForcedFailover: (index: number) => void = () => {};
   /** The fault phase is over, and everything recovers. */
   #healed = false;
 
   constructor(cluster: Cluster, faults: readonly Fault[]) {
     this.#cluster = cluster;
-    this.#operators = new Operators(cluster.agents, cluster.dice);
+    this.#operators = new Operators(cluster.agents, cluster.random);
     this.#aimed = faults.filter((fault) => fault.when.on !== null);
     for (const fault of faults) {
       if (fault.when.on === null) cluster.clock.after(fault.when.at, () => this.#strike(fault, 0));
@@ -120,7 +120,7 @@ export class Hosts {
   /** SIGKILL, or SIGTERM for a clean stop; the supervisor starts the server again. */
   stopServer(index: number, how: "killed" | "stopped"): void {
     this.#serverDies(index, how);
-    this.#serverReturns(index, this.#cluster.dice.between(20, supervisorMsMax));
+    this.#serverReturns(index, this.#cluster.random.between(20, supervisorMsMax));
   }
 
   /** Whether this node has been disabled. */
@@ -227,7 +227,7 @@ export class Hosts {
       case "lateAnswers":
         return this.#cluster.lateAnswers.strike(index, fault.forMs);
       case "giveUp":
-        return this.onGivenUp(index);
+        return this.onForcedFailover(index);
       default:
         return this.#operators.report(fault.kind, index, fault.forMs);
     }
@@ -236,7 +236,7 @@ export class Hosts {
   #bothCrash(index: number, forMs: number): void {
     this.#serverDies(index, "killed");
     this.#cluster.agents[index]?.crash();
-    this.#serverReturns(index, forMs * this.#cluster.dice.between(0.2, 1));
+    this.#serverReturns(index, forMs * this.#cluster.random.between(0.2, 1));
     this.#agentReturns(index, forMs);
   }
 
@@ -283,14 +283,14 @@ export class Hosts {
   }
 
   #powerLoss(index: number, forMs: number): void {
-    const { agents, servers, addresses, clock, dice } = this.#cluster;
+    const { agents, servers, addresses, clock, random } = this.#cluster;
     const server = servers[index] as FakeServer;
     agents[index]?.crash();
     addresses[index]?.powerOff();
     this.#serverDies(index, "host");
     this.down.add(index);
     if (!server.settings.syncRelayLog || server.unsynced) {
-      const unsynced = dice.below(server.relay.length - server.applied + 1);
+      const unsynced = random.below(server.relay.length - server.applied + 1);
       server.forgetReceived(server.relay.length - unsynced);
     }
     server.reboot();
@@ -304,20 +304,20 @@ export class Hosts {
   }
 
   #powerOn(index: number): void {
-    const { dice } = this.#cluster;
-    this.#serverReturns(index, dice.between(10, supervisorMsMax));
-    this.#agentReturns(index, dice.between(10, supervisorMsMax));
+    const { random } = this.#cluster;
+    this.#serverReturns(index, random.between(10, supervisorMsMax));
+    this.#agentReturns(index, random.between(10, supervisorMsMax));
   }
 
   #serverDies(index: number, how: "killed" | "stopped" | "host"): void {
-    const { servers, replication, clock, dice, agents } = this.#cluster;
+    const { servers, replication, clock, random, agents } = this.#cluster;
     const server = servers[index] as FakeServer;
     if (!server.alive) return;
     this.#note(index, `server dies (${how})`);
     replication.dropAll(server);
     server.die(how);
     // The agent checks the process often, so it sees the crash within milliseconds.
-    clock.after(dice.between(1, 25), () => agents[index]?.lookNow());
+    clock.after(random.between(1, 25), () => agents[index]?.pollNow());
   }
 
   #serverReturns(
@@ -325,18 +325,18 @@ export class Hosts {
     afterMs: number,
     dueAt = this.#cluster.clock.now + afterMs,
   ): void {
-    const { servers, clock, agents, replication, dice } = this.#cluster;
+    const { servers, clock, agents, replication, random } = this.#cluster;
     const server = servers[index] as FakeServer;
     clock.after(afterMs, () => {
       if (server.alive || this.down.has(index)) return;
       const wished = this.#wished.delete(index);
-      const held = !wished && (agents[index]?.holdsStart(clock.now - dueAt) ?? false);
-      if (held) return this.#serverReturns(index, startAgainMs, dueAt);
+      const position = !wished && (agents[index]?.holdsStart(clock.now - dueAt) ?? false);
+      if (position) return this.#serverReturns(index, startAgainMs, dueAt);
       this.#note(index, "server starts");
       const kept = server.settings.relayLogRecovery ? server.applied : server.relay.length;
       server.start(kept);
       if (server.receiver.running) replication.startReceiver(server);
-      clock.after(dice.between(5, 80), () => agents[index]?.lookNow());
+      clock.after(random.between(5, 80), () => agents[index]?.pollNow());
     });
   }
 

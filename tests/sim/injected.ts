@@ -25,10 +25,10 @@ import {
 } from "./injected_faults.ts";
 import type { RunOptions } from "./world.ts";
 
-export interface PlantedBug {
+export interface InjectedBug {
   /** A description of the bug. */
   readonly name: string;
-  readonly plant: RunOptions;
+  readonly options: RunOptions;
   /** The checkers that may find it. */
   readonly foundBy: readonly CheckerName[];
   /** The bug may also show as a gap in a server's GTID set, which the model rejects. */
@@ -37,10 +37,10 @@ export interface PlantedBug {
   readonly seedsMax: number;
 }
 
-export const plantedBugs: readonly PlantedBug[] = [
+export const basicBugs: readonly InjectedBug[] = [
   {
     name: "messages are sent before the state is on disk",
-    plant: {
+    options: {
       core: withEffects((effects) => [...effects.filter(isWord), ...effects.filter(isDeed)]),
     },
     foundBy: ["recordBeforeWord"],
@@ -48,31 +48,31 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a restart forgets the vote",
-    plant: { core: withDisk((durable) => ({ ...durable, votedFor: null })) },
+    options: { core: withDisk((durable) => ({ ...durable, votedFor: null })) },
     foundBy: ["durableNeverGoesBack", "oneVoteATerm", "oneLeaderATerm"],
     seedsMax: 1500,
   },
   {
     name: "a restart forgets the promised set",
-    plant: { core: withDisk((durable) => ({ ...durable, promised: "" as Position })) },
+    options: { core: withDisk((durable) => ({ ...durable, promised: "" as Position })) },
     foundBy: ["durableNeverGoesBack"],
     seedsMax: 300,
   },
   {
     name: "every position contains every other",
-    plant: { configure: withPositions({ contains: () => true }) },
+    options: { configure: withPositions({ contains: () => true }) },
     foundBy: ["acknowledgedIsKept"],
     seedsMax: 600,
   },
   {
     name: "term markers are ignored",
-    plant: { configure: withPositions({ markerTerm: () => 0 }) },
+    options: { configure: withPositions({ markerTerm: () => 0 }) },
     foundBy: ["liveness", "acknowledgedIsKept"],
     seedsMax: 1000,
   },
   {
     name: "a refusal counts as a vote",
-    plant: {
+    options: {
       core: onMessage("voteReply", (reply) => ({ ...reply, granted: "yes", refused: null })),
     },
     foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger", "invariant"],
@@ -80,7 +80,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a conditional vote counts fully",
-    plant: {
+    options: {
       core: onMessage(
         "voteReply",
         (reply) => reply.granted === "conditional" ? { ...reply, granted: "yes" } : reply,
@@ -93,13 +93,13 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a restarted server is believed to have kept everything",
-    plant: { core: withEvents(forgetNothing), forgetful: true, aim: forgottenReceipt },
+    options: { core: withEvents(forgetNothing), forgetful: true, aim: forgottenReceipt },
     foundBy: ["acknowledgedIsKept", "liveness"],
     seedsMax: 1000,
   },
   {
     name: "commits wait for one acknowledgement less than needed",
-    plant: {
+    options: {
       core: onEffect("promote", (effect) => {
         const { promotion } = effect;
         return { ...effect, promotion: { ...promotion, k: promotion.k - 1 } };
@@ -147,10 +147,10 @@ function flawed(
   flaw: keyof Flaws,
   foundBy: readonly CheckerName[],
   found: { readonly seedsMax: number; readonly aim?: RunOptions["aim"] },
-): PlantedBug {
+): InjectedBug {
   const { seedsMax, aim } = found;
   const flaws = { [flaw]: true };
-  return { name: flaw, plant: aim ? { flaws, aim } : { flaws }, foundBy, seedsMax };
+  return { name: flaw, options: aim ? { flaws, aim } : { flaws }, foundBy, seedsMax };
 }
 
 function isWord(effect: Effect): boolean {

@@ -116,7 +116,7 @@ export const majorityOffByOne: Core = {
       granted: "yes",
       refused: null,
       termOfVoter: next.term,
-      held: next.frozen?.held ?? next.server.held,
+      position: next.receiverStopped?.position ?? next.server.position,
       membership: null,
       leaderSilentMs: null,
     } as const;
@@ -133,12 +133,14 @@ export const movesVoteFirst: Core = {
   ...realCore,
   step(config, state, event) {
     const [next, effects] = realCore.step(config, state, event);
-    const arrange = effects.find((effect) => effect.kind === "arrange");
-    if (arrange === undefined || next.role !== "leader" || next.change?.stage !== "arranging") {
+    const setWaitCount = effects.find((effect) => effect.kind === "setWaitCount");
+    if (
+      setWaitCount === undefined || next.role !== "leader" || next.change?.stage !== "verifying"
+    ) {
       return [next, effects];
     }
-    const { op } = arrange;
-    const [after, more] = realCore.step(config, next, { kind: "arranged", at: event.at, op });
+    const { op } = setWaitCount;
+    const [after, more] = realCore.step(config, next, { kind: "waitCountSet", at: event.at, op });
     return [after, [...effects, ...more]];
   },
 };

@@ -8,7 +8,7 @@ import {
   totalOutage,
 } from "./disturbances.ts";
 import type { Fault } from "./faults.ts";
-import type { PlantedBug } from "./injected.ts";
+import type { InjectedBug } from "./injected.ts";
 import { withDisk, withState } from "./injected_core.ts";
 import { fault, passing } from "./injected_faults.ts";
 import type { Random } from "./random.ts";
@@ -16,15 +16,15 @@ import { threeVoters } from "./shape.ts";
 
 const needless = { foundBy: ["primaryStays"], seedsMax: 100 } as const;
 
-export const disturbanceBugs: readonly PlantedBug[] = [
+export const disturbanceBugs: readonly InjectedBug[] = [
   {
     name: "a primary is fenced as soon as its lease ends",
-    plant: { ...stableRun(totalOutage), configure: (config) => ({ ...config, graceMs: 0 }) },
+    options: { ...stableRun(totalOutage), configure: (config) => ({ ...config, graceMs: 0 }) },
     ...needless,
   },
   {
     name: "voters elect as soon as they hear each other again",
-    plant: {
+    options: {
       ...stableRun(totalOutage),
       core: withState((state) => ({ ...state, awaitsLeaderUntil: -Infinity })),
     },
@@ -32,21 +32,24 @@ export const disturbanceBugs: readonly PlantedBug[] = [
   },
   {
     name: "a restarted agent never resumes",
-    plant: { ...stableRun(shortDisturbances), core: withDisk(({ resumable: _, ...disk }) => disk) },
+    options: {
+      ...stableRun(shortDisturbances),
+      core: withDisk(({ resumable: _, ...disk }) => disk),
+    },
     ...needless,
   },
   {
     name: "a restarting agent gets no extra time",
-    plant: { ...stableRun(slowRestart), configure: (config) => ({ ...config, restartMs: 0 }) },
+    options: { ...stableRun(slowRestart), configure: (config) => ({ ...config, restartMs: 0 }) },
     ...needless,
   },
   {
     name: "a closed agent port starts an election although the primary runs",
-    plant: {
+    options: {
       ...stableRun(shortDisturbances),
       core: withState((state) =>
         state.role === "follower" && state.leader !== null
-          ? { ...state, leader: { ...state.leader, opened: false } }
+          ? { ...state, leader: { ...state.leader, writable: false } }
           : state
       ),
     },
@@ -54,13 +57,13 @@ export const disturbanceBugs: readonly PlantedBug[] = [
   },
   {
     name: "the virtual IP is not added again when the quorum returns",
-    plant: { ...stableRun(lateRenewal), flaws: { addressNotRestored: true } },
+    options: { ...stableRun(lateRenewal), flaws: { addressNotRestored: true } },
     foundBy: ["liveness"],
     seedsMax: 100,
   },
   {
     name: "the grace period never ends",
-    plant: {
+    options: {
       core: {
         ...realCore,
         step: (config, state, event) =>
@@ -72,7 +75,7 @@ export const disturbanceBugs: readonly PlantedBug[] = [
   },
   {
     name: "a primary with an unmanaged semi-sync replica gets the grace period",
-    plant: {
+    options: {
       unmanagedAcknowledger: true,
       core: withState((state) => ({
         ...state,
@@ -84,7 +87,7 @@ export const disturbanceBugs: readonly PlantedBug[] = [
   },
   {
     name: "a resumed leader counts as confirmed",
-    plant: {
+    options: {
       core: withState((state) => {
         if (state.role !== "leader" || !state.resumed) return state;
         const acks = state.durable.membership?.members.map(({ id }) => [id, state.since]) ?? [];
@@ -98,7 +101,7 @@ export const disturbanceBugs: readonly PlantedBug[] = [
   },
   {
     name: "an unfinished promotion is resumed",
-    plant: {
+    options: {
       core: withDisk((disk) => ({ ...disk, resumable: { term: disk.term, attempts: 0 } })),
       aim: crashInPromotion,
       shape: threeVoters,
@@ -117,8 +120,8 @@ function resumeInPartition(): readonly Fault[] {
 }
 
 /** The winner's agent crashes while its server is writable and the old host has the virtual IP. */
-function crashInPromotion(dice: Random): readonly Fault[] {
-  const when = { on: "promoteStep", at: 4000, count: 1, afterMs: dice.between(0, 200) } as const;
+function crashInPromotion(random: Random): readonly Fault[] {
+  const when = { on: "promoteStep", at: 4000, count: 1, afterMs: random.between(0, 200) } as const;
   return [
     fault("bothCrash", { at: 4000, node: "leader", forMs: 6000 }),
     passing("agentCrash", when, 10),

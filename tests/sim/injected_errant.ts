@@ -1,15 +1,15 @@
 /** Injected bugs around errant transactions; see raft/errant.ts. */
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
-import type { PlantedBug } from "./injected.ts";
+import type { InjectedBug } from "./injected.ts";
 import { onEffect, withEvents } from "./injected_core.ts";
 import { fault } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 
 /** Host 0 leads; host 1 diverges, and alone receives the last writes before the primary's host is lost. */
-function divergedAhead(dice: Random): readonly Fault[] {
-  const at = dice.between(4500, 6000);
+function divergedAhead(random: Random): readonly Fault[] {
+  const at = random.between(4500, 6000);
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
     fault("localWrite", { at: 3500, node: 1, forMs: 0 }),
@@ -19,19 +19,19 @@ function divergedAhead(dice: Random): readonly Fault[] {
 }
 
 /** The same, but the GTID is accepted as empty while host 2 is away, and a switchover to host 1 is tried. */
-function acceptedUnverified(dice: Random): readonly Fault[] {
+function acceptedUnverified(random: Random): readonly Fault[] {
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
     fault("localWrite", { at: 3500, node: 1, forMs: 0 }),
-    fault("powerLoss", { at: 3600, node: 2, forMs: dice.between(2500, 4000) }),
+    fault("powerLoss", { at: 3600, node: 2, forMs: random.between(2500, 4000) }),
     fault("acceptErrant", { at: 4000, node: 1, forMs: 0 }),
     fault("takeover", { at: 5500, node: 1, forMs: 0 }),
   ];
 }
 
 /** Host 2 has the empty transaction, host 1 the later writes, and the primary dies before host 1 knows. */
-function acceptedInCrash(dice: Random): readonly Fault[] {
-  const at = dice.between(4500, 6000);
+function acceptedInCrash(random: Random): readonly Fault[] {
+  const at = random.between(4500, 6000);
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
     fault("localCommit", { at: 3500, node: 1, forMs: 0 }),
@@ -42,13 +42,13 @@ function acceptedInCrash(dice: Random): readonly Fault[] {
 }
 
 /** Errant transactions, acceptances and failures in any order. Every server is accepted in the end. */
-export function errantMix(dice: Random): readonly Fault[] {
+export function errantMix(random: Random): readonly Fault[] {
   const any = (kinds: readonly Fault["kind"][], count: number) =>
     Array.from({ length: count }, () => ({
-      kind: dice.pick(kinds),
-      at: dice.between(2500, 10_000),
-      node: dice.chance(0.3) ? "leader" as const : dice.below(5),
-      forMs: dice.between(100, 3000),
+      kind: random.pick(kinds),
+      at: random.between(2500, 10_000),
+      node: random.chance(0.3) ? "leader" as const : random.below(5),
+      forMs: random.between(100, 3000),
     }));
   const writes = any(["localWrite", "localWrite", "acceptErrant", "forceErrant"], 6);
   const others = any(
@@ -66,19 +66,19 @@ export function errantMix(dice: Random): readonly Fault[] {
 
 const ahead: RunOptions = { aim: divergedAhead, shape: threeVoters };
 
-export const plantedErrant: readonly PlantedBug[] = [
+export const errantBugs: readonly InjectedBug[] = [
   {
     name: "a replica fetches the errant transactions of a leader",
-    plant: { ...ahead, flaws: { skipsNothing: true } },
+    options: { ...ahead, flaws: { skipsNothing: true } },
     foundBy: ["errantStays"],
     seedsMax: 20,
   },
   {
     name: "a diverged node is made writable",
-    plant: {
+    options: {
       ...ahead,
       core: onEffect("promote", (effect) => {
-        const { staysClosed: _, ...promotion } = effect.promotion;
+        const { staysReadOnly: _, ...promotion } = effect.promotion;
         return { ...effect, promotion };
       }),
     },
@@ -87,13 +87,13 @@ export const plantedErrant: readonly PlantedBug[] = [
   },
   {
     name: "an empty transaction on the primary counts as a repair",
-    plant: { aim: acceptedUnverified, shape: threeVoters, flaws: { forgetsAccepted: true } },
+    options: { aim: acceptedUnverified, shape: threeVoters, flaws: { forgetsAccepted: true } },
     foundBy: ["divergedStaysReadOnly", "errantStays"],
     seedsMax: 20,
   },
   {
     name: "a candidate seems to lack its own errant transactions",
-    plant: {
+    options: {
       aim: acceptedInCrash,
       shape: { ...threeVoters, lost: [0] },
       core: withEvents((event) => {

@@ -4,19 +4,19 @@ import { wasEvicted } from "../../raft/quorum.ts";
 import { type Core, realCore } from "./core.ts";
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
-import type { PlantedBug } from "./injected.ts";
+import type { InjectedBug } from "./injected.ts";
 import { onMessage, withEvents, withState } from "./injected_core.ts";
 import { gtidResetRun } from "./gtid_reset.ts";
 import { predictionRun } from "./prediction.ts";
 import { threeVoters } from "./shape.ts";
 
-export const plantedGivenUp: readonly PlantedBug[] = [
+export const forcedFailoverBugs: readonly InjectedBug[] = [
   {
     name: "a failover can be forced while a leader is heard",
-    plant: {
+    options: {
       core: withState((state, event) => {
         const asked = event.kind === "received" &&
-          ["survey", "override"].includes(event.envelope.message.kind);
+          ["inventory", "override"].includes(event.envelope.message.kind);
         return asked && state.role === "follower" ? { ...state, leader: null } : state;
       }),
       aim: halfHeardLeader,
@@ -27,13 +27,13 @@ export const plantedGivenUp: readonly PlantedBug[] = [
   },
   {
     name: "evicted nodes continue with their old list",
-    plant: { core: deafToLists(), givesUp: true, aim: () => [], shape: threeVoters },
+    options: { core: deafToLists(), forcesFailover: true, aim: () => [], shape: threeVoters },
     foundBy: ["liveness", "oneAcknowledger", "oneLeaderATerm", "acknowledgedIsKept"],
     seedsMax: 100,
   },
   {
     name: "a leader without replicas refuses to continue alone",
-    plant: {
+    options: {
       ...predictionRun(0, "none"),
       shape: { ...threeVoters, witness: 2 },
       core: withEvents((event, state) => {
@@ -47,7 +47,7 @@ export const plantedGivenUp: readonly PlantedBug[] = [
   },
   {
     name: "a replica with a failed applier never follows the next primary",
-    plant: {
+    options: {
       ...predictionRun(0, "applierFailed"),
       shape: threeVoters,
       core: onMessage("heartbeat", ({ forHeld: _, ...heartbeat }) => heartbeat),
@@ -57,7 +57,7 @@ export const plantedGivenUp: readonly PlantedBug[] = [
   },
   {
     name: "a reset of the primary's GTID history goes unnoticed",
-    plant: {
+    options: {
       ...gtidResetRun,
       core: withState((state, event) =>
         state.role === "leader" && event.kind === "server"
@@ -74,8 +74,8 @@ export const plantedGivenUp: readonly PlantedBug[] = [
  * Two nodes are partitioned, but one still hears the leader. An operator forces a failover on the
  * other.
  */
-function halfHeardLeader(dice: Random): readonly Fault[] {
-  const at = dice.between(4000, 6000);
+function halfHeardLeader(random: Random): readonly Fault[] {
+  const at = random.between(4000, 6000);
   const [forMs, on] = [4000, null] as const;
   const apart = [0, 1, 2].flatMap((other) =>
     [[4, other], [other, 4]].map(([node = 0, other = 0]): Fault => ({

@@ -1,5 +1,5 @@
 /** Injected bugs around nodes that must stay read-only. */
-import type { PlantedBug } from "./injected.ts";
+import type { InjectedBug } from "./injected.ts";
 import { onEffect } from "./injected_core.ts";
 import { type Core, realCore } from "./core.ts";
 import { threeVoters } from "./shape.ts";
@@ -7,17 +7,17 @@ import { threeVoters } from "./shape.ts";
 /** The second host must stay read-only, and the first is permanently lost after the faults. */
 const shape = { ...threeVoters, careful: true, closed: [1], lost: [0] };
 
-export const plantedPolicy: readonly PlantedBug[] = [
+export const policyBugs: readonly InjectedBug[] = [
   {
     name: "a read-only node never campaigns",
-    plant: { core: neverStands(), shape },
+    options: { core: neverStands(), shape },
     foundBy: ["liveness"],
     seedsMax: 1000,
   },
   {
     name: "a read-only node is made writable",
-    plant: {
-      core: onEffect("promote", ({ promotion: { staysClosed: _, ...promotion }, ...effect }) => {
+    options: {
+      core: onEffect("promote", ({ promotion: { staysReadOnly: _, ...promotion }, ...effect }) => {
         return { ...effect, promotion };
       }),
       shape,
@@ -35,7 +35,10 @@ function neverStands(): Core {
       if (event.kind !== "server" || config.priority > 0) {
         return realCore.step(config, state, event);
       }
-      return realCore.step(config, state, { ...event, view: { ...event.view, unfit: "never" } });
+      return realCore.step(config, state, {
+        ...event,
+        view: { ...event.view, ineligible: "never" },
+      });
     },
   };
 }

@@ -3,7 +3,7 @@
  * others.
  */
 import { EMPTY_POSITION } from "../../raft/types.ts";
-import type { PlantedBug } from "./injected.ts";
+import type { InjectedBug } from "./injected.ts";
 import {
   majorityOffByOne,
   movesVoteFirst,
@@ -33,21 +33,21 @@ import {
   splitGrowth,
   twoFounders,
 } from "./injected_faults.ts";
-import { plantedPolicy } from "./injected_policy.ts";
+import { policyBugs } from "./injected_policy.ts";
 import { threeVoters } from "./shape.ts";
 import { compactPositions } from "./transactions.ts";
 
-export const plantedRules: readonly PlantedBug[] = [
-  ...plantedPolicy,
+export const ruleBugs: readonly InjectedBug[] = [
+  ...policyBugs,
   {
     name: "a rewound server keeps its UUID",
-    plant: { takesBack: true, flaws: { takesBackUnderItsName: true } },
+    options: { rewinds: true, flaws: { rewindKeepsUuid: true } },
     foundBy: ["numberedOnce", "acknowledgedIsKept"],
     seedsMax: 300,
   },
   {
     name: "a former leader rewinds before a later leader is known",
-    plant: { takesBack: true, flaws: { takesBackUnasked: true } },
+    options: { rewinds: true, flaws: { rewindsEarly: true } },
     // Transactions that InnoDB has committed survive a rewind. The bug harms replicas that received
     // the rest and cannot follow.
     foundBy: ["acknowledgedIsKept", "liveness"],
@@ -56,22 +56,22 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "an election is won with one vote less than a majority",
-    plant: { core: majorityOffByOne },
+    options: { core: majorityOffByOne },
     foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger", "liveness"],
     seedsMax: 300,
   },
   {
     name: "a transfer grant counts as a vote",
-    plant: {
-      core: onMessage("consent", (consent) => ({
-        ...consent,
-        vote: consent.vote ?? {
+    options: {
+      core: onMessage("transferGrant", (grant) => ({
+        ...grant,
+        vote: grant.vote ?? {
           kind: "voteReply",
-          term: consent.term + 1,
+          term: grant.term + 1,
           granted: "yes",
           refused: null,
-          termOfVoter: consent.term + 1,
-          held: consent.until,
+          termOfVoter: grant.term + 1,
+          position: grant.until,
           membership: null,
           leaderSilentMs: 0,
         },
@@ -82,7 +82,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "an uncertain voter grants freely",
-    plant: {
+    options: {
       core: onEffect("reply", (effect) => {
         const { message } = effect;
         if (message.kind !== "voteReply" || message.granted !== "conditional") return effect;
@@ -96,7 +96,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a restart is judged by the settings of the new run",
-    plant: {
+    options: {
       core: withDisk((durable) => ({ ...durable, forgets: { process: null, host: null } })),
       aim: looseReceipt,
       shape: { ...threeVoters, careful: true },
@@ -106,7 +106,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a renamed relay log counts as the old one",
-    plant: {
+    options: {
       core: withEvents((event) => {
         if (event.kind !== "server") return event;
         return { ...event, view: { ...event.view, relayLog: null, relayLogLost: null } };
@@ -120,12 +120,12 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "an outdated GTID set counts as current",
-    plant: {
+    options: {
       core: withEvents((event, state) => {
         if (event.kind !== "server") return event;
-        const held = compactPositions.union(state.server.held, event.view.held);
+        const position = compactPositions.union(state.server.position, event.view.position);
         const { received } = state.server;
-        return { ...event, view: { ...event.view, held, received, relayLog: null } };
+        return { ...event, view: { ...event.view, position, received, relayLog: null } };
       }),
       flaws: { freezeTrustsEmptied: true },
       aim: emptiedReceipt,
@@ -136,7 +136,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "freezeTrustsEmptied",
-    plant: {
+    options: {
       flaws: { freezeTrustsEmptied: true },
       aim: emptiedInFreeze,
       shape: { ...threeVoters, careful: true },
@@ -146,7 +146,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "the reset of replication in a promotion counts as a loss",
-    plant: {
+    options: {
       core: withState((state, event) => {
         const { durable, server, role } = state;
         const led = durable.relayLog === null && server.received !== EMPTY_POSITION;
@@ -161,8 +161,8 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a leader waits forever for a marker that no replica can receive",
-    plant: {
-      core: onMessage("heartbeatReply", (reply) => ({ ...reply, held: EMPTY_POSITION })),
+    options: {
+      core: onMessage("heartbeatReply", (reply) => ({ ...reply, position: EMPTY_POSITION })),
       aim: () => [],
       shape: { ...threeVoters, careful: true, rivals: true },
     },
@@ -171,7 +171,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "an idle node acknowledges",
-    plant: {
+    options: {
       core: onEffect("follow", (effect) => {
         const { following } = effect;
         if (following === null) return effect;
@@ -185,7 +185,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a disabled node votes",
-    plant: {
+    options: {
       core: withState((state, event) =>
         event.kind === "disable" || event.kind === "enable"
           ? state
@@ -199,7 +199,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a restart forgets that the node is disabled",
-    plant: {
+    options: {
       core: withDisk((durable) => ({ ...durable, disabled: false })),
       aim: disabledElection,
       shape: threeVoters,
@@ -209,7 +209,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a request for a vote under an older member list is granted",
-    plant: {
+    options: {
       core: withoutWaitAfterRestart(withEvents((event, state) => {
         if (event.kind !== "received") return event;
         const { message } = event.envelope;
@@ -225,7 +225,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a new voter acknowledges before the list that made it one is settled",
-    plant: {
+    options: {
       core: withState((state) => {
         const { membership } = state.durable;
         if (membership?.newVoter === undefined) return state;
@@ -240,7 +240,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "the vote changes before the verifying commit",
-    plant: {
+    options: {
       core: movesVoteFirst,
       aim: slowGrowth,
       shape: { hosts: 3, founders: 2, idle: [] },
@@ -250,9 +250,9 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a witness votes before the other server must acknowledge",
-    plant: {
+    options: {
       core: movesVoteFirst,
-      aim: (dice) => slowGrowth(dice, "addWitness"),
+      aim: (random) => slowGrowth(random, "addWitness"),
       shape: { hosts: 3, founders: 2, idle: [], lateWitnesses: [2] },
     },
     foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
@@ -260,18 +260,18 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a node is reserved for two bootstraps",
-    plant: {
+    options: {
       core: withState((state, event) => {
         if (event.kind !== "received") return state;
         const { message } = event.envelope;
-        if (message.kind === "foundingPromise") {
-          return { ...state, durable: { ...state.durable, founding: null } };
+        if (message.kind === "bootstrapReserve") {
+          return { ...state, durable: { ...state.durable, bootstrap: null } };
         }
-        if (message.kind !== "foundingStore" || state.durable.membership !== null) return state;
+        if (message.kind !== "bootstrapStore" || state.durable.membership !== null) return state;
         const { cluster, members } = message.membership;
-        const { from: founder } = event.envelope;
-        const founding = { cluster, founder, members: members.map(({ id }) => id) };
-        return { ...state, durable: { ...state.durable, founding } };
+        const { from: coordinator } = event.envelope;
+        const bootstrap = { cluster, coordinator, members: members.map(({ id }) => id) };
+        return { ...state, durable: { ...state.durable, bootstrap } };
       }),
       aim: twoFounders,
       shape: { hosts: 5, founders: 5, idle: [], fresh: true },
@@ -281,7 +281,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a leader whose server was restarted keeps leading",
-    plant: {
+    options: {
       aim: restartedLeader,
       core: withEvents((event, state) => {
         if (event.kind !== "server" || state.role !== "leader") return event;
@@ -295,7 +295,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "extra transactions are judged again with every heartbeat",
-    plant: {
+    options: {
       core: withState((state, event) =>
         event.kind === "received" && event.envelope.message.kind === "heartbeat"
           ? { ...state, durable: { ...state.durable, lastLeader: null }, following: null }
@@ -307,19 +307,19 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "binlogUnsynced",
-    plant: { flaws: { binlogUnsynced: true }, aim: briefPowerLoss },
+    options: { flaws: { binlogUnsynced: true }, aim: briefPowerLoss },
     foundBy: ["numberedOnce", "acknowledgedIsKept"],
     seedsMax: 300,
   },
   {
     name: "errantCounts",
-    plant: { flaws: { errantCounts: true }, aim: localCommits, shape: threeVoters },
+    options: { flaws: { errantCounts: true }, aim: localCommits, shape: threeVoters },
     foundBy: ["liveness"],
     seedsMax: 100,
   },
   {
     name: "a node does not report its errant transactions",
-    plant: {
+    options: {
       core: onEffect("reply", (effect) => {
         const { message } = effect;
         if (message.kind !== "heartbeatReply") return effect;
@@ -333,25 +333,25 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "fenceLies",
-    plant: { flaws: { fenceLies: true } },
+    options: { flaws: { fenceLies: true } },
     foundBy: ["oneAcknowledger", "acknowledgedIsKept", "liveness"],
     seedsMax: 100,
   },
   {
     name: "opensHalf",
-    plant: { flaws: { opensHalf: true } },
+    options: { flaws: { opensHalf: true } },
     foundBy: ["liveness"],
     seedsMax: 3,
   },
   {
     name: "changesBesideStopped",
-    plant: { flaws: { changesBesideStopped: true } },
+    options: { flaws: { changesBesideStopped: true } },
     foundBy: ["acknowledgedIsKept", "liveness"],
     seedsMax: 300,
   },
   {
     name: "arrangesNothing",
-    plant: {
+    options: {
       flaws: { arrangesNothing: true },
       aim: slowGrowth,
       shape: { hosts: 3, founders: 2, idle: [] },
@@ -361,7 +361,7 @@ export const plantedRules: readonly PlantedBug[] = [
   },
   {
     name: "a removal does not lock the account",
-    plant: {
+    options: {
       flaws: { removesWithoutLock: true },
       aim: deadRemoval,
       shape: { hosts: 4, founders: 4, idle: [] },

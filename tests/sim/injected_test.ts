@@ -1,30 +1,30 @@
 import assert from "node:assert/strict";
-import { type PlantedBug, plantedBugs } from "./injected.ts";
+import { basicBugs, type InjectedBug } from "./injected.ts";
 import { disturbanceBugs } from "./injected_disturbances.ts";
-import { plantedErrant } from "./injected_errant.ts";
-import { plantedGivenUp } from "./injected_forced_quorum.ts";
-import { plantedRules } from "./injected_rules.ts";
-import { plantedStray } from "./injected_diverged.ts";
-import { plantedTime } from "./injected_time.ts";
+import { errantBugs } from "./injected_errant.ts";
+import { forcedFailoverBugs } from "./injected_forced_quorum.ts";
+import { ruleBugs } from "./injected_rules.ts";
+import { divergenceBugs } from "./injected_diverged.ts";
+import { timingBugs } from "./injected_time.ts";
 import { run } from "./world.ts";
 
 for (
   const bug of [
-    ...plantedBugs,
-    ...plantedRules,
-    ...plantedTime,
-    ...plantedGivenUp,
-    ...plantedStray,
-    ...plantedErrant,
+    ...basicBugs,
+    ...ruleBugs,
+    ...timingBugs,
+    ...forcedFailoverBugs,
+    ...divergenceBugs,
+    ...errantBugs,
     ...disturbanceBugs,
   ]
 ) {
   Deno.test(`the simulator finds the injected bug: ${bug.name}`, () => {
     for (let seed = 1; seed <= bug.seedsMax; seed++) {
-      const found = planted(bug, seed);
+      const found = withBug(bug, seed);
       if (found === null) continue;
       assert.ok(found.expected, `seed ${seed}: ${found.message}`);
-      assert.equal(unplanted(bug, seed), null, "the same faults break the sound program too");
+      assert.equal(withoutBug(bug, seed), null, "the same faults break the sound program too");
       return;
     }
     assert.fail(`not found in ${bug.seedsMax} seeds`);
@@ -33,8 +33,8 @@ for (
 
 /** Turns off features that other runs draw and that would only hide the bug. */
 const plain = {
-  takesBack: false,
-  givesUp: false,
+  rewinds: false,
+  forcesFailover: false,
   priorities: false,
   lateWitnesses: false,
 } as const;
@@ -45,9 +45,9 @@ interface Found {
 }
 
 /** The violation that the bug causes with this seed, or null. */
-function planted({ plant, foundBy, leavesGap = false }: PlantedBug, seed: number): Found | null {
+function withBug({ options, foundBy, leavesGap = false }: InjectedBug, seed: number): Found | null {
   try {
-    const { violation } = run(seed, { ...plain, ...plant });
+    const { violation } = run(seed, { ...plain, ...options });
     if (violation === null) return null;
     return { expected: foundBy.includes(violation.checker), message: violation.message };
   } catch (error) {
@@ -57,8 +57,8 @@ function planted({ plant, foundBy, leavesGap = false }: PlantedBug, seed: number
 }
 
 /** The same seed and faults without the bug. */
-function unplanted(bug: PlantedBug, seed: number): string | null {
-  const { core: _core, flaws: _flaws, configure: _configure, ...conditions } = bug.plant;
+function withoutBug(bug: InjectedBug, seed: number): string | null {
+  const { core: _core, flaws: _flaws, configure: _configure, ...conditions } = bug.options;
   const { violation } = run(seed, { ...plain, ...conditions });
   return violation?.message ?? null;
 }

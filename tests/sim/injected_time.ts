@@ -1,6 +1,6 @@
 /** Injected bugs in the timing rules: late replies, leases and the virtual IP. */
 import type { Event } from "../../raft/event.ts";
-import type { PlantedBug } from "./injected.ts";
+import type { InjectedBug } from "./injected.ts";
 import { onEffect, onMessage, withEvents, withoutWaitAfterRestart } from "./injected_core.ts";
 import {
   deadAgents,
@@ -12,10 +12,10 @@ import {
 } from "./injected_time_faults.ts";
 import { threeVoters } from "./shape.ts";
 
-export const plantedTime: readonly PlantedBug[] = [
+export const timingBugs: readonly InjectedBug[] = [
   {
     name: "a vote of an older term counts in the present one",
-    plant: {
+    options: {
       core: onMessage("voteReply", (reply, { state }) => ({ ...reply, term: state.durable.term })),
       aim: lateVotes,
       shape: threeVoters,
@@ -25,43 +25,43 @@ export const plantedTime: readonly PlantedBug[] = [
   },
   {
     name: "the lease is longer than the election timeout",
-    plant: { configure: (config) => ({ ...config, leaseMs: 2 * config.electionMs }) },
+    options: { configure: (config) => ({ ...config, leaseMs: 2 * config.electionMs }) },
     foundBy: ["leaseEnds"],
     seedsMax: 300,
   },
   {
     name: "the lease runs from the answers",
-    plant: { core: withEvents(sentWhenAnswered), aim: lateVotes, shape: threeVoters },
+    options: { core: withEvents(sentWhenAnswered), aim: lateVotes, shape: threeVoters },
     foundBy: ["leaseEnds", "oneAddress"],
     seedsMax: 600,
   },
   {
     name: "addressKept",
-    plant: { flaws: { addressKept: true } },
+    options: { flaws: { addressKept: true } },
     foundBy: ["oneAddress"],
     seedsMax: 300,
   },
   {
     name: "addressUnverified",
-    plant: { flaws: { addressUnverified: true }, aim: deadInTheDark },
+    options: { flaws: { addressUnverified: true }, aim: deadInTheDark },
     foundBy: ["oneAddress"],
     seedsMax: 300,
   },
   {
     name: "addressTakenAtOnce",
-    plant: { flaws: { addressTakenAtOnce: true }, aim: deadAgents },
+    options: { flaws: { addressTakenAtOnce: true }, aim: deadAgents },
     foundBy: ["oneAddress"],
     seedsMax: 300,
   },
   {
     name: "addressBroughtBack",
-    plant: { flaws: { addressBroughtBack: true }, aim: frozenCommand },
+    options: { flaws: { addressBroughtBack: true }, aim: frozenCommand },
     foundBy: ["oneAddress"],
     seedsMax: 300,
   },
   {
     name: "a voter that remembers no leader counts as one that heard none for long",
-    plant: {
+    options: {
       core: withoutWaitAfterRestart(onMessage(
         "voteReply",
         (reply) => ({ ...reply, leaderSilentMs: reply.leaderSilentMs ?? 60_000 }),
@@ -74,7 +74,7 @@ export const plantedTime: readonly PlantedBug[] = [
   },
   {
     name: "a new leader forgets that the former leader was heard in a pause",
-    plant: {
+    options: {
       core: onEffect("promote", (effect) => {
         return { ...effect, promotion: { ...effect.promotion, sincePauseMs: null } };
       }),

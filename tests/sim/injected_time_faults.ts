@@ -9,52 +9,52 @@ const three = [0, 1, 2];
  * One leader after another becomes unreachable, and half of the replies are late, many until the
  * requester is in a later term.
  */
-export function lateVotes(dice: Random): readonly Fault[] {
+export function lateVotes(random: Random): readonly Fault[] {
   const late = three.map((node) => fault("lateAnswers", { at: 1000, node, forMs: 9000 }));
   const silences = [0, 1, 2, 3, 4, 5, 6].flatMap((second) =>
-    silenced(three, { at: 2500 + second * 1000 + dice.between(0, 2500), forMs: 1500 })
+    silenced(three, { at: 2500 + second * 1000 + random.between(0, 2500), forMs: 1500 })
   );
   return [...late, ...silences];
 }
 
 /** Leaders' agents and servers die. The others see refused connections and elect at once. */
-export function deadAgents(dice: Random): readonly Fault[] {
+export function deadAgents(random: Random): readonly Fault[] {
   return [2500, 4500, 6500, 8500].map((at) =>
-    fault("bothCrash", { at: at + dice.between(0, 500), node: "leader", forMs: 1500 })
+    fault("bothCrash", { at: at + random.between(0, 500), node: "leader", forMs: 1500 })
   );
 }
 
 /** A leader is partitioned, and its agent dies before its lease expires. */
-export function deadInTheDark(dice: Random): readonly Fault[] {
+export function deadInTheDark(random: Random): readonly Fault[] {
   return [2500, 7500].flatMap((at) => [
     fault("isolate", { at, node: "leader", forMs: 4000 }),
-    fault("agentCrash", { at: at + dice.between(200, 900), node: "leader", forMs: 4500 }),
+    fault("agentCrash", { at: at + random.between(200, 900), node: "leader", forMs: 4500 }),
   ]);
 }
 
 /** The leader's agent and its ip command are frozen together. */
-export function frozenCommand(dice: Random): readonly Fault[] {
-  const when = { on: "address", at: 3000, count: 1 + dice.below(3) } as const;
-  return [passing("agentPause", when, dice.between(1500, 4000))];
+export function frozenCommand(random: Random): readonly Fault[] {
+  const when = { on: "address", at: 3000, count: 1 + random.below(3) } as const;
+  return [passing("agentPause", when, random.between(1500, 4000))];
 }
 
 /**
  * One agent has long been cut off from its leader. The other hears the leader until it restarts,
  * then remembers no leader and votes.
  */
-export function restartedVoter(dice: Random): readonly Fault[] {
-  const [deaf, restarted] = dice.pick([[0, 1], [1, 2], [2, 0], [1, 0], [2, 1], [0, 2]] as const);
-  const at = dice.between(4000, 6000);
+export function restartedVoter(random: Random): readonly Fault[] {
+  const [deaf, restarted] = random.pick([[0, 1], [1, 2], [2, 0], [1, 0], [2, 1], [0, 2]] as const);
+  const at = random.between(4000, 6000);
   return [
     fault("isolateAgent", { at: 2500, node: deaf, forMs: at - 2500 }),
     ...silenced(three, { at, forMs: 2500 }),
-    fault("agentCrash", { at: at + dice.between(0, 50), node: restarted, forMs: 15 }),
+    fault("agentCrash", { at: at + random.between(0, 50), node: restarted, forMs: 15 }),
   ];
 }
 
 /** The leader's agent is down during a pause, and an operator has another node take over. */
-export function takenInPause(dice: Random): readonly Fault[] {
-  const at = dice.between(3000, 5000);
+export function takenInPause(random: Random): readonly Fault[] {
+  const at = random.between(3000, 5000);
   return [
     fault("pause", { at: 2500, node: 0, forMs: 9000 }),
     fault("agentCrash", { at, node: "leader", forMs: 6000 }),

@@ -24,15 +24,15 @@ const longestMs = 3000;
 
 export class LateAnswers {
   readonly #clock: Clock;
-  readonly #dice: Random;
+  readonly #random: Random;
   /** The number of active faults that hold each node's replies. */
   readonly #struck = new Map<number, number>();
   #held: Held[] = [];
 
   /** `dice` is a separate generator, so runs without this fault are unchanged. */
-  constructor(clock: Clock, dice: Random) {
+  constructor(clock: Clock, random: Random) {
     this.#clock = clock;
-    this.#dice = dice;
+    this.#random = random;
   }
 
   /** Delays the replies to this node for the given time. */
@@ -49,10 +49,10 @@ export class LateAnswers {
 
   /** Holds an arriving reply. False if it is not held. */
   takes(asker: number, term: number, deliver: () => void): boolean {
-    if (this.#count(asker) <= 0 || !this.#dice.chance(heldPart)) return false;
+    if (this.#count(asker) <= 0 || !this.#random.chance(heldPart)) return false;
     const held: Held = { asker, term, deliver };
     this.#held.push(held);
-    this.#clock.after(this.#dice.between(100, longestMs), () => this.#release([held]));
+    this.#clock.after(this.#random.between(100, longestMs), () => this.#release([held]));
     return true;
   }
 
@@ -60,7 +60,7 @@ export class LateAnswers {
   recorded(asker: number, term: number): void {
     const due = this.#held.filter((held) => held.asker === asker && held.term < term);
     if (due.length === 0) return;
-    this.#clock.after(this.#dice.between(0, 40), () => this.#release(due));
+    this.#clock.after(this.#random.between(0, 40), () => this.#release(due));
   }
 
   #release(due: readonly Held[]): void {

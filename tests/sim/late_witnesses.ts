@@ -18,28 +18,32 @@ const sizes: readonly Size[] = [
 ];
 
 /** Changes the cluster's shape if witnesses join later. */
-export function withLateWitnesses(dice: Random, shape: Shape, wanted?: boolean): Shape {
-  if (!(wanted ?? dice.chance(latePart))) return shape;
-  const size = dice.pick(sizes);
-  return { ...shape, ...size, idle: [], lost: [], fresh: false, changes: dice.chance(0.5) };
+export function withLateWitnesses(random: Random, shape: Shape, wanted?: boolean): Shape {
+  if (!(wanted ?? random.chance(latePart))) return shape;
+  const size = random.pick(sizes);
+  return { ...shape, ...size, idle: [], lost: [], fresh: false, changes: random.chance(0.5) };
 }
 
 /** The operator actions on those witnesses. */
-export function drawWitnessChanges(dice: Random, shape: Shape, untilMs: number): readonly Fault[] {
+export function drawWitnessChanges(
+  random: Random,
+  shape: Shape,
+  untilMs: number,
+): readonly Fault[] {
   const { lateWitnesses, witness } = shape;
   if (lateWitnesses.length === 0) return [];
   const all = witness === null ? lateWitnesses : [witness, ...lateWitnesses];
-  const removes = dice.pick([0, 0.2, 0.5]);
-  return Array.from({ length: 1 + dice.below(changesMax) }, (): Fault => {
-    const aimed = dice.chance(0.3);
+  const removes = random.pick([0, 0.2, 0.5]);
+  return Array.from({ length: 1 + random.below(changesMax) }, (): Fault => {
+    const aimed = random.chance(0.3);
     return {
-      kind: dice.chance(removes) ? "remove" : "addWitness",
+      kind: random.chance(removes) ? "remove" : "addWitness",
       when: {
-        at: dice.between(300, untilMs - 1000),
-        on: aimed ? dice.pick(["persist", "role", "promoteStep", "waiting"]) : null,
-        count: 1 + dice.below(5),
+        at: random.between(300, untilMs - 1000),
+        on: aimed ? random.pick(["persist", "role", "promoteStep", "waiting"]) : null,
+        count: 1 + random.below(5),
       },
-      node: dice.pick(all),
+      node: random.pick(all),
       other: 0,
       forMs: 0,
     };

@@ -28,7 +28,7 @@ export function demandLife(
     state?.role === "leader" && state.stage === "leading"
   );
   const leader = leaders[0];
-  const states = agents.map((agent) => sentence(agent)).join("; ");
+  const states = agents.map((agent) => message(agent)).join("; ");
   if (leader === undefined && nobodyMayWrite(agents)) return;
   if (leader === undefined && onlyTheLeavingKnows(agents, servers)) return;
   if (leader === undefined) {
@@ -98,12 +98,13 @@ function onlyTheLeavingKnows(
 ): boolean {
   const kindOf = ({ index, disk }: SimAgent) =>
     disk.membership?.members.find(({ id }) => id === nameOf(index))?.kind;
-  const heldBy = ({ index }: SimAgent) => (servers[index] as FakeServer).held.text();
+  const reportedPosition = ({ index }: SimAgent) => (servers[index] as FakeServer).position.text();
   const leaving = agents.find((agent) => kindOf(agent) === "leaving");
   const others = agents.filter((agent) => kindOf(agent) === "voter");
   return leaving !== undefined &&
     others.every((other) =>
-      other.disk.uncertain !== null && !compactPositions.contains(heldBy(other), heldBy(leaving))
+      other.disk.uncertain !== null &&
+      !compactPositions.contains(reportedPosition(other), reportedPosition(leaving))
     );
 }
 
@@ -121,7 +122,7 @@ function content(
   return server?.upstream?.source.index === leader.index;
 }
 
-function sentence(agent: SimAgent): string {
+function message(agent: SimAgent): string {
   const { state } = agent;
   if (state === null) return `${nameOf(agent.index)} is down`;
   const stage = state.role === "leader" ? ` ${state.stage}` : "";

@@ -9,19 +9,19 @@ import { run, type RunOptions } from "./world.ts";
 const seeds = Array.from({ length: 60 }, (_, index) => index + 1);
 
 /** The agent returns at once, and may hear no other agent for seconds while its server still replicates. */
-function lostState(dice: Random): readonly Fault[] {
-  const at = dice.between(3000, 6000);
-  const node = dice.pick(["leader", "leader", 0, 1] as const);
+function lostState(random: Random): readonly Fault[] {
+  const at = random.between(3000, 6000);
+  const node = random.pick(["leader", "leader", 0, 1] as const);
   return [
-    ...dice.chance(0.6) ? [fault("isolateAgent", { at, node, forMs: 4000 })] : [],
-    fault("stateLost", { at: at + 1, node, forMs: dice.between(10, 300) }),
+    ...random.chance(0.6) ? [fault("isolateAgent", { at, node, forMs: 4000 })] : [],
+    fault("stateLost", { at: at + 1, node, forMs: random.between(10, 300) }),
   ];
 }
 
 const options: RunOptions = {
   shape: { ...threeVoters, careful: true },
   priorities: false,
-  givesUp: false,
+  forcesFailover: false,
   aim: lostState,
 };
 

@@ -14,14 +14,14 @@ export class Network {
   mood: NetworkMood;
   /** The number of active faults that slow all links. */
   slowness = 0;
-  readonly #dice: Random;
+  readonly #random: Random;
   /** The number of active faults that cut each direction. */
   readonly #cuts = new Map<number, number>();
   readonly #wordCuts = new Map<number, number>();
 
-  constructor(mood: NetworkMood, dice: Random) {
+  constructor(mood: NetworkMood, random: Random) {
     this.mood = mood;
-    this.#dice = dice;
+    this.#random = random;
   }
 
   /** Cuts one direction, for all traffic or only for agent messages. */
@@ -50,9 +50,9 @@ export class Network {
   /** Delays in milliseconds at which copies of one message arrive; empty when it is lost. */
   arrivals(from: number, to: number): readonly number[] {
     const silenced = this.isCut(from, to) || (this.#wordCuts.get(key(from, to)) ?? 0) > 0;
-    if (silenced || this.#dice.chance(this.mood.loss)) return [];
+    if (silenced || this.#random.chance(this.mood.loss)) return [];
     const first = this.delay(from, to);
-    return this.#dice.chance(this.mood.duplication)
+    return this.#random.chance(this.mood.duplication)
       ? [first, first + this.delay(from, to)]
       : [first];
   }
@@ -62,8 +62,8 @@ export class Network {
     if (from === to) return 0.1;
     const { delayMs, jitterMs } = this.mood;
     const slow = this.slowness > 0;
-    const extra = this.#dice.chance(0.2) ? this.#dice.between(0, slow ? 150 : jitterMs) : 0;
-    return (slow ? 10 : 1) * delayMs * this.#dice.between(0.5, 1.5) + extra;
+    const extra = this.#random.chance(0.2) ? this.#random.between(0, slow ? 150 : jitterMs) : 0;
+    return (slow ? 10 : 1) * delayMs * this.#random.between(0.5, 1.5) + extra;
   }
 }
 
@@ -72,11 +72,11 @@ function key(from: number, to: number): number {
 }
 
 /** Draws the network quality of one run. */
-export function drawMood(dice: Random) {
+export function drawMood(random: Random) {
   return {
-    delayMs: dice.pick([0.5, 1, 5]),
-    jitterMs: dice.pick([0, 5, 60]),
-    loss: dice.pick([0, 0, 0.02, 0.15]),
-    duplication: dice.pick([0, 0, 0.05, 0.2]),
+    delayMs: random.pick([0.5, 1, 5]),
+    jitterMs: random.pick([0, 5, 60]),
+    loss: random.pick([0, 0, 0.02, 0.15]),
+    duplication: random.pick([0, 0, 0.05, 0.2]),
   };
 }

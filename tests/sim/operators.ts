@@ -20,7 +20,7 @@ export type Operation =
 
 export class Operators {
   readonly #agents: readonly SimAgent[];
-  readonly #dice: Random;
+  readonly #random: Random;
   /** How long an agent stays down after a leave request, by `node/request`. */
   readonly #leaving = new Map<string, number>();
   /** Nodes whose last confirmed state is disabled. */
@@ -29,9 +29,9 @@ export class Operators {
   #request = 0;
   #pauses = 0;
 
-  constructor(agents: readonly SimAgent[], dice: Random) {
+  constructor(agents: readonly SimAgent[], random: Random) {
     this.#agents = agents;
-    this.#dice = dice;
+    this.#random = random;
   }
 
   report(operation: Operation, index: number, forMs: number): void {
@@ -39,11 +39,11 @@ export class Operators {
     const request = ++this.#request;
     switch (operation) {
       case "takeover":
-        return agent?.happens({ kind: "stand", request });
+        return agent?.handle({ kind: "campaign", request });
       case "leave":
       case "restart":
         this.#leaving.set(`${index}/${request}`, forMs);
-        return agent?.happens({
+        return agent?.handle({
           kind: "leave",
           request,
           serverStays: true,
@@ -54,7 +54,7 @@ export class Operators {
       case "disable":
       case "enable":
         this.#switching.set(`${index}/${request}`, operation);
-        return agent?.happens({ kind: operation, request });
+        return agent?.handle({ kind: operation, request });
       case "add":
       case "addIdle":
       case "remove":
@@ -86,9 +86,9 @@ export class Operators {
 
   /** Sends the pause to every reachable agent. 0 ends it. */
   #pause(leftMs: number): void {
-    const word = { number: ++this.#pauses, leftMs, reason: "" };
+    const notice = { number: ++this.#pauses, leftMs, reason: "" };
     for (const agent of this.#agents) {
-      agent.happens({ kind: "pause", request: ++this.#request, word });
+      agent.handle({ kind: "pause", request: ++this.#request, notice });
     }
   }
 
@@ -111,7 +111,7 @@ export class Operators {
     const change: MemberChange = operation === "remove"
       ? { kind: "remove", id, onlyIdle: false }
       : { kind: "add", id, member: target.disk.member, idle: operation === "addIdle" };
-    const leader = this.#dice.pick(leaders);
-    leader.happens({ kind: "changeMember", request: ++this.#request, change });
+    const leader = this.#random.pick(leaders);
+    leader.handle({ kind: "changeMember", request: ++this.#request, change });
   }
 }

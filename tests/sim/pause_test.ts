@@ -8,24 +8,24 @@ import { run } from "./world.ts";
 const seeds = 50;
 
 /** Each agent is stopped or killed twice, for as long as several elections would take. */
-function restarts(dice: Random): readonly Fault[] {
+function restarts(random: Random): readonly Fault[] {
   return [0, 1, 2, 0, 1, 2].map((node) =>
-    fault(dice.pick(["leave", "agentCrash"]), {
-      at: dice.between(4000, 8000),
+    fault(random.pick(["leave", "agentCrash"]), {
+      at: random.between(4000, 8000),
       node,
-      forMs: dice.between(50, 2500),
+      forMs: random.between(50, 2500),
     })
   );
 }
 
 /** The number of terms that had a leader, with three voters. */
-function termsLed(seed: number, faults: (dice: Random) => readonly Fault[]): number {
+function termsLed(seed: number, faults: (random: Random) => readonly Fault[]): number {
   const pause = fault("pause", { at: 3500, node: 0, forMs: 7500 });
   const { violation, leaders } = run(seed, {
     shape: threeVoters,
     // If no node can be the primary, a restarted agent has no leadership to resume.
     priorities: false,
-    aim: (dice) => [pause, ...faults(dice)],
+    aim: (random) => [pause, ...faults(random)],
   });
   assert.equal(violation, null, `seed ${seed}: ${violation?.message}`);
   return leaders;

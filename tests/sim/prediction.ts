@@ -14,7 +14,7 @@ import { followerFacts, followerWith } from "../fakes/mysql_server.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
-import { GivenUp, type GivenUpWorld } from "./forced_quorum.ts";
+import { ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { nameOf } from "./view.ts";
 import type { RunOptions } from "./world.ts";
 
@@ -32,7 +32,7 @@ export function predictionRun(
   predictions = new Set<string>(),
 ): RunOptions {
   return {
-    givesUp: false,
+    forcesFailover: false,
     afterRecovery(cluster) {
       impair(cluster, impairment);
       if (!writesAfterSettling(cluster)) return;
@@ -42,8 +42,8 @@ export function predictionRun(
       cluster.hosts.lose(indexOf(cluster, loss.node));
       const writes = writesAfterSettling(cluster);
       if (writes !== ["writes_go_on", "another_leads"].includes(loss.then)) {
-        const { sentence } = assessCluster(gather(cluster));
-        throw new Violation("predicted", `${loss.then} without ${loss.node}, but: ${sentence}`);
+        const { sentence: message } = assessCluster(gather(cluster));
+        throw new Violation("predicted", `${loss.then} without ${loss.node}, but: ${message}`);
       }
       predictions.add(loss.then);
       if (!writes) followAdvice(cluster);
@@ -51,20 +51,20 @@ export function predictionRun(
   };
 }
 
-function impair({ agents, servers, hosts }: GivenUpWorld, impairment: Impairment): void {
+function impair({ agents, servers, hosts }: SimCluster, impairment: Impairment): void {
   const replica = servers.find(({ index }) => agents[index]?.state?.following?.acknowledge);
   if (replica === undefined) return;
   if (impairment === "applierFailed") replica.applierFails = true;
   if (impairment === "hostLost") hosts.lose(replica.index);
 }
 
-function writesAfterSettling({ clock, checkers }: GivenUpWorld): boolean {
+function writesAfterSettling({ clock, checkers }: SimCluster): boolean {
   clock.run(clock.now + settleMs);
   return clock.now - checkers.lastAcknowledgedAt < 1_500;
 }
 
 /** Repairs appliers and forces failovers as advised. One remedy may reveal the need for another. */
-function followAdvice(cluster: GivenUpWorld): void {
+function followAdvice(cluster: SimCluster): void {
   for (let round = 0; round < 3; round++) {
     const seen = gather(cluster);
     for (const { node, name, fix } of clusterAdvice(seen, assessCluster(seen))) {
@@ -73,7 +73,7 @@ function followAdvice(cluster: GivenUpWorld): void {
       if (name === "successor_awaited") return;
       if (name === "applier_failed") (cluster.servers[index] as FakeServer).applierFails = false;
       if (!fix?.startsWith("xenon cluster failover")) continue;
-      const command = new GivenUp(cluster, []);
+      const command = new ForcedFailover(cluster, []);
       cluster.hosts.startServers();
       // The command names a survivor with more data, if there is one.
       cluster.clock.after(500, () =>
@@ -89,11 +89,11 @@ function followAdvice(cluster: GivenUpWorld): void {
   );
 }
 
-function indexOf({ agents }: GivenUpWorld, id: string): number {
+function indexOf({ agents }: SimCluster, id: string): number {
   return agents.findIndex(({ index }) => nameOf(index) === id);
 }
 
-function gather({ agents, servers }: GivenUpWorld): Gathered {
+function gather({ agents, servers }: SimCluster): Gathered {
   const all = agents.map((agent) => answerOf(agent, servers[agent.index] as FakeServer));
   const view = newestOf(all.toSorted((one, other) => epochOf(other) - epochOf(one)));
   return { nodes: all.filter(({ id }) => view.members.includes(id)), view };

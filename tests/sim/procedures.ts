@@ -17,7 +17,7 @@ export interface Site {
   readonly server: FakeServer;
   readonly replication: Replication;
   readonly clock: Clock;
-  readonly dice: Random;
+  readonly random: Random;
   readonly flaws: Flaws;
   /** How long a fence may take before the server is killed. */
   readonly fenceMs: number;
@@ -25,7 +25,7 @@ export interface Site {
    * Waiting commits end with the killed server, so that they can be rewound. Otherwise they are
    * released.
    */
-  readonly takesBack: boolean;
+  readonly rewinds: boolean;
   /** The only mysqld process that statements may reach; any process if omitted. */
   readonly process?: number;
   /** Notifies the fault injector of a trigger point. */
@@ -37,11 +37,11 @@ export interface Site {
 
 export type Outcome =
   | {
-    readonly kind: "frozen" | "closed";
-    readonly held: Position;
+    readonly kind: "receiverStopped" | "demoted";
+    readonly position: Position;
     readonly incarnation: Incarnation;
   }
-  | { readonly kind: "promoted" | "fenced" | "arranged" };
+  | { readonly kind: "promoted" | "fenced" | "waitCountSet" };
 
 export type Procedure = Generator<number, Outcome | null, void>;
 
@@ -58,8 +58,8 @@ export function incarnationOf(server: FakeServer): Incarnation {
 }
 
 /** The GTID set that the server reports. */
-export function heldBy(server: FakeServer, flaws: Flaws): Position {
-  const all = flaws.heldIsExecuted ? server.executed : server.held;
+export function reportedPosition(server: FakeServer, flaws: Flaws): Position {
+  const all = flaws.heldIsExecuted ? server.executed : server.position;
   const { open } = server.errant;
   return (open.size === 0 || flaws.errantCounts ? all : all.without(open)).text();
 }
@@ -73,10 +73,10 @@ export function* endLeft(server: FakeServer): Generator<number, null, void> {
 
 export function* freeze(site: Site, until: Position): Procedure {
   const { server, replication, flaws } = site;
-  const received = () => compactPositions.contains(server.held.text(), until);
+  const received = () => compactPositions.contains(server.position.text(), until);
   yield* waitFor(site, received, 1000);
   if (!received()) throw new ProcedureFailed("it did not receive what it should hold");
-  const early = heldBy(server, flaws);
+  const early = reportedPosition(server, flaws);
   site.at("freezeStep");
   if (!flaws.freezeLeavesReceiver) {
     yield* statement(site, () => replication.stopReceiver(server));
@@ -90,14 +90,14 @@ export function* freeze(site: Site, until: Position): Procedure {
     // After a kill the GTID set is unknown until the next poll.
     if (!server.alive) throw new ProcedureFailed("the server had to be killed");
   }
-  const held = yield* statement(site, () => heldBy(server, flaws));
+  const position = yield* statement(site, () => reportedPosition(server, flaws));
   if (server.errant.unseen) throw new ProcedureFailed("an errant transaction has just appeared");
   if (server.relayLog.received < server.relayLog.told && !flaws.freezeTrustsEmptied) {
     throw new ProcedureFailed("somebody emptied its relay log");
   }
   return {
-    kind: "frozen",
-    held: flaws.freezeReadsFirst ? early : held,
+    kind: "receiverStopped",
+    position: flaws.freezeReadsFirst ? early : position,
     incarnation: incarnationOf(server),
   };
 }
@@ -110,7 +110,7 @@ export function* promote(anyRun: Site, promotion: Promotion): Procedure {
   }
   const site = bound(anyRun);
   yield* statement(site, () => replication.stopReceiver(server));
-  const applied = () => compactPositions.contains(server.executed.text(), promotion.held);
+  const applied = () => compactPositions.contains(server.executed.text(), promotion.position);
   if (!flaws.opensBeforeApplied) yield* waitFor(site, applied, Infinity);
   site.at("promoteStep");
   yield* statement(site, () => server.applierRunning = false);
@@ -122,7 +122,7 @@ export function* promote(anyRun: Site, promotion: Promotion): Procedure {
   const place = yield* statement(site, () => server.commitMarker(promotion.term));
   yield* acknowledgement(site, place);
   site.at("promoteStep");
-  if (promotion.staysClosed) {
+  if (promotion.staysReadOnly) {
     yield* statement(site, () => server.errant.settle(server.executed));
     return { kind: "promoted" };
   }
@@ -189,7 +189,7 @@ function* closeByStatements(site: Site): Generator<number, void, void> {
     yield* statement(site, () => server.killSessions(closedAt), giveUpAt - clock.now);
     const old = [...server.sessions].some((session) => session.born <= closedAt);
     // The caller kills it.
-    if (!old && server.clientsWait && site.takesBack) return;
+    if (!old && server.clientsWait && site.rewinds) return;
     if (!old) yield* statement(site, () => server.setSemiSync(false, 0), giveUpAt - clock.now);
   }
   yield* statement(site, () => server.killSessions(closedAt), site.fenceMs);
@@ -198,7 +198,7 @@ function* closeByStatements(site: Site): Generator<number, void, void> {
 /**
  * Demotes for a switchover. Waiting commits get their acknowledgements, or the demotion is undone.
  */
-export function* close(anyRun: Site, limitMs: number): Procedure {
+export function* demote(anyRun: Site, limitMs: number): Procedure {
   const site = bound(anyRun);
   const { server, flaws } = site;
   yield* statement(site, () => server.requestSuperReadOnly());
@@ -210,32 +210,32 @@ export function* close(anyRun: Site, limitMs: number): Procedure {
     throw new ProcedureFailed("commits still wait for their acknowledgement");
   }
   site.at("closeStep");
-  const held = yield* statement(site, () => heldBy(server, flaws));
+  const position = yield* statement(site, () => reportedPosition(server, flaws));
   if (!server.commitsWait) server.openedFor = null;
   // The real agent does not wait for this, so the model does it as early as possible.
   if (!server.commitsWait) yield* statement(site, () => server.setSemiSync(false, 0));
-  return { kind: "closed", held, incarnation: incarnationOf(server) };
+  return { kind: "demoted", position, incarnation: incarnationOf(server) };
 }
 
-export function* arrange(
+export function* setWaitCount(
   anyRun: Site,
-  wanted: { readonly k: number; readonly cutOff: string | null },
+  wanted: { readonly k: number; readonly revoke: string | null },
 ): Procedure {
   const site = bound(anyRun);
   const { server, flaws } = site;
-  if (flaws.arrangesNothing) return { kind: "arranged" };
+  if (flaws.arrangesNothing) return { kind: "waitCountSet" };
   yield* statement(site, () => server.setSemiSync(wanted.k > 0, wanted.k));
-  if (wanted.cutOff !== null) yield* cutOff(site, wanted.cutOff);
+  if (wanted.revoke !== null) yield* revoke(site, wanted.revoke);
   const place = yield* statement(site, () => server.commitEmpty());
   yield* acknowledgement(site, place);
-  return { kind: "arranged" };
+  return { kind: "waitCountSet" };
 }
 
 /**
  * Locks a replica's account and then kills its connection. If its agent is dead, its server could
  * otherwise reconnect at any time.
  */
-function* cutOff(site: Site, account: string): Generator<number, void, void> {
+function* revoke(site: Site, account: string): Generator<number, void, void> {
   const { server, replication, flaws } = site;
   if (!flaws.removesWithoutLock && !server.locked.has(account)) {
     const place = yield* statement(site, () => server.commitLock(account));
@@ -320,7 +320,7 @@ export function* statement<T>(
   run: () => T,
   limitMs = statementMsMax,
 ): Generator<number, T, void> {
-  const { server, clock, dice } = site;
+  const { server, clock, random } = site;
   const process = server.process;
   const sent: { result: { readonly value: T } | null } = { result: null };
   if (!server.alive) throw new ProcedureFailed("the server is gone");
@@ -334,9 +334,9 @@ export function* statement<T>(
     sent.result = { value: run() };
   };
   server.inFlight++;
-  const durationMs = server.statementMs > 0 && dice.chance(0.5)
-    ? dice.between(0, server.statementMs)
-    : dice.between(0.2, dice.chance(0.02) ? 60 : 2);
+  const durationMs = server.statementMs > 0 && random.chance(0.5)
+    ? random.between(0, server.statementMs)
+    : random.between(0.2, random.chance(0.02) ? 60 : 2);
   const giveUpAt = clock.now + limitMs;
   clock.after(durationMs, land);
   yield durationMs + 0.1;

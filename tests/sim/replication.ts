@@ -29,7 +29,7 @@ const appliedAtOnceMax = 16;
 export class Replication {
   readonly #clock: Clock;
   readonly #network: Network;
-  readonly #dice: Random;
+  readonly #random: Random;
   readonly #servers: readonly FakeServer[];
   /** How long one batch of the applier takes, by server. */
   readonly applyMs: number[];
@@ -41,20 +41,20 @@ export class Replication {
 
   constructor(
     servers: readonly FakeServer[],
-    world: { readonly clock: Clock; readonly network: Network; readonly dice: Random },
+    world: { readonly clock: Clock; readonly network: Network; readonly random: Random },
   ) {
     this.#servers = servers;
     this.#clock = world.clock;
     this.#network = world.network;
-    this.#dice = world.dice;
-    this.applyMs = servers.map(() => this.#dice.pick([0.5, 0.5, 2, 5, 30]));
+    this.#random = world.random;
+    this.applyMs = servers.map(() => this.#random.pick([0.5, 0.5, 2, 5, 30]));
     for (const server of servers) server.onAppended = () => this.#appended(server);
   }
 
   /** START REPLICA IO_THREAD. */
   startReceiver(replica: FakeServer): void {
     replica.receiver = { ...replica.receiver, running: true };
-    this.#connectAfter(replica, this.#dice.between(0.5, 3));
+    this.#connectAfter(replica, this.#random.between(0.5, 3));
   }
 
   /** STOP REPLICA IO_THREAD. Acknowledgements in flight still arrive. */
@@ -87,7 +87,7 @@ export class Replication {
     this.#applySoon(replica);
     const connection = replica.upstream;
     if (connection === null) {
-      if (replica.receiver.running) this.#connectAfter(replica, this.#dice.between(0, 600));
+      if (replica.receiver.running) this.#connectAfter(replica, this.#random.between(0, 600));
       return;
     }
     const [from, to] = [connection.source.index, replica.index];
@@ -156,7 +156,7 @@ export class Replication {
     let received = 0;
     for (; connection.cursor < end; connection.cursor++) {
       const transaction = source.binlog[connection.cursor];
-      if (!transaction || replica.held.has(transaction)) continue;
+      if (!transaction || replica.position.has(transaction)) continue;
       replica.receive(transaction);
       received++;
     }
@@ -184,7 +184,7 @@ export class Replication {
     if (this.#applying.has(replica) || replica.applied >= replica.relay.length) return;
     this.#applying.add(replica);
     const process = replica.process;
-    const delayMs = (this.applyMs[replica.index] ?? 1) * this.#dice.between(0.5, 1.5);
+    const delayMs = (this.applyMs[replica.index] ?? 1) * this.#random.between(0.5, 1.5);
     this.#clock.after(delayMs, () => {
       this.#applying.delete(replica);
       if (!replica.alive || replica.process !== process || replica.hung) return;

@@ -5,21 +5,21 @@ import type { KnownLeader, State } from "../../raft/state.ts";
 import type { Config, Position } from "../../raft/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Environment } from "./surroundings.ts";
 import { MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 
 interface Sets {
   readonly before: Position;
-  readonly held: Position;
+  readonly position: Position;
 }
 
 interface Due {
-  readonly agent: { happens(event: { readonly kind: "tookBack" } & Sets): void };
+  readonly agent: { handle(event: { readonly kind: "rewound" } & Sets): void };
   readonly state: State;
   readonly deadMs: number;
 }
 
-export class TakingBack {
+export class Rewinder {
   #later: KnownLeader | null = null;
 
   /** `before` is null for the first state of an agent process. */
@@ -29,21 +29,21 @@ export class TakingBack {
 
   /** Runs when a stopped server is due to start. True while it must stay down. */
   holdsStart(
-    { site, config, answering, observer }: Surroundings,
+    { site, config, answering, observer }: Environment,
     { agent, state, deadMs }: Due,
   ): boolean {
-    if (!site.takesBack) return false;
+    if (!site.rewinds) return false;
     const later = this.#later;
     const verdict = mayStart(config, state, { deadMs, later, heard: answering() });
     const { server, flaws } = site;
     if (verdict === "start") return false;
-    if (verdict === "wait" && !flaws.takesBackUnasked) return true;
+    if (verdict === "wait" && !flaws.rewindsEarly) return true;
     const sets = verdict === "wait"
       ? takeLast(server)
-      : takeBack(server, { config, state, flaws, later });
+      : rewind(server, { config, state, flaws, later });
     if (sets === null) return false;
-    observer.tookBack(server.index);
-    agent.happens({ kind: "tookBack", ...sets });
+    observer.rewound(server.index);
+    agent.handle({ kind: "rewound", ...sets });
     return false;
   }
 }
@@ -53,7 +53,7 @@ export class TakingBack {
  * Returns the GTID sets before and after, or null if there is nothing to remove or the leader lacks
  * more than that end.
  */
-function takeBack(
+function rewind(
   server: FakeServer,
   by: {
     readonly config: Config;
@@ -79,16 +79,16 @@ function takeBack(
   const kept = log.findIndex((one, index) => index >= first && isExtra(one));
   if (kept < 0 || log.slice(0, kept).some(isExtra)) return null;
   const before = setOf(server.binlog);
-  server.takeBack(kept, flaws.takesBackUnderItsName ? server.origin : `${server.origin}t`);
-  return { before, held: setOf(server.binlog) };
+  server.rewind(kept, flaws.rewindKeepsUuid ? server.origin : `${server.origin}t`);
+  return { before, position: setOf(server.binlog) };
 }
 
 /** Injected bug: removes everything since the term began, even acknowledged writes. */
 function takeLast(server: FakeServer): Sets {
   const before = setOf(server.binlog);
   const kept = server.binlog.findLastIndex(({ origin }) => origin === MARKER) + 1;
-  server.takeBack(kept, `${server.origin}t`);
-  return { before, held: setOf(server.binlog) };
+  server.rewind(kept, `${server.origin}t`);
+  return { before, position: setOf(server.binlog) };
 }
 
 function setOf(log: readonly Transaction[]): Position {

@@ -59,15 +59,15 @@ const sizes: readonly Size[] = [
 ];
 
 /** If servers can lose received transactions, only the return of all hosts guarantees a leader. */
-export function drawShape(dice: Random): Shape {
-  const size = dice.pick(sizes);
-  const careful = dice.chance(0.5);
-  const fresh = dice.chance(0.15);
-  const changes = dice.chance(size.hosts > size.founders ? 0.8 : 0.3);
+export function drawShape(random: Random): Shape {
+  const size = random.pick(sizes);
+  const careful = random.chance(0.5);
+  const fresh = random.chance(0.15);
+  const changes = random.chance(size.hosts > size.founders ? 0.8 : 0.3);
   const n = size.founders;
   const sparable = size.witness === null ? n - quorumOf(n).q : 1;
-  const lostMax = careful && !fresh && !changes && dice.chance(0.6) ? sparable : 0;
-  const first = size.witness ?? dice.below(n);
+  const lostMax = careful && !fresh && !changes && random.chance(0.6) ? sparable : 0;
+  const first = size.witness ?? random.below(n);
   const lost = Array.from({ length: lostMax }, (_, place) => (first + place) % n);
   const idle = fresh ? [] : size.idle;
   return { ...size, idle, careful, fresh, changes, lost, rivals: false, lateWitnesses: [] };
@@ -112,7 +112,7 @@ export function namesOf(count: number): readonly string[] {
 
 /** The initial state files: an established cluster, or new nodes. */
 export function drawDurables(shape: Shape): readonly Durable[] {
-  const members = foundingMembers(shape);
+  const members = initialMembers(shape);
   const membership = shape.fresh ? null : { cluster: "cluster", epoch: 1, members };
   return namesOf(shape.hosts).map((name, index) => {
     const invited = index < shape.founders || shape.idle.includes(index);
@@ -135,7 +135,7 @@ export function hasNoServer({ witness, lateWitnesses }: Shape, index: number): b
   return index === witness || lateWitnesses.includes(index);
 }
 
-export function foundingMembers(shape: Shape): readonly Member[] {
+export function initialMembers(shape: Shape): readonly Member[] {
   const member = (index: number, kind: MemberKind): Member => {
     const id = nameOf(index) as NodeId;
     return { id, member: `member-${id}`, kind };
@@ -150,7 +150,7 @@ export function foundingMembers(shape: Shape): readonly Member[] {
 type Policy = Pick<Config, "priority" | "superIdle" | "zone">;
 
 /** Every second read-only node has no virtual IP configured. */
-function knowsAddress(config: Config, index: number): boolean {
+function hasVip(config: Config, index: number): boolean {
   return readOnlyPolicy(config) === null || index % 2 === 0;
 }
 
@@ -159,19 +159,21 @@ const noPolicy: Policy = { priority: PRIORITY_MAX, superIdle: false, zone: "" };
 /**
  * Every third run has priorities and zones, with some nodes read-only. The others use the defaults.
  */
-function drawPolicies(dice: Random, shape: Shape): readonly Policy[] {
-  if (!dice.chance(0.35)) return [];
-  const closed = dice.pick([0, 0.3, 0.6]);
-  const zones = dice.pick([[""], ["north", "south"]]);
+function drawPolicies(random: Random, shape: Shape): readonly Policy[] {
+  if (!random.chance(0.35)) return [];
+  const closed = random.pick([0, 0.3, 0.6]);
+  const zones = random.pick([[""], ["north", "south"]]);
   return namesOf(shape.hosts).map(() => ({
-    priority: dice.chance(closed) ? 0 : dice.pick([PRIORITY_MAX, 1 + dice.below(PRIORITY_MAX)]),
-    superIdle: dice.chance(closed / 4),
-    zone: dice.pick(zones),
+    priority: random.chance(closed)
+      ? 0
+      : random.pick([PRIORITY_MAX, 1 + random.below(PRIORITY_MAX)]),
+    superIdle: random.chance(closed / 4),
+    zone: random.pick(zones),
   }));
 }
 
 export function drawConfigs(
-  dice: Random,
+  random: Random,
   shape: Shape,
   { seed, priorities: wanted, timing, configure = (config) => config }: {
     readonly seed: number;
@@ -181,7 +183,7 @@ export function drawConfigs(
   },
 ): readonly Config[] {
   const policies = wanted === false ? [] : drawPolicies(Random.aside(seed, 29), shape);
-  const electionMs = dice.pick([600, 900, 1200]);
+  const electionMs = random.pick([600, 900, 1200]);
   // Short enough to end within a fault.
   const graceMs = Random.aside(seed, 37).pick([0, 1000, 2500]);
   return namesOf(shape.hosts).map((name, index) => {
@@ -199,9 +201,9 @@ export function drawConfigs(
       witness: hasNoServer(shape, index),
       ...policies[index] ?? noPolicy,
       ...shape.closed?.includes(index) ? { priority: 0 } : {},
-      knowsAddress: true,
+      hasVip: true,
       positions: compactPositions,
     };
-    return configure({ ...config, ...timing, knowsAddress: knowsAddress(config, index) });
+    return configure({ ...config, ...timing, hasVip: hasVip(config, index) });
   });
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { shortStory, tell } from "./trace.ts";
+import { shortTrace, tell } from "./trace.ts";
 import { run } from "./world.ts";
 
 /** The number of seeds in the gate. Use SEEDS=20000 for a long run. */
@@ -10,7 +10,7 @@ for (let from = 1; from <= seeds; from += batch) {
   const until = Math.min(from + batch - 1, seeds);
   Deno.test(`simulated clusters of seeds ${from} to ${until} violate no property`, () => {
     for (let seed = from; seed <= until; seed++) {
-      if (run(seed).violation !== null) assert.fail(shortStory(seed).join("\n"));
+      if (run(seed).violation !== null) assert.fail(shortTrace(seed).join("\n"));
     }
   });
 }

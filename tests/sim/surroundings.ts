@@ -11,9 +11,9 @@ import type { Random } from "./random.ts";
 import type { Site } from "./procedures.ts";
 
 /** What an agent needs from the world around it. */
-export interface Surroundings {
+export interface Environment {
   readonly clock: Clock;
-  readonly dice: Random;
+  readonly random: Random;
   readonly core: Core;
   readonly config: Config;
   readonly site: Omit<Site, "at" | "opened" | "stopServer">;
@@ -39,7 +39,7 @@ export type HookPoint =
   | "promoteStep"
   | "fenceStep"
   | "freezeStep"
-  | "frozen"
+  | "receiverStopped"
   | "closeStep"
   | "waiting"
   | "address";
@@ -48,15 +48,15 @@ export type HookPoint =
 export interface Observer {
   readonly leads: (index: number, run: number, term: number) => void;
   /** A restarted agent resumes its previous term. */
-  readonly leadsOn: (index: number, run: number, term: number) => void;
+  readonly resumesLeading: (index: number, run: number, term: number) => void;
   readonly persisted: (index: number, before: Durable, after: Durable) => void;
   readonly said: (index: number, disk: Durable, envelope: Envelope) => void;
   readonly opened: (index: number, term: number) => void;
   /** The server was rewound, which also shrinks the promised set. */
-  readonly tookBack: (index: number) => void;
+  readonly rewound: (index: number) => void;
   readonly stepped: (agent: SimAgent) => void;
   readonly answered: (index: number, request: number, refused: Reason | null) => void;
 }
 
 /** An event without its time: the agent adds its own clock. */
-export type Happening = Event extends infer E ? E extends Event ? Omit<E, "at"> : never : never;
+export type UntimedEvent = Event extends infer E ? E extends Event ? Omit<E, "at"> : never : never;

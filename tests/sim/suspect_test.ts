@@ -13,7 +13,7 @@ function withSuspects(suspects: string, primaries: string[] = []): Core {
       const suspect = suspects.includes(config.id);
       const seen = event.kind === "server" ? { ...event, view: { ...event.view, suspect } } : event;
       const [next, effects] = realCore.step(config, state, seen);
-      const opens = effects.some((one) => one.kind === "promote" && !one.promotion.staysClosed);
+      const opens = effects.some((one) => one.kind === "promote" && !one.promotion.staysReadOnly);
       if (opens) primaries.push(config.id);
       return [next, effects];
     },
@@ -21,12 +21,12 @@ function withSuspects(suspects: string, primaries: string[] = []): Core {
 }
 
 /** The primary a fails. In half of the runs only b has received its last writes. */
-function primaryFails(dice: Random) {
-  const at = dice.between(4500, 6000);
+function primaryFails(random: Random) {
+  const at = random.between(4500, 6000);
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
-    ...dice.chance(0.5) ? [fault("isolate", { at: at - 400, node: 2, forMs: 400 })] : [],
-    fault(dice.pick(["powerLoss", "serverCrash"]), { at, node: 0, forMs: 6000 }),
+    ...random.chance(0.5) ? [fault("isolate", { at: at - 400, node: 2, forMs: 400 })] : [],
+    fault(random.pick(["powerLoss", "serverCrash"]), { at, node: 0, forMs: 6000 }),
   ];
 }
 
@@ -39,7 +39,7 @@ Deno.test("a suspect replica passes on acknowledged writes, and another is promo
         core,
         aim: primaryFails,
         shape: threeVoters,
-        givesUp: false,
+        forcesFailover: false,
         priorities: false,
       };
       assert.equal(run(seed, options).violation?.message, undefined, `seed ${seed}`);

@@ -52,10 +52,10 @@ export function showSeed(seed: number): boolean {
 
 /** Prints a failing seed's minimal faults, its main events, and the full trace of its end. */
 export function showShort(seed: number): void {
-  for (const line of shortStory(seed)) print(line);
+  for (const line of shortTrace(seed)) print(line);
 }
 
-export function shortStory(seed: number, options: RunOptions = {}): readonly string[] {
+export function shortTrace(seed: number, options: RunOptions = {}): readonly string[] {
   const { head, trace } = tell(seed, options);
   const turns = trace.slice(0, -linesShownMax).filter(isTurn).slice(-turnsShownMax);
   return [

@@ -2,7 +2,7 @@
 import { EMPTY_POSITION, type ServerView } from "../../raft/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
-import { heldBy, incarnationOf } from "./procedures.ts";
+import { incarnationOf, reportedPosition } from "./procedures.ts";
 
 export const mysqlPort = 3306;
 
@@ -21,23 +21,23 @@ export function viewOf(
   return {
     health: healthOf(server, seen),
     incarnation: server.alive ? incarnationOf(server) : null,
-    held: heldBy(server, seen.flaws),
+    position: reportedPosition(server, seen.flaws),
     ...server.errant.view(seen.flaws),
     origin: server.origin,
     purged: EMPTY_POSITION,
-    open: server.alive && !server.superReadOnly,
+    superWritable: server.alive && !server.superReadOnly,
     writable: server.alive && !server.superReadOnly && !server.readOnly,
     waitsFor: server.alive && server.semiSync.on ? server.semiSync.k : 0,
     unmanagedAcknowledger: server.unmanagedAcknowledger,
-    unfit: !server.alive ? "the server is dead" : server.applierFailed ? applierFailed : null,
+    ineligible: !server.alive ? "the server is dead" : server.applierFailed ? applierFailed : null,
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     logEnd: server.alive ? String(server.binlog.length) : null,
     // The model uses the end of the binary log at the time when the receiver started.
     logEndAt: Infinity,
-    inStep: upstream !== null && upstream.cursor >= upstream.endAtStart,
+    caughtUp: upstream !== null && upstream.cursor >= upstream.endAtStart,
     unapplied: server.relay.length - server.applied,
     applying: null,
-    trouble: null,
+    healthWarning: null,
     ...server.relayLog.seen(server.receiver.source !== null),
     ...forgets(server),
   };
@@ -64,9 +64,11 @@ function forgets(
 
 /** Whether the core would learn anything new. */
 export function sameView(left: ServerView, right: ServerView): boolean {
-  return left.health === right.health && left.unfit === right.unfit && left.held === right.held &&
-    JSON.stringify(left.errants) === JSON.stringify(right.errants) && left.open === right.open &&
-    left.receivingFrom === right.receivingFrom && left.inStep === right.inStep &&
+  return left.health === right.health && left.ineligible === right.ineligible &&
+    left.position === right.position &&
+    JSON.stringify(left.errants) === JSON.stringify(right.errants) &&
+    left.superWritable === right.superWritable &&
+    left.receivingFrom === right.receivingFrom && left.caughtUp === right.caughtUp &&
     left.origin === right.origin && left.incarnation?.process === right.incarnation?.process &&
     left.incarnation?.boot === right.incarnation?.boot &&
     left.acknowledged === right.acknowledged && left.waitsFor === right.waitsFor &&

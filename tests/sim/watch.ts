@@ -6,7 +6,7 @@ import type { Following } from "../../raft/effect.ts";
 import type { Reason } from "../../raft/reason.ts";
 import { EMPTY_POSITION, type Position, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
 import { accountOf, follow, type Site, statement, type Wanted } from "./procedures.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Environment } from "./surroundings.ts";
 import { sameView, viewOf } from "./view.ts";
 import type { Work } from "./work.ts";
 
@@ -27,7 +27,7 @@ export interface Watched {
 }
 
 export class Watch {
-  readonly #world: Surroundings;
+  readonly #environment: Environment;
   readonly #agent: Watched;
   #view = UNSEEN_SERVER;
   #viewSentAt = -Infinity;
@@ -38,8 +38,8 @@ export class Watch {
   /** The GTID set at which a replica with a failed applier stopped acknowledging. */
   #quietAt: Position | null = null;
 
-  constructor(world: Surroundings, agent: Watched) {
-    this.#world = world;
+  constructor(world: Environment, agent: Watched) {
+    this.#environment = world;
     this.#agent = agent;
   }
 
@@ -51,14 +51,14 @@ export class Watch {
 
   /** Makes the node temporarily ineligible after no replica could replicate from it. */
   fenced(why: Reason): void {
-    const { clock, config } = this.#world;
+    const { clock, config } = this.#environment;
     if (why.name !== "replicas_unconnected") return;
     this.#unfitUntil = clock.now + unfitElections * config.electionMs;
   }
 
-  look(): void {
-    const { clock, hook } = this.#world;
-    const { server, flaws } = this.#world.site;
+  poll(): void {
+    const { clock, hook } = this.#environment;
+    const { server, flaws } = this.#environment.site;
     const stuck = server.commitsWait && server.committed === this.#committedSeen;
     this.#blockedSince = stuck ? Math.min(this.#blockedSince, clock.now) : Infinity;
     this.#hungSince = server.hung ? Math.min(this.#hungSince, clock.now) : Infinity;
@@ -69,8 +69,10 @@ export class Watch {
     // A hanging poll reports nothing until its deadline.
     if (server.hung && !hung) return;
     const seen = viewOf(server, { flaws, blocked, hung });
-    const unfit = clock.now < this.#unfitUntil ? "nobody could replicate from it" : seen.unfit;
-    const view = { ...seen, unfit, ...this.#acknowledged(seen) };
+    const ineligible = clock.now < this.#unfitUntil
+      ? "nobody could replicate from it"
+      : seen.ineligible;
+    const view = { ...seen, ineligible, ...this.#acknowledged(seen) };
     if (!sameView(view, this.#view) || clock.now - this.#viewSentAt >= quietMs) {
       this.#view = view;
       this.#viewSentAt = clock.now;
@@ -83,11 +85,11 @@ export class Watch {
   }
 
   /** As agent/features/failover/held_replica.ts reports it. */
-  #acknowledged({ held }: ServerView): Pick<ServerView, "acknowledged"> {
-    const { server } = this.#world.site;
+  #acknowledged({ position }: ServerView): Pick<ServerView, "acknowledged"> {
+    const { server } = this.#environment.site;
     const quiet = server.applierFailed && !server.acknowledges &&
       !this.#agent.following()?.acknowledge;
-    this.#quietAt = quiet ? this.#quietAt ?? held : null;
+    this.#quietAt = quiet ? this.#quietAt ?? position : null;
     return this.#quietAt === null ? {} : { acknowledged: this.#quietAt };
   }
 
@@ -110,11 +112,11 @@ export class Watch {
 
   keepFollowing(): void {
     const work = this.#agent.work();
-    const { server } = this.#world.site;
-    if (work === null || work.busy || !server.alive || this.#world.config.witness) return;
+    const { server } = this.#environment.site;
+    if (work === null || work.busy || !server.alive || this.#environment.config.witness) return;
     const wanted = this.#wanted();
     if (server.applierFailed && wanted?.source !== server.receiver.source) {
-      this.#world.site.replication.stopReceiver(server);
+      this.#environment.site.replication.stopReceiver(server);
       if (!this.#agent.replacesRelayLog()) return;
       server.emptyRelayLog();
     }
@@ -126,7 +128,7 @@ export class Watch {
     if (kept || server.openedFor !== null) return;
     const desired = this.#agent.following();
     const site = this.#agent.site();
-    const { emptiesFreely } = this.#world.site.flaws;
+    const { emptiesFreely } = this.#environment.site.flaws;
     if (server.relayLog.lost && !emptiesFreely && !this.#agent.mayForget()) return;
     const begin = () => follow(site, () => this.#agent.following() === desired ? wanted : null);
     work.add({ scope: "plain", op: null, begin });
@@ -137,6 +139,11 @@ export class Watch {
     if (following === null) return null;
     const { source, acknowledge, replica, skip = EMPTY_POSITION } = following;
     const account = accountOf(replica);
-    return { source: this.#world.indexOf(source.id), account, acknowledges: acknowledge, skip };
+    return {
+      source: this.#environment.indexOf(source.id),
+      account,
+      acknowledges: acknowledge,
+      skip,
+    };
   }
 }

@@ -20,8 +20,8 @@ import {
   type Fault,
 } from "./faults.ts";
 import { type Flaws, noFlaws } from "./flaws.ts";
-import { Founder, type FounderWorld } from "./bootstrap.ts";
-import { drawMajority, GivenUp, type GivenUpWorld } from "./forced_quorum.ts";
+import { Coordinator, type CoordinatorContext } from "./bootstrap.ts";
+import { drawMajority, ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { Hosts } from "./hosts.ts";
 import { isAnswer, LateAnswers } from "./late_answers.ts";
 import { drawWitnessChanges, withLateWitnesses } from "./late_witnesses.ts";
@@ -33,15 +33,15 @@ import {
   drawDurables,
   drawShape,
   forgetfulShape,
-  foundingMembers,
   hasNoServer,
+  initialMembers,
   makeRivals,
   namesOf,
   plainShape,
   type Shape,
 } from "./shape.ts";
 import { TimeChecks } from "./time_checks.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Environment } from "./surroundings.ts";
 import { nameOf } from "./view.ts";
 
 export interface RunOptions {
@@ -52,25 +52,25 @@ export interface RunOptions {
   /** Replaces the drawn timing. */
   readonly timing?: Partial<Config>;
   /** Draws targeted faults instead of a mix, for injected bugs. */
-  readonly aim?: (dice: Random) => readonly Fault[];
+  readonly aim?: (random: Random) => readonly Fault[];
   /** Fixes part of the cluster's shape, for injected bugs. */
   readonly shape?: Partial<Shape>;
   /** Three servers that lose their received transactions at every restart. */
   readonly forgetful?: boolean;
   /** Whether former primaries are rewound. Drawn if omitted. */
-  readonly takesBack?: boolean;
+  readonly rewinds?: boolean;
   /** Whether nodes have priorities, with some read-only. Drawn if omitted. */
   readonly priorities?: boolean;
   /** Whether witnesses join the running cluster. Drawn if omitted. */
   readonly lateWitnesses?: boolean;
   /** Whether a majority is lost and a failover is forced. Drawn if omitted. */
-  readonly givesUp?: boolean;
+  readonly forcesFailover?: boolean;
   /** Every server has a semi-sync replica outside the cluster. */
   readonly unmanagedAcknowledger?: boolean;
   /** From this time the primary must stay. Only the faults lose messages. */
   readonly stableFromMs?: number;
   /** Continues the run once the cluster has recovered from its faults. */
-  readonly afterRecovery?: (cluster: GivenUpWorld) => void;
+  readonly afterRecovery?: (cluster: SimCluster) => void;
   /** Replaces the drawn faults, for shrinking. */
   readonly faults?: readonly Fault[];
   readonly trace?: (line: string) => void;
@@ -91,15 +91,15 @@ const maintainMs = 250;
 
 /** Runs one seed to its end, or to the first violation. */
 export function run(seed: number, options: RunOptions = {}): RunResult {
-  const dice = new Random(seed);
+  const random = new Random(seed);
   const late = Random.aside(seed, 31);
-  const drawnShape = withLateWitnesses(late, drawShape(dice), options.lateWitnesses);
+  const drawnShape = withLateWitnesses(late, drawShape(random), options.lateWitnesses);
   const shape = options.forgetful
     ? forgetfulShape
     : options.shape
     ? { ...drawnShape, ...plainShape, ...options.shape }
     : drawnShape;
-  const fates = dice.fork();
+  const fates = random.fork();
   const faultWorld = { nodes: shape.hosts, changes: shape.changes, untilMs: faultsEndMs };
   const drawn = options.aim?.(fates) ?? [
     ...drawFaults(fates, faultWorld),
@@ -111,21 +111,21 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     ...shape.lost.length > 0 ? [] : drawForgetting(Random.aside(seed, 17), faultWorld),
   ];
   const faults = options.faults ?? drawn;
-  const majority = drawMajority(seed, shape, options.givesUp);
-  const world = build(dice, shape, { ...options, faults, seed });
+  const majority = drawMajority(seed, shape, options.forcesFailover);
+  const world = build(random, shape, { ...options, faults, seed });
   const { clock, checkers, hosts, agents, servers } = world;
-  const givenUp = new GivenUp(world, majority);
+  const forcedFailover = new ForcedFailover(world, majority);
   let violation: Violation | null = null;
   try {
-    for (const agent of agents) clock.after(dice.between(0, 200), () => agent.boot());
+    for (const agent of agents) clock.after(random.between(0, 200), () => agent.boot());
     clock.run(faultsEndMs);
     const lost = [...shape.lost, ...majority];
     hosts.heal(lost);
     const living = agents.filter((agent) => !lost.includes(agent.index));
-    if (majority.length > 0) givenUp.run(living[0]?.index ?? 0);
+    if (majority.length > 0) forcedFailover.run(living[0]?.index ?? 0);
     const lives = () => {
       demandLife({ agents: living, servers, checkers, now: clock.now });
-      givenUp.demandKnown();
+      forcedFailover.demandKnown();
     };
     const founded = agents.some((agent) => agent.disk.membership !== null);
     // Operators who name different nodes may block each other's bootstrap.
@@ -164,35 +164,35 @@ function broken(error: unknown): Violation {
   throw error;
 }
 
-interface Built extends GivenUpWorld {
+interface Built extends SimCluster {
   /** Two operators try to bootstrap clusters of different nodes. */
   readonly contested: boolean;
 }
 
 function build(
-  dice: Random,
+  random: Random,
   shape: Shape,
   options: RunOptions & { readonly faults: readonly Fault[]; readonly seed: number },
 ): Built {
   const clock = new Clock();
   const flaws = { ...noFlaws, ...options.flaws };
-  const takesBack = options.takesBack ?? Random.aside(options.seed, 17).chance(0.5);
-  const network = new Network(drawMood(dice), dice.fork());
-  const servers = drawServers(dice, shape, { ...options, flaws });
+  const rewinds = options.rewinds ?? Random.aside(options.seed, 17).chance(0.5);
+  const network = new Network(drawMood(random), random.fork());
+  const servers = drawServers(random, shape, { ...options, flaws });
   if (options.stableFromMs !== undefined) network.heal();
   for (const server of servers) server.unmanagedAcknowledger = !!options.unmanagedAcknowledger;
   if (shape.rivals) makeRivals(servers);
-  const replication = new Replication(servers, { clock, network, dice: dice.fork() });
+  const replication = new Replication(servers, { clock, network, random: random.fork() });
   const checkers = new Checkers(clock, servers);
   replication.onConnected = checkers.connected;
   const trace = options.trace === undefined ? null : tracer(clock, options.trace);
   const agents: SimAgent[] = [];
   const kernels = Random.aside(options.seed, 9);
-  const addresses = watchTime(checkers, { clock, dice: kernels, agents, servers }, options);
+  const addresses = watchTime(checkers, { clock, random: kernels, agents, servers }, options);
   const lateAnswers = new LateAnswers(clock, Random.aside(options.seed, 8));
   const cluster = {
     clock,
-    dice: dice.fork(),
+    random: random.fork(),
     network,
     lateAnswers,
     servers,
@@ -205,17 +205,17 @@ function build(
   checkers.onAnswered = (index, request, refused) => hosts.answered(index, request, refused);
   checkers.onRecorded = (index, disk) => hosts.recorded(index, disk);
   checkers.isOff = (index) => hosts.isOff(index);
-  const configs = drawConfigs(dice, shape, options);
+  const configs = drawConfigs(random, shape, options);
   const durables = drawDurables(shape);
   const { electionMs } = configs[0] as Config;
   const addressMs = kernels.pick([electionMs / 2, electionMs - 101]);
   for (const server of servers) {
-    const surroundings: Surroundings = {
+    const environment: Environment = {
       clock,
-      dice: dice.fork(),
+      random: random.fork(),
       core: options.core ?? realCore,
       config: configs[server.index] as Config,
-      site: { server, replication, clock, dice: dice.fork(), flaws, fenceMs: 200, takesBack },
+      site: { server, replication, clock, random: random.fork(), flaws, fenceMs: 200, rewinds },
       address: addresses[server.index] as HostAddress,
       addressMs,
       indexOf: (id) => id.charCodeAt(0) - "a".charCodeAt(0),
@@ -227,27 +227,27 @@ function build(
       answering: () => answering(server.index, { clock, network, agents }),
       trace,
     };
-    agents.push(new SimAgent(server.index, surroundings, durables[server.index] as Durable));
+    agents.push(new SimAgent(server.index, environment, durables[server.index] as Durable));
     maintain(clock, replication, server);
   }
   const writers = servers.filter((server) => !hasNoServer(shape, server.index));
-  drawClients(dice, clock, writers).forEach((client) => client.run());
-  const contested = shape.fresh && foundings(dice, shape, { clock, dice, network, agents });
+  drawClients(random, clock, writers).forEach((client) => client.run());
+  const contested = shape.fresh && foundings(random, shape, { clock, random, network, agents });
   if (!shape.rivals) watchInvalid(clock, agents, { servers, hosts });
   return { clock, network, checkers, hosts, agents, servers, contested };
 }
 
 function drawServers(
-  dice: Random,
+  random: Random,
   shape: Shape,
   { forgetful, flaws }: { readonly forgetful?: boolean; readonly flaws: Flaws },
 ): readonly FakeServer[] {
-  const recovery = shape.careful ? 0 : forgetful ? 1 : dice.pick([0, 0.3, 1]);
+  const recovery = shape.careful ? 0 : forgetful ? 1 : random.pick([0, 0.3, 1]);
   return namesOf(shape.hosts).map((name, index) =>
     new FakeServer(index, name, {
       settings: {
-        relayLogRecovery: dice.chance(recovery),
-        syncRelayLog: shape.careful || dice.chance(0.5),
+        relayLogRecovery: random.chance(recovery),
+        syncRelayLog: shape.careful || random.chance(0.5),
       },
       flaws,
     })
@@ -276,15 +276,15 @@ function watchTime(
   checkers: Checkers,
   world: {
     readonly clock: Clock;
-    readonly dice: Random;
+    readonly random: Random;
     readonly agents: readonly SimAgent[];
     readonly servers: readonly FakeServer[];
   },
   { stableFromMs = Infinity }: RunOptions,
 ): readonly HostAddress[] {
-  const { clock, dice, agents, servers } = world;
+  const { clock, random, agents, servers } = world;
   const addresses = servers.map(({ index }) =>
-    new HostAddress(index, { clock, dice: dice.fork() })
+    new HostAddress(index, { clock, random: random.fork() })
   );
   const checks = new TimeChecks(clock, { agents, addresses, servers, stableFromMs });
   checkers.onOpened = checks.opened;
@@ -296,34 +296,34 @@ function watchTime(
  * One operator bootstraps all nodes, and sometimes a second one does too. True if they name
  * different nodes.
  */
-function foundings(dice: Random, shape: Shape, world: FounderWorld): boolean {
-  const members = foundingMembers(shape);
-  const at = dice.below(shape.founders);
-  new Founder(world, { at, members, untilMs: Infinity }).run();
-  if (!dice.chance(0.4)) return false;
-  const fewer = dice.chance(0.5) ? members : members.filter((member) => member.kind === "voter");
-  const list = fewer.length > 2 && dice.chance(0.5) ? fewer.slice(1) : fewer;
-  const second = list[dice.below(list.length)];
+function foundings(random: Random, shape: Shape, world: CoordinatorContext): boolean {
+  const members = initialMembers(shape);
+  const at = random.below(shape.founders);
+  new Coordinator(world, { at, members, untilMs: Infinity }).run();
+  if (!random.chance(0.4)) return false;
+  const fewer = random.chance(0.5) ? members : members.filter((member) => member.kind === "voter");
+  const list = fewer.length > 2 && random.chance(0.5) ? fewer.slice(1) : fewer;
+  const second = list[random.below(list.length)];
   const other = members.findIndex((member) => member.id === second?.id);
   const mark = other === at ? "'" : "";
-  new Founder(world, { at: other, members: list, untilMs: faultsEndMs, mark }).run();
+  new Coordinator(world, { at: other, members: list, untilMs: faultsEndMs, mark }).run();
   return list.length !== members.length;
 }
 
 function drawClients(
-  dice: Random,
+  random: Random,
   clock: Clock,
   servers: readonly FakeServer[],
 ): readonly Client[] {
-  const count = dice.pick([2, 4, 8]);
+  const count = random.pick([2, 4, 8]);
   return Array.from({ length: count }, () =>
     new Client(servers, {
       clock,
-      dice: dice.fork(),
+      random: random.fork(),
       habits: {
-        betweenMs: dice.pick([20, 60, 200]),
-        patienceMs: dice.pick([300, 1000, 3000]),
-        loyalty: dice.pick([0, 0.5, 0.95]),
+        betweenMs: random.pick([20, 60, 200]),
+        timeoutMs: random.pick([300, 1000, 3000]),
+        loyalty: random.pick([0, 0.5, 0.95]),
       },
     }));
 }
@@ -346,12 +346,12 @@ function post(
   for (const delayMs of network.arrivals(sender.index, target.index)) {
     clock.after(delayMs, () => {
       const late = target.alive && isAnswer(envelope.message) &&
-        lateAnswers.takes(target.index, target.disk.term, () => target.hears(envelope));
+        lateAnswers.takes(target.index, target.disk.term, () => target.receive(envelope));
       if (late) return;
-      if (target.alive) return target.hears(envelope);
+      if (target.alive) return target.receive(envelope);
       if (hosts.down.has(target.index) || network.isCut(target.index, sender.index)) return;
       clock.after(network.delay(target.index, sender.index), () => {
-        sender.happens({ kind: "peerGone", peer: envelope.to });
+        sender.handle({ kind: "peerGone", peer: envelope.to });
       });
     });
   }
@@ -384,8 +384,8 @@ function watchInvalid(
 ): void {
   const since = new Map<number, number>();
   let rebuilding: { readonly agent: SimAgent; readonly at: number } | null = null;
-  const look = () => {
-    clock.after(200, look);
+  const poll = () => {
+    clock.after(200, poll);
     if (clock.now < faultsEndMs) return;
     const agoMs = clock.now - (rebuilding?.at ?? 0);
     if (rebuilding !== null && agoMs > 400 && (agoMs > 1_500 || isBack(rebuilding.agent))) {
@@ -408,7 +408,7 @@ function watchInvalid(
       }
     }
   };
-  clock.after(faultsEndMs, look);
+  clock.after(faultsEndMs, poll);
 }
 
 /** A rebuilt node is certain again once it has caught up with a writable primary. */

@@ -114,7 +114,7 @@ export function protocolConfig(config: Config): ProtocolConfig {
     witness,
     priority,
     superIdle,
-    knowsAddress: config.vip !== null,
+    hasVip: config.vip !== null,
     zone,
     positions: gtidPositions,
   };

@@ -1,15 +1,60 @@
 /**
  * Schemas of the Raft messages and of the durable state. Fields that are optional or have a default
- * are missing from older agents and older state files.
+ * are missing from older agents and older state files. The schemas have the released names, which
+ * this file translates to and from those of `raft/`.
  */
 import * as v from "valibot";
 import type { Envelope } from "../../../raft/message.ts";
 import { STATE_CHARACTERS_MAX } from "./envelope.ts";
 import { count, id, idMax, membershipSchema, membersMax } from "./membership.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
+import type { Durable } from "../../../raft/types.ts";
+import { isRecord } from "./json.ts";
 
 /** A node refuses messages of a later version. */
 const RAFT_VERSION = 1;
+
+/** The released name of each field that `raft/` names differently. */
+const releasedFields = {
+  bootstrap: "founding",
+  caughtUp: "inStep",
+  coordinator: "founder",
+  healthWarning: "trouble",
+  ineligible: "unfit",
+  ineligibleName: "unfitName",
+  position: "held",
+  transfer: "handover",
+  transferGranted: "consented",
+  vipReleased: "released",
+  writable: "opened",
+};
+
+/** The same for the kinds of messages. */
+const releasedKinds = {
+  bootstrapCancel: "foundingRelease",
+  bootstrapReserve: "foundingPromise",
+  bootstrapStart: "foundingGo",
+  bootstrapStore: "foundingStore",
+  inventory: "survey",
+  inventoryReply: "surveyReply",
+  transferGrant: "consent",
+};
+
+const toReleased = new Map(Object.entries({ ...releasedFields, ...releasedKinds }));
+const fromReleased = new Map([...toReleased].map(([name, released]) => [released, name]));
+
+/** The fields that contain more fields to translate. A heartbeat's `base.position` keeps its name. */
+const nested = new Set(["message", "vote", "bootstrap", "founding"]);
+
+function translate(value: unknown, names: ReadonlyMap<string, string>): unknown {
+  if (!isRecord(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, field]) => {
+      if (key === "kind") return [key, names.get(String(field)) ?? field];
+      return [names.get(key) ?? key, nested.has(key) ? translate(field, names) : field];
+    }),
+  );
+}
 
 const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
 /** Anything that fits into the state file must be readable again. */
@@ -40,8 +85,7 @@ const forgetsSchema = v.object({ process: v.nullable(stored), host: v.nullable(s
 const pauseNumbers = { number: count, reason: v.pipe(v.string(), v.maxLength(idMax)) };
 const pauseNotice = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
 
-/** The state that survives a restart. */
-export const durableSchema = v.object({
+const storedDurableSchema = v.object({
   term: count,
   votedFor: v.nullable(id),
   membership: v.nullable(membershipSchema),
@@ -62,6 +106,16 @@ export const durableSchema = v.object({
   resetOrigin: v.exactOptional(stored),
   founding: v.nullable(foundingSchema),
 });
+
+/** Reads the state that survives a restart. */
+export const durableSchema = v.pipe(
+  storedDurableSchema,
+  v.transform((durable) => translate(durable, fromReleased) as Durable),
+);
+
+export function encodeDurable(durable: Durable): unknown {
+  return translate(durable, toReleased);
+}
 
 const handoverSchema = v.nullable(v.object({
   candidate: sourceSchema,
@@ -244,9 +298,8 @@ export type Decoded =
   | { readonly kind: "decoded"; readonly envelope: Envelope }
   | { readonly kind: "refused"; readonly because: string };
 
-/** Adds the version. */
 export function encodeEnvelope(envelope: Envelope): unknown {
-  return { version: RAFT_VERSION, ...envelope };
+  return translate({ version: RAFT_VERSION, ...envelope }, toReleased);
 }
 
 export function decodeEnvelope(value: unknown): Decoded {
@@ -259,7 +312,7 @@ export function decodeEnvelope(value: unknown): Decoded {
   const result = v.safeParse(envelopeSchema, value);
   if (result.success) {
     // The brands of ids and positions exist only in the types.
-    return { kind: "decoded", envelope: result.output as unknown as Envelope };
+    return { kind: "decoded", envelope: translate(result.output, fromReleased) as Envelope };
   }
   const issue = result.issues[0];
   const path = v.getDotPath(issue) ?? "the message";

@@ -26,12 +26,20 @@ const reply: VoteReply = {
   granted: "yes",
   refused: null,
   termOfVoter: 2,
-  held,
+  position: held,
   membership,
   leaderSilentMs: 4,
 };
 
+const bootstrap = { cluster: "c", coordinator: a, members: [a] };
+
 const messages: readonly Message[] = [
+  { kind: "bootstrapReserve", bootstrap },
+  { kind: "bootstrapCancel", cluster: "c" },
+  { kind: "bootstrapStore", membership, begun: true },
+  { kind: "bootstrapStart", cluster: "c", first: a },
+  { kind: "verdict", refused: null, position: held, member: "m", membership, bootstrap },
+  { kind: "inventory" },
   {
     kind: "heartbeat",
     term: 1,
@@ -41,8 +49,8 @@ const messages: readonly Message[] = [
     base: { position: held, origin: "11111111-2222-3333-4444-555555555555" },
     loaded: held,
     logEnd: "binlog.000001:4",
-    opened: true,
-    handover: null,
+    writable: true,
+    transfer: null,
   },
   {
     kind: "heartbeatReply",
@@ -52,43 +60,44 @@ const messages: readonly Message[] = [
     epoch: 1,
     unsettled: true,
     refused: null,
-    held,
+    position: held,
     errant: false,
-    unfit: null,
+    ineligible: "it is disabled",
+    ineligibleName: "disabled",
     receivingFrom: null,
-    inStep: true,
+    caughtUp: true,
     unapplied: 0,
     applyingMs: 700,
-    trouble: "applier_stopped",
+    healthWarning: "applier_stopped",
     acknowledges: true,
     source,
   },
-  { kind: "preVote", term: 2, membership, held, unapplied: 0 },
+  { kind: "preVote", term: 2, membership, position: held, unapplied: 0 },
   {
     kind: "vote",
     term: 2,
-    consented: true,
+    transferGranted: true,
     membership,
-    held,
+    position: held,
     errant: false,
     lastLeader: null,
     source,
   },
   reply,
-  { kind: "consent", term: 2, until: held, vote: reply, released: true },
+  { kind: "transferGrant", term: 2, until: held, vote: reply, vipReleased: true },
   {
-    kind: "surveyReply",
+    kind: "inventoryReply",
     term: 2,
     membership,
     leader: null,
     leaderSilentMs: 900,
     lastLeader: { id: a, term: 2 },
-    held,
+    position: held,
     promised: held,
     uncertain: false,
     ready: true,
     votes: true,
-    unfit: null,
+    ineligible: null,
   },
   {
     kind: "override",
@@ -100,6 +109,7 @@ const messages: readonly Message[] = [
   },
 ];
 
+// The schemas have the released names and drop all others, so this also checks the translation.
 for (const message of messages) {
   Deno.test(`a ${message.kind} with 20,000 intervals goes over the wire unchanged`, () => {
     const envelope: Envelope = { cluster: "c", from: a, member: "m", to: a, message };

@@ -11,7 +11,7 @@ import type { ThreadRecord } from "../../../mysql/replication/threads.ts";
 import type { Files } from "../ports.ts";
 import { type Durable, freshDurable } from "../../../raft/types.ts";
 import { type Reader, readerSchema } from "../schemas/readers.ts";
-import { durableSchema } from "../schemas/raft.ts";
+import { durableSchema, encodeDurable } from "../schemas/raft.ts";
 import { emptyRecord, type ErrantRecord, recordSchema } from "../schemas/errant_record.ts";
 import {
   summarySchema,
@@ -206,7 +206,8 @@ export class Store {
   }
 
   async #write(): Promise<void> {
-    const payload = this.#stored as unknown as Json;
+    const { durable, memory } = this.#stored;
+    const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
     await this.#files.writeDurably("saveState", this.#path, encodeState(payload));
   }
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { encodeState } from "./codec.ts";
 import { type Json, STATE_CHARACTERS_MAX } from "../schemas/envelope.ts";
-import { freshDurable, type Position } from "../../../raft/types.ts";
+import { freshDurable, type NodeId, type Position } from "../../../raft/types.ts";
 import type { Files } from "../ports.ts";
 import { Store } from "./store.ts";
 
@@ -50,23 +50,29 @@ Deno.test("the error for a damaged state says to add the node again, not to rest
 });
 
 Deno.test("a state file of the first release has no restart risks and no relay log position", async () => {
-  const { forgets: _, relayLog: __, ...first } = freshDurable("m");
-  const payload: unknown = { durable: first, memory: { errant: "", monitor: null } };
+  const { forgets: _, relayLog: __, bootstrap: founding, ...first } = freshDurable("m");
+  const payload: unknown = {
+    durable: { ...first, founding },
+    memory: { errant: "", monitor: null },
+  };
   const text = encodeState(payload as Json);
   const files: Files = { ...memoryFiles(), read: () => Promise.resolve(text) };
   const store = await Store.open(files, path, { member: "other" });
   assert.deepEqual(store.current.durable, freshDurable("m"));
   const forgets = { process: null, host: "sync_relay_log=10000 loses received transactions" };
   const relayLog = { name: "/var/lib/mysql/relay", file: 3 };
+  const bootstrap = { cluster: "c", coordinator: "a:1" as NodeId, members: [] };
   const written = memoryFiles();
   await (await Store.open(written, path, { member: "m" })).saveDurable({
     ...freshDurable("m"),
     forgets,
     relayLog,
+    bootstrap,
   });
   const again = await Store.open(written, path, { member: "other" });
   assert.deepEqual(again.current.durable.forgets, forgets);
   assert.deepEqual(again.current.durable.relayLog, relayLog);
+  assert.deepEqual(again.current.durable.bootstrap, bootstrap);
 });
 
 Deno.test("saveMerged() writes only the first and the last of many states", async () => {

@@ -165,7 +165,7 @@ export class AdoptionSteps {
     const { adopting, own, protocol: { id }, store } = this.#options;
     await adopting.primary.protect(k);
     await this.#poll();
-    const message = { kind: "foundingGo", cluster, first: id } as const;
+    const message = { kind: "bootstrapStart", cluster, first: id } as const;
     const { member } = store.current.durable;
     const answer = await own({ cluster: null, from: id, member, to: id, message });
     if (answer.kind === "verdict" && answer.refused !== null) throw new Error(answer.refused);

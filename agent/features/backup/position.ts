@@ -13,7 +13,7 @@ export function leaderPosition(state: State): LeaderPosition | null {
   // Clients see those commits anyway, and a failover that loses them starts a new history.
   const { k } = quorum(membership);
   const recorded = k > 0 && (state.server.waitsFor ?? 0) >= k;
-  const committed = recorded ? state.durable.committed : state.server.held;
+  const committed = recorded ? state.durable.committed : state.server.position;
   // The committed set of an earlier term may include transactions that a forced failover discarded.
   if (committed === undefined || gtidPositions.markerTerm(committed, cluster) < term) return null;
   return { cluster, term, forcedTerm: override?.term ?? 0, committed };

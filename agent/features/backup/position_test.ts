@@ -9,7 +9,7 @@ const set = (term: number, last: number) =>
 function committedOf({ voters = 3, waitsFor = 1, stage = "leading", recordTerm = 2 }) {
   const members = Array.from({ length: voters }, (_, id) => ({ id: `${id}`, kind: "voter" }));
   const durable = { term: 2, membership: { cluster, members }, committed: set(recordTerm, 5) };
-  const state = { role: "leader", stage, durable, server: { held: set(2, 9), waitsFor } };
+  const state = { role: "leader", stage, durable, server: { position: set(2, 9), waitsFor } };
   return leaderPosition(state as unknown as State)?.committed ?? null;
 }
 

@@ -18,7 +18,10 @@ Deno.test("the leader names replicas that need purged transactions", () => {
     server: { purged: dump },
     heartbeatAt: 1_050,
     acks: { b: 1_000, c: 1_000 },
-    replies: { b: { held: ours, errant: false }, c: { held: `${dump},${ours}`, errant: false } },
+    replies: {
+      b: { position: ours, errant: false },
+      c: { position: `${dump},${ours}`, errant: false },
+    },
   } as unknown as State;
   const [found, ...more] = checkData(config, state, dump);
   assert.deepEqual(more, []);

@@ -67,6 +67,6 @@ function locksOutReplica({ protocol, state }: Options): boolean {
   const current = state();
   return current.role === "leader" &&
     answering(protocol, current).some((id) =>
-      current.replies[id]?.trouble === "receiver_locked_out"
+      current.replies[id]?.healthWarning === "receiver_locked_out"
     );
 }

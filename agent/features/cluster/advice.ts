@@ -100,7 +100,7 @@ function serverAdvice(
     return { name: "server_unavailable", ...mysqld.monitor === "ON" ? { sentence } : startMysql };
   }
   const name = unfit?.reasons[0]?.name ?? "server_unfit";
-  const asConfigured = isNeverWritable({ unfitName: name }) ||
+  const asConfigured = isNeverWritable({ ineligibleName: name }) ||
     (name === "replica_delayed" && leader !== "");
   if (name === "replica_delayed" && !asConfigured) {
     const what = "if only this replica has the last writes, run on that host";

@@ -153,7 +153,7 @@ function expectedElection(gathered: Gathered): string {
   const { winner, chances, votes, needed } = nextLeader(gathered);
   if (winner !== null) return `${winner} should be promoted within seconds`;
   const readOnly = chances.find(({ hindrance }) =>
-    hindrance !== null && isNeverWritable({ unfitName: hindrance.name })
+    hindrance !== null && isNeverWritable({ ineligibleName: hindrance.name })
   );
   const behind = chances.find(({ hindrance }) => hindrance?.name.startsWith("candidate_"));
   if (votes >= needed && readOnly !== undefined && behind !== undefined) {

@@ -103,7 +103,7 @@ export class ErrantCalls {
   #leadership(): { readonly term: number; readonly cluster: string } {
     const state = this.#options.state();
     const { term, membership } = state.durable;
-    if (state.role !== "leader" || !hasMarker(state) || state.handover !== null || !membership) {
+    if (state.role !== "leader" || !hasMarker(state) || state.transfer !== null || !membership) {
       throw new Error("this node is not the primary, or a switchover is under way");
     }
     return { term, cluster: membership.cluster };

@@ -143,7 +143,7 @@ export class ErrantReconciler {
   async #follows(state: Follower, leader: KnownLeader): Promise<void> {
     const { tracker } = this;
     const { facts } = tracker;
-    if (facts === null || !(leader.opened || leader.interim)) return;
+    if (facts === null || !(leader.writable || leader.interim)) return;
     if (state.invalid?.kind === "extra") return await this.#examine(state.invalid.set, facts);
     await tracker.change((known) => record.settled(known, leader.base.position, facts.purged));
     const suspect = this.#suspect(state, leader, facts);

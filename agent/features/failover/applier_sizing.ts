@@ -102,8 +102,8 @@ export class ApplierSizing {
       return false;
     }
     if (facts.replication?.applier !== "running") return true;
-    return state.role === "follower" && state.leader?.opened === true &&
-      state.leader.handover === null && facts.replication.receiver === "running";
+    return state.role === "follower" && state.leader?.writable === true &&
+      state.leader.transfer === null && facts.replication.receiver === "running";
   }
 }
 

@@ -12,7 +12,7 @@ const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 class Replica {
   now = 0;
   facts: ServerFacts = followerWith({});
-  leader: object | null = { opened: true, handover: null };
+  leader: object | null = { writable: true, transfer: null };
   membership: object | null = {};
   busy = false;
   refuses = false;
@@ -72,8 +72,8 @@ Deno.test("the applier is sized once per mysqld run, even across agent restarts"
 Deno.test("a running applier is not restarted at a bad moment, but afterwards", async () => {
   const moments: readonly Partial<Replica>[] = [
     { leader: null },
-    { leader: { opened: false, handover: null } },
-    { leader: { opened: true, handover: {} } },
+    { leader: { writable: false, transfer: null } },
+    { leader: { writable: true, transfer: {} } },
     { membership: null },
     { busy: true },
     { hasTemporaryTables: true },

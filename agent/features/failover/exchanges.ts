@@ -124,7 +124,7 @@ export class Exchanges {
   #pause({ forMs: leftMs, ...rest }: Params<"raft.pause">): Promise<Report> {
     const word = { ...rest, leftMs };
     const sentence = leftMs === 0 ? "The pause is over" : "Failovers are paused";
-    return this.#command((request, at) => ({ kind: "pause", at, request, word }), sentence);
+    return this.#command((request, at) => ({ kind: "pause", at, request, notice: word }), sentence);
   }
 
   async #campaign(): Promise<Report> {
@@ -134,7 +134,7 @@ export class Exchanges {
       : null;
     if (because !== null) throw new RpcError("refused", because);
     const campaign = () =>
-      this.#command((request, at) => ({ kind: "stand", at, request }), "This node leads now");
+      this.#command((request, at) => ({ kind: "campaign", at, request }), "This node leads now");
     if (now.role !== "follower" || now.leader === null) return await campaign();
     // Checked first, while writes and replication still run.
     refuseFor(await this.checks.beforeStanding());

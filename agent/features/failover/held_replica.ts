@@ -21,7 +21,9 @@ export class HeldReplica {
    */
   annotate(view: ServerView, facts: ServerFacts | null, acknowledges: boolean): ServerView {
     const { acknowledged: _, ...plain } = view;
-    const named = facts === null ? plain : { ...plain, unfit: namedCause(view.unfit, facts) };
+    const named = facts === null
+      ? plain
+      : { ...plain, ineligible: namedCause(view.ineligible, facts) };
     const quiet = facts !== null && isQuiet(facts) && !acknowledges && isHeld(named);
     if (!quiet || this.#quiet?.run !== view.incarnation?.process) this.#quiet = null;
     if (this.#quiet === null || facts === null) return named;
@@ -33,7 +35,7 @@ export class HeldReplica {
 
   /** Records that the receiver runs without acknowledging, as requested. */
   runsQuietly(view: ServerView, facts: ServerFacts): void {
-    if (isQuiet(facts)) this.#quiet ??= { run: view.incarnation?.process, held: view.held };
+    if (isQuiet(facts)) this.#quiet ??= { run: view.incarnation?.process, held: view.position };
   }
 }
 
@@ -41,16 +43,16 @@ function isQuiet({ semiSyncReplica }: ServerFacts): boolean {
   return !semiSyncReplica.enabled && !semiSyncReplica.status;
 }
 
-function namedCause(unfit: Cause | null, facts: ServerFacts): Cause | null {
-  if (unfit === null) return null;
-  if (describeHolds(facts) !== null) return { name: "replication_held", because: unfit };
+function namedCause(ineligible: Cause | null, facts: ServerFacts): Cause | null {
+  if (ineligible === null) return null;
+  if (describeHolds(facts) !== null) return { name: "replication_held", because: ineligible };
   if (
     facts.replication !== null && applierHasFailed(facts.replication) &&
     relayLogLost(facts) === null
   ) {
-    return { name: "applier_failed", because: unfit };
+    return { name: "applier_failed", because: ineligible };
   }
   // A delay counts as harmless for the failure tolerance, so it must be the only obstacle.
-  const onlyDelayed = unfit === describeDelay(facts);
-  return onlyDelayed ? { name: "replica_delayed", seconds: delaySecondsOf(facts) } : unfit;
+  const onlyDelayed = ineligible === describeDelay(facts);
+  return onlyDelayed ? { name: "replica_delayed", seconds: delaySecondsOf(facts) } : ineligible;
 }

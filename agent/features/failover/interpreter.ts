@@ -109,27 +109,27 @@ export class Interpreter {
           ...(effect.refused === null
             ? { refused: null }
             : { refused: reasonMessage(effect.refused), name: effect.refused.name }),
-          passing: effect.passing ?? false,
+          passing: effect.temporary ?? false,
         });
       case "follow":
         this.#following = effect.following;
         return this.#options.watch.pollNow();
       case "log":
-        return this.#options.log.write("info", effect.sentence, {});
-      case "freeze":
+        return this.#options.log.write("info", effect.message, {});
+      case "stopReceiver":
         this.#following = undefined;
-        return this.#operate(effect.op, () => this.#freeze(effect.op, effect.until));
+        return this.#operate(effect.op, () => this.#stopReceiver(effect.op, effect.until));
       case "promote":
         return this.#operate(effect.op, () => this.#promote(effect.op, effect.promotion));
-      case "leadOn":
-        return void this.#leadOn(effect.term);
+      case "resumeLeading":
+        return void this.#resumeLeading(effect.term);
       case "fence":
         this.#following = undefined;
-        return this.#operate(effect.op, () => this.#fence(effect.op, effect.why));
-      case "close":
-        return this.#operate(effect.op, () => this.#close(effect.op));
-      case "arrange":
-        return this.#operate(effect.op, () => this.#arrange(effect));
+        return this.#operate(effect.op, () => this.#fence(effect.op, effect.reason));
+      case "demote":
+        return this.#operate(effect.op, () => this.#demote(effect.op));
+      case "setWaitCount":
+        return this.#operate(effect.op, () => this.#setWaitCount(effect));
     }
   }
 
@@ -152,7 +152,7 @@ export class Interpreter {
     this.#operations++;
     watch.changed();
     work().catch((error): OperationDone => {
-      return { kind: "opFailed", at: clock.now(), op, because: messageOf(error) };
+      return { kind: "opFailed", at: clock.now(), op, error: messageOf(error) };
     }).then((event) => {
       this.#operations--;
       // Discard polls that began before the operation ended.
@@ -163,7 +163,7 @@ export class Interpreter {
     });
   }
 
-  async #freeze(op: number, until: Position): Promise<OperationDone> {
+  async #stopReceiver(op: number, until: Position): Promise<OperationDone> {
     const { database, clock, protocol, watch, store } = this.#options;
     const apart = this.#options.jobs().apart;
     if (apart !== null) throw new Error(`Cannot stop the receiver: ${apart}`);
@@ -172,12 +172,12 @@ export class Interpreter {
     this.#options.errants.demandSeen(all);
     const { errant } = store.current.memory;
     const held = protocol.positions.subtract(position(all), position(errant));
-    return { kind: "frozen", at: clock.now(), op, held, incarnation };
+    return { kind: "receiverStopped", at: clock.now(), op, position: held, incarnation };
   }
 
   async #promote(op: number, promotion: Promotion): Promise<OperationDone> {
     const { database, clock, log, watch, protocol, vip, errants } = this.#options;
-    const staysClosed = promotion.staysClosed === true;
+    const staysClosed = promotion.staysReadOnly === true;
     this.#beginLeadership(promotion.term, staysClosed);
     const scope = this.#scope();
     if (!sameRun(promotion.incarnation, incarnationOf(this.#elected))) {
@@ -200,7 +200,7 @@ export class Interpreter {
       clusterUuid: promotion.cluster,
       term: promotion.term,
       k: promotion.k,
-      held: promotion.held,
+      held: promotion.position,
       replicas: this.#replicas(),
       staysClosed,
       progress,
@@ -241,13 +241,13 @@ export class Interpreter {
    * The previous agent process left the virtual IP in place, and leader-start-command has already
    * run. A failure is retried, because another primary would probably meet the same conflict.
    */
-  async #leadOn(term: number): Promise<void> {
+  async #resumeLeading(term: number): Promise<void> {
     const { vip, log, clock } = this.#options;
     this.#beginLeadership(term);
     const { signal } = this.#leadership;
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        return await vip.leadOn(signal);
+        return await vip.resumeLeading(signal);
       } catch (error) {
         if (attempt === 1 && !signal.aborted) {
           log.write("error", `${messageOf(error)}; retrying`, {});
@@ -305,15 +305,15 @@ export class Interpreter {
       // The kernel removes the address when its lease expires; it is not free before then.
       await wait(clock, vip.leaseMs + kernelLateMs);
     }
-    post({ kind: "released", at: clock.now(), op });
+    post({ kind: "vipReleased", at: clock.now(), op });
   }
 
-  async #close(op: number): Promise<OperationDone> {
+  async #demote(op: number): Promise<OperationDone> {
     const { database, clock, protocol, watch, store, vip } = this.#options;
     const closed = await drainAndDemote(this.#options, protocol.electionMs, this.#scope());
     // Not earlier: leader-stop-command may remove an address that the last replies still need.
     this.#hooks.stop();
-    // Remove the virtual IP last, so that clients receive the disconnect. The "closed" event
+    // Remove the virtual IP last, so that clients receive the disconnect. The "demoted" event
     // promises that the address is free, so a failure here must lead to a fence.
     await vip.drop();
     const { errant } = store.current.memory;
@@ -324,17 +324,17 @@ export class Interpreter {
     this.#fencer.hasLed = false;
     // Replication cannot be set up until this is done, so poll as soon as it is.
     void database.release().then(() => watch.pollNow());
-    return { kind: "closed", at: clock.now(), op, held, incarnation };
+    return { kind: "demoted", at: clock.now(), op, position: held, incarnation };
   }
 
-  async #arrange(effect: Effect & { readonly kind: "arrange" }): Promise<OperationDone> {
+  async #setWaitCount(effect: Effect & { readonly kind: "setWaitCount" }): Promise<OperationDone> {
     const { database, clock } = this.#options;
     const scope = this.#scope();
-    const cutOff = effect.cutOff === null
+    const cutOff = effect.revoke === null
       ? null
-      : { replica: effect.cutOff, staying: this.#staying() };
+      : { replica: effect.revoke, staying: this.#staying() };
     await database.setWaitCount({ k: effect.k, cutOff }, scope);
-    return { kind: "arranged", at: clock.now(), op: effect.op };
+    return { kind: "waitCountSet", at: clock.now(), op: effect.op };
   }
 
   /** The other voters that acknowledge. */

@@ -18,10 +18,10 @@ const promotion: Promotion = {
   term: 1,
   cluster: "c",
   k: 1,
-  held: EMPTY_POSITION,
+  position: EMPTY_POSITION,
   incarnation: { boot: "b", process: "7/1" },
   oldLeaderSilentMs: null,
-  released: true,
+  vipReleased: true,
   sincePauseMs: null,
 };
 
@@ -172,7 +172,7 @@ Deno.test("an interim leader does not take the virtual IP, and waits until it is
   stage.interpreter.interpret({
     kind: "promote",
     op: 1,
-    promotion: { ...promotion, oldLeaderSilentMs: 400, released: false, staysClosed: true },
+    promotion: { ...promotion, oldLeaderSilentMs: 400, vipReleased: false, staysReadOnly: true },
   });
   await stage.clock.advance(leaseMs + kernelLateMs - 400 - 1);
   assert.deepEqual(stage.kinds, []);
@@ -183,12 +183,12 @@ Deno.test("an interim leader does not take the virtual IP, and waits until it is
 
 Deno.test("a fenced interim leader stops waiting for the virtual IP", async () => {
   const stage = new Stage();
-  const closed = { ...promotion, released: false, staysClosed: true } as const;
+  const closed = { ...promotion, vipReleased: false, staysReadOnly: true } as const;
   stage.interpreter.interpret({ kind: "promote", op: 1, promotion: closed });
   await settle();
-  stage.interpreter.interpret({ kind: "fence", op: 2, why: { name: "quorum_silent", ms: 1 } });
+  stage.interpreter.interpret({ kind: "fence", op: 2, reason: { name: "quorum_silent", ms: 1 } });
   await settle();
-  assert.deepEqual(stage.kinds, ["opFailed", "released", "fenced"]);
+  assert.deepEqual(stage.kinds, ["opFailed", "vipReleased", "fenced"]);
   assert.deepEqual([stage.interpreter.busy, stage.unfit], [false, []]);
 });
 
@@ -198,7 +198,7 @@ Deno.test("an interim leader runs no hook when its demotion is aborted", async (
   stage.interpreter.interpret({
     kind: "fence",
     op: 1,
-    why: { name: "agent_started", witness: false },
+    reason: { name: "agent_started", witness: false },
   });
   await settle();
   const ran = stage.slowStop(0);
@@ -206,14 +206,14 @@ Deno.test("an interim leader runs no hook when its demotion is aborted", async (
   stage.interpreter.interpret({
     kind: "promote",
     op: 2,
-    promotion: { ...promotion, staysClosed: true },
+    promotion: { ...promotion, staysReadOnly: true },
   });
   await settle();
   let looks = 0;
   stage.closing = () => Promise.reject(new Error("a statement runs"));
   stage.looked = () => void looks++;
   for (const op of [3, 4]) {
-    stage.interpreter.interpret({ kind: "close", op });
+    stage.interpreter.interpret({ kind: "demote", op });
     await stage.clock.advance(5_000);
   }
   assert.deepEqual([ran, looks], [[], 0]);
@@ -222,9 +222,9 @@ Deno.test("an interim leader runs no hook when its demotion is aborted", async (
 Deno.test("a fence reports the release of the virtual IP immediately", async () => {
   const stage = new Stage();
   await stage.lead();
-  stage.interpreter.interpret({ kind: "fence", op: 2, why: { name: "agent_stopping" } });
+  stage.interpreter.interpret({ kind: "fence", op: 2, reason: { name: "agent_stopping" } });
   await settle();
-  assert.deepEqual(stage.kinds, ["released", "fenced"]);
+  assert.deepEqual(stage.kinds, ["vipReleased", "fenced"]);
   assert.deepEqual(stage.done, ["fence", "drop"]);
   assert.deepEqual(stage.partings, [{ serverDied: false }]);
 });
@@ -235,30 +235,30 @@ Deno.test("a dead server's virtual IP is removed at once, while the fence waits 
   const search = Promise.withResolvers<null>();
   Object.assign(stage, { alive: false, identity: null, identifying: () => search.promise });
   const why = { name: "server_unavailable", health: "dead" } as const;
-  stage.interpreter.interpret({ kind: "fence", op: 2, why });
+  stage.interpreter.interpret({ kind: "fence", op: 2, reason: why });
   await settle();
-  assert.deepEqual([stage.kinds, stage.partings], [["released"], [{ serverDied: true }]]);
+  assert.deepEqual([stage.kinds, stage.partings], [["vipReleased"], [{ serverDied: true }]]);
   search.resolve(null);
   await settle();
-  assert.deepEqual(stage.kinds, ["released", "fenced"]);
+  assert.deepEqual(stage.kinds, ["vipReleased", "fenced"]);
 });
 
 Deno.test("a virtual IP that cannot be removed is released only when its lease expires", async () => {
   const stage = new Stage();
   await stage.lead();
   stage.removable = false;
-  stage.interpreter.interpret({ kind: "fence", op: 2, why: { name: "agent_stopping" } });
+  stage.interpreter.interpret({ kind: "fence", op: 2, reason: { name: "agent_stopping" } });
   await stage.clock.advance(leaseMs + kernelLateMs - 1);
   assert.deepEqual(stage.kinds, []);
   await stage.clock.advance(1);
-  assert.deepEqual(stage.kinds, ["released", "fenced"]);
+  assert.deepEqual(stage.kinds, ["vipReleased", "fenced"]);
 });
 
 Deno.test("a starting agent waits five seconds for a slow server, and one for blocked commits", async () => {
   for (const [answers, patienceMs] of [[false, 5_000], [true, 1_000]] as const) {
     const stage = Object.assign(new Stage(), { closable: false, answers });
     const why = { name: "agent_started", witness: false } as const;
-    stage.interpreter.interpret({ kind: "fence", op: 1, why });
+    stage.interpreter.interpret({ kind: "fence", op: 1, reason: why });
     await settle();
     await stage.clock.advance(patienceMs - 100);
     assert.ok(!stage.done.includes("kill"));
@@ -270,7 +270,7 @@ Deno.test("a starting agent waits five seconds for a slow server, and one for bl
 Deno.test("a starting agent does not kill a read-only replica that was slow to respond", async () => {
   const stage = Object.assign(new Stage(), { closable: false, open: false });
   const why = { name: "agent_started", witness: false } as const;
-  stage.interpreter.interpret({ kind: "fence", op: 1, why });
+  stage.interpreter.interpret({ kind: "fence", op: 1, reason: why });
   await settle();
   await stage.clock.advance(6_000);
   assert.ok(!stage.done.includes("kill"));
@@ -292,9 +292,9 @@ Deno.test("a failing agent fences the server that it promoted", async () => {
 Deno.test("after a demotion, semi-sync is disabled in the background once the virtual IP is gone", async () => {
   const stage = new Stage();
   await stage.lead();
-  stage.interpreter.interpret({ kind: "close", op: 2 });
+  stage.interpreter.interpret({ kind: "demote", op: 2 });
   await settle();
-  assert.deepEqual(stage.kinds, ["closed"]);
+  assert.deepEqual(stage.kinds, ["demoted"]);
   assert.deepEqual(stage.done, ["drop", "release", "look"]);
   assert.deepEqual(stage.clients, ["held", "flushed"]);
 });
@@ -304,20 +304,20 @@ Deno.test("the stop command runs after the sessions are closed, and not if a dem
   await stage.lead();
   const ran = stage.slowStop(500);
   stage.closing = () => Promise.reject(new Error("it is writable again"));
-  stage.interpreter.interpret({ kind: "close", op: 2 });
+  stage.interpreter.interpret({ kind: "demote", op: 2 });
   await settle();
   assert.deepEqual([stage.kinds, ran, stage.clients], [["opFailed"], [], ["held", "admitted"]]);
   stage.closing = () => Promise.resolve("");
-  stage.interpreter.interpret({ kind: "close", op: 3 });
+  stage.interpreter.interpret({ kind: "demote", op: 3 });
   await settle();
-  assert.deepEqual([stage.kinds, ran], [["opFailed", "closed"], ["stop begins"]]);
+  assert.deepEqual([stage.kinds, ran], [["opFailed", "demoted"], ["stop begins"]]);
 });
 
 Deno.test("the next leadership's start command waits for a slow stop command", async () => {
   const stage = new Stage();
   await stage.lead();
   const ran = stage.slowStop(3_000);
-  stage.interpreter.interpret({ kind: "fence", op: 2, why: { name: "quorum_silent", ms: 1 } });
+  stage.interpreter.interpret({ kind: "fence", op: 2, reason: { name: "quorum_silent", ms: 1 } });
   await settle();
   stage.posted.length = 0;
   const again = stage.lead();
@@ -350,7 +350,7 @@ Deno.test("a retried fence pauses, and does not repeat a successful stop command
     stage.interpreter.interpret({
       kind: "fence",
       op,
-      why: { name: "agent_started", witness: false },
+      reason: { name: "agent_started", witness: false },
     });
     await settle();
     assert.equal(stage.identified, op);
@@ -367,5 +367,5 @@ Deno.test("a background write is not waited for, and its failure stops the agent
   const effect = { kind: "persist", durable: freshDurable("m"), background: true } as const;
   assert.equal(interpreter.interpret(effect), undefined);
   await settle();
-  assert.throws(() => interpreter.interpret({ kind: "log", sentence: "next" }), /disk is full/);
+  assert.throws(() => interpreter.interpret({ kind: "log", message: "next" }), /disk is full/);
 });

@@ -43,15 +43,15 @@ const membership = {
 const leader = {
   stage: "leading",
   durable: { membership, term: 7 },
-  handover: null,
+  transfer: null,
   change: null,
   base: { position: "", origin: "" },
   acks: { "b:1": 1_000, "c:1": 1_000 },
   previous: [],
   server: { purged: "" },
   replies: {
-    "b:1": { term: 7, epoch: 1, listTerm: 1, unfit: null, held: "", sentAt: 0 },
-    "c:1": { term: 7, epoch: 1, listTerm: 1, unfit: "it is broken", held: "", sentAt: 0 },
+    "b:1": { term: 7, epoch: 1, listTerm: 1, ineligible: null, position: "", sentAt: 0 },
+    "c:1": { term: 7, epoch: 1, listTerm: 1, ineligible: "it is broken", position: "", sentAt: 0 },
   },
 };
 

@@ -22,14 +22,14 @@ const queueMax = 1_024;
  */
 const neverDropped: ReadonlySet<Event["kind"]> = new Set(
   [
-    "frozen",
+    "receiverStopped",
     "promoted",
     "fenced",
-    "released",
-    "closed",
-    "arranged",
+    "vipReleased",
+    "demoted",
+    "waitCountSet",
     "opFailed",
-    "tookBack",
+    "rewound",
   ] as const,
 );
 

@@ -25,7 +25,7 @@ Deno.test("a full queue drops repeating events, but never operation results", ()
       witness: false,
       priority: 100,
       superIdle: false,
-      knowsAddress: true,
+      hasVip: true,
       zone: "",
       positions: gtidPositions,
     },
@@ -41,9 +41,9 @@ Deno.test("a full queue drops repeating events, but never operation results", ()
   for (let count = 0; count < 1_024; count++) loop.post(gone);
   assert.deepEqual(dropped, []);
   loop.post({ kind: "fenced", at: 1, op: 1 });
-  loop.post({ kind: "opFailed", at: 1, op: 2, because: "no" });
+  loop.post({ kind: "opFailed", at: 1, op: 2, error: "no" });
   const held = "" as Position;
-  loop.post({ kind: "tookBack", at: 1, before: held, held });
+  loop.post({ kind: "rewound", at: 1, before: held, position: held });
   loop.post(gone);
   loop.post({ kind: "tick", at: 1 });
   assert.deepEqual(dropped, ["peerGone", "tick"]);

@@ -10,7 +10,7 @@ import { quorum, replicas } from "../../../raft/quorum.ts";
 import { isHeld, relayLogReplacement } from "../../../raft/held.ts";
 import { format } from "../../../mysql/gtid.ts";
 import { position } from "../../base/schemas/positions.ts";
-import { mayForget } from "../../../raft/receipt.ts";
+import { mayDiscardRelayLog } from "../../../raft/receipt.ts";
 import type { ServerView } from "../../../raft/types.ts";
 import { acknowledgementsAwaited, CommittedRecord } from "./committed_record.ts";
 import type { ApplierSizing } from "./applier_sizing.ts";
@@ -93,7 +93,9 @@ export class Reconciler {
     const state = this.#options.state();
     if (!isManaged(state.durable)) return null;
     if (state.role === "leader") return await this.#reconcilePrimary(state, { view, facts });
-    if (this.#options.interpreter.busy || state.role === "fencing" || view.open) return null;
+    if (this.#options.interpreter.busy || state.role === "fencing" || view.superWritable) {
+      return null;
+    }
     if (this.#source.isGone(state, facts)) return await this.#stopReceiver(facts);
     if (state.role !== "follower") return null;
     const run = view.incarnation?.process ?? "";
@@ -125,7 +127,7 @@ export class Reconciler {
     const replica = following?.replica ?? { id: "", since: 0 };
     const { membership } = state.durable;
     const all = membership === null ? [] : replicas(membership);
-    const may = { mayForget: mayForget(state), mayResume: this.#mayResume(facts) };
+    const may = { mayForget: mayDiscardRelayLog(state), mayResume: this.#mayResume(facts) };
     const mayShareAccount = membership?.ownAccounts !== true;
     const request = {
       source,
@@ -170,7 +172,7 @@ export class Reconciler {
     if (membership === null) return null;
     // This also runs during a promotion, because the term marker's acknowledgement can be lost too.
     await this.#unblock(state, seen);
-    if (interpreter.busy || state.handover !== null) return null;
+    if (interpreter.busy || state.transfer !== null) return null;
     const run = seen.view.incarnation?.process ?? "";
     if (run !== this.#prepared) {
       // The server was writable when this agent started, and the previous agent's statement may

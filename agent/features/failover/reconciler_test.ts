@@ -23,7 +23,7 @@ class Stage {
   exhausted = false;
   corrected = "";
   stage = "leading";
-  handover: { readonly candidate: string } | null = null;
+  transfer: { readonly candidate: string } | null = null;
   readonly wishes: unknown[] = [];
   readonly upkeep = new Reconciler({
     clock: this.clock,
@@ -50,7 +50,7 @@ class Stage {
       role: "leader",
       stage: this.stage,
       change: null,
-      handover: this.handover,
+      transfer: this.transfer,
       durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
     }),
     store: fakeStore(),
@@ -64,7 +64,7 @@ class Stage {
       const owned = this.waiting === 0 ? "" : `${source}:1-${this.waiting}`;
       const { clients, waitForCount } = this;
       const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
-      const view = { health: this.blocked ? "blocked" : "alive", open: true };
+      const view = { health: this.blocked ? "blocked" : "alive", superWritable: true };
       const facts = { ...base, owned, semiSyncSource };
       this.upkeep.seen(view as Parameters<Reconciler["seen"]>[0], facts);
       await settle();

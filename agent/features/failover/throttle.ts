@@ -48,7 +48,7 @@ export class Throttle {
     const state = this.#options.state();
     this.#updateStep(state);
     // It stays on until the switchover ends, or the backlog would return.
-    const switchover = state.role === "leader" && state.handover !== null &&
+    const switchover = state.role === "leader" && state.transfer !== null &&
       (this.#forSwitchover || isSuccessorBehind(state));
     const micros = switchover ? throttleMicros : throttleSteps[this.#step] ?? 0;
     const current = facts.commitDelayMicros;
@@ -112,8 +112,8 @@ export class Throttle {
   }
 }
 
-function isSuccessorBehind({ handover, replies }: Leader): boolean {
-  const reply = handover === null ? undefined : replies[handover.candidate];
+function isSuccessorBehind({ transfer, replies }: Leader): boolean {
+  const reply = transfer === null ? undefined : replies[transfer.candidate];
   if (reply === undefined) return false;
-  return reply.unapplied > inTransitMax || reply.receivingFrom !== null && !reply.inStep;
+  return reply.unapplied > inTransitMax || reply.receivingFrom !== null && !reply.caughtUp;
 }

@@ -15,22 +15,22 @@ class Primary {
   left = 100;
   role = "leader";
   paused = false;
-  handover: { readonly candidate: string } | null = null;
+  transfer: { readonly candidate: string } | null = null;
   unapplied = 0;
-  inStep = true;
+  caughtUp = true;
   readonly lines: string[] = [];
   readonly throttle = new Throttle({
     clock: { now: () => this.now },
     log: { write: (_, message) => void this.lines.push(message) },
     database: { throttleCommits: (micros) => Promise.resolve(void (this.micros = micros)) },
     state: () => {
-      const { role, paused, handover, unapplied, inStep } = this;
+      const { role, paused, transfer, unapplied, caughtUp } = this;
       const state = {
         role,
         paused,
-        handover,
+        transfer,
         stage: "leading",
-        replies: { b: { unapplied, inStep, receivingFrom: "a" } },
+        replies: { b: { unapplied, caughtUp, receivingFrom: "a" } },
       };
       return state as unknown as State;
     },
@@ -57,17 +57,17 @@ const overBudget = { budgetMs: 500, catchUpMs: 2_000 };
 
 Deno.test("commits are throttled for a successor that is behind in receiving", async () => {
   const primary = new Primary();
-  assert.equal(await primary.poll({ inStep: false }), 0);
-  assert.equal(await primary.poll({ handover: { candidate: "b" } }), throttleMicros);
+  assert.equal(await primary.poll({ caughtUp: false }), 0);
+  assert.equal(await primary.poll({ transfer: { candidate: "b" } }), throttleMicros);
 });
 
 Deno.test("commits are throttled from when the successor lags until the switchover ends", async () => {
   const primary = new Primary();
   assert.equal(await primary.poll({ unapplied: 5_000, catchUpMs: 60_000 }), 0);
-  assert.equal(await primary.poll({ handover: { candidate: "b" }, unapplied: 16 }), 0);
+  assert.equal(await primary.poll({ transfer: { candidate: "b" }, unapplied: 16 }), 0);
   assert.equal(await primary.poll({ unapplied: 17 }), throttleMicros);
   assert.equal(await primary.poll({ unapplied: 0 }), throttleMicros);
-  assert.equal(await primary.poll({ handover: null }), 0);
+  assert.equal(await primary.poll({ transfer: null }), 0);
   assert.equal(primary.lines.length, 2);
 });
 

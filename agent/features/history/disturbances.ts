@@ -38,7 +38,7 @@ export class DisturbanceRecorder {
     this.#term = state.durable.term;
     const wasSuspended = at - this.#calledAt > this.#thresholdMs;
     this.#calledAt = at;
-    if (state.role === "follower" && state.leader?.opened && state.leaderHeardAt !== null) {
+    if (state.role === "follower" && state.leader?.writable && state.leaderHeardAt !== null) {
       this.#normal("heartbeats", state.leaderHeardAt);
     }
     if (!acceptsWrites(state)) return;
@@ -50,7 +50,7 @@ export class DisturbanceRecorder {
       this.#record("agent_restart", uptimeMs());
     }
     // No poll counts while the agent is suspended or is changing the server.
-    if (wasSuspended || state.handover || state.change || !this.#normalAt.has("mysql")) {
+    if (wasSuspended || state.transfer || state.change || !this.#normalAt.has("mysql")) {
       this.#normalAt.set("mysql", at);
     }
     const { logEndAt: polledAt, health } = state.server;

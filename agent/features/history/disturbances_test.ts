@@ -17,7 +17,7 @@ function leader(at: number, { confirmedAt = at, polledAt = at, health = "alive" 
 }
 
 function follower(leaderHeardAt: number, term: number) {
-  return { role: "follower", durable: { term }, leader: { opened: true }, leaderHeardAt };
+  return { role: "follower", durable: { term }, leader: { writable: true }, leaderHeardAt };
 }
 
 /** One state every 200 ms for 4 s. A null state means that the agent does not run. */

@@ -18,6 +18,6 @@ export function guardHistory(historyRecorder: HistoryRecorder, log: Log): Histor
   return {
     changed: (state, at) => write(() => historyRecorder.changed(state, at)),
     promotes: (sentence, at) => write(() => historyRecorder.promotes(sentence, at)),
-    tookBack: (before, held) => write(() => historyRecorder.tookBack(before, held)),
+    rewound: (before, held) => write(() => historyRecorder.rewound(before, held)),
   };
 }

@@ -11,12 +11,12 @@ Deno.test("guardHistory() stops recording at the first error, logs it once and d
     promotes: () => {
       throw new RangeError("no such step");
     },
-    tookBack: () => void told.push("tookBack"),
+    rewound: () => void told.push("rewound"),
   }, { write: (_level, sentence) => void said.push(sentence) });
   historyRecorder.changed({} as State, 1);
   historyRecorder.promotes("apply what was received", 2);
   historyRecorder.promotes("open the server", 3);
-  historyRecorder.tookBack(position(""), position(""));
+  historyRecorder.rewound(position(""), position(""));
   assert.deepEqual(told, ["changed"]);
   assert.deepEqual(said, ["History recording is off until the agent restarts: no such step"]);
 });

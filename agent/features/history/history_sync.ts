@@ -81,6 +81,6 @@ export function writableLeader(state: State, self: string): string | null {
   if (state.role === "leader") {
     return state.stage === "leading" ? `${self} ${state.durable.term}` : null;
   }
-  if (state.role !== "follower" || state.leader?.opened !== true) return null;
+  if (state.role !== "follower" || state.leader?.writable !== true) return null;
   return `${state.leader.id} ${state.leader.term}`;
 }

@@ -21,9 +21,9 @@ const won = {
 };
 
 /** A follower of "b" in this term. */
-function following(term: number, opened: boolean): State {
+function following(term: number, writable: boolean): State {
   const members = ["a", "b", "old"].map((id) => ({ id }));
-  const leader = { id: "b", term, opened };
+  const leader = { id: "b", term, writable };
   return { role: "follower", leader, durable: { membership: { members } } } as unknown as State;
 }
 

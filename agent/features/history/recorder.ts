@@ -59,7 +59,7 @@ export class Recorder {
     else if (former.role === "leader") this.#onLeadershipEnd(former, { state, at });
     if (state.role === "follower" && state.leader !== null) {
       this.#campaign = null;
-      if (state.leader.opened) this.#onWritable(state.leader.term, at);
+      if (state.leader.writable) this.#onWritable(state.leader.term, at);
     }
   }
 
@@ -69,7 +69,7 @@ export class Recorder {
   }
 
   /** Records a rewind. */
-  tookBack(before: Position, held: Position): void {
+  rewound(before: Position, held: Position): void {
     const lost = this.#lost ?? this.#lostBefore();
     if (lost === null) return;
     const givenUp = truncateSet(this.#options.protocol.positions.subtract(before, held)) ?? "";
@@ -116,14 +116,15 @@ export class Recorder {
       this.#campaign = { at, date: this.#options.date(), stood, steps: [] };
     }
     if (former.role === "candidate" && former.phase === state.phase) return;
-    this.#step(state.phase, phases[state.phase], at);
+    const { name, text } = phaseSteps[state.phase];
+    this.#step(name, text, at);
   }
 
   #onLeader(former: State, state: Leader, at: Millis): void {
     // A leadership that resumes after a restart is not a change.
-    if (former.role === "fencing" && former.lookBy !== null) return;
+    if (former.role === "fencing" && former.pollDeadline !== null) return;
     if (former.role !== "leader") this.#elected(former, state, at);
-    if (state.handover?.stage === "closing") {
+    if (state.transfer?.stage === "demoting") {
       this.#demotingAt ??= { at, date: this.#options.date() };
     } else {
       this.#demotingAt = null;
@@ -159,7 +160,7 @@ export class Recorder {
       ...forced ? { forced } : {},
       silentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
       votes: granted.map(([node, vote]) => {
-        return { node, granted: vote.granted, held: truncateSet(vote.held) };
+        return { node, granted: vote.granted, held: truncateSet(vote.position) };
       }),
       steps: [],
       openMs: null,
@@ -178,7 +179,7 @@ export class Recorder {
     { state, at }: { readonly state: State; readonly at: Millis },
   ): void {
     const { durable: { membership, term } } = former;
-    const why: Reason = (state.role === "fencing" ? state.because : state.why) ??
+    const why: Reason = (state.role === "fencing" ? state.reason : state.why) ??
       { name: "server_closing" };
     const begun = this.#demotingAt ?? { at, date: this.#options.date() };
     this.#demotingAt = null;
@@ -195,7 +196,7 @@ export class Recorder {
       opened: former.stage === "leading",
       awayMs: null,
       givenUp: "",
-      wish: former.pendingRequest?.kind ?? null,
+      wish: former.pendingRequest && requestNames[former.pendingRequest.kind],
       since: begun.at,
     });
   }
@@ -232,15 +233,17 @@ export class Recorder {
   }
 }
 
-const phases = {
-  asking: "requests pre-votes",
-  freezing: "stops its receiver",
-  voting: "requests votes",
+/** The names in both tables are stored in the history, and appear in its JSON. */
+const phaseSteps = {
+  preVoting: { name: "asking", text: "requests pre-votes" },
+  stoppingReceiver: { name: "freezing", text: "stops its receiver" },
+  voting: { name: "voting", text: "requests votes" },
 } as const;
+const requestNames = { campaign: "stand", leave: "leave", disable: "disable" } as const;
 
 function campaignCause(former: State, state: Candidate): CampaignCause {
-  if (state.consented) return "named";
-  if (state.pendingRequest?.kind === "stand") return "asked";
+  if (state.transferGranted) return "named";
+  if (state.pendingRequest?.kind === "campaign") return "asked";
   const { lastLeader } = former.durable;
   const goneAt = lastLeader === null ? undefined : former.gone[lastLeader.id];
   const isGone = goneAt !== undefined && goneAt > (former.leaderHeardAt ?? -Infinity);

@@ -37,15 +37,18 @@ function state(role: State["role"], term: number, more: Record<string, unknown> 
 }
 
 const a = { id: "a", term: 4 };
-const votes = { c: { granted: "yes", held: `${uuid}:1-9` }, d: { granted: "no", held: "" } };
+const votes = {
+  c: { granted: "yes", position: `${uuid}:1-9` },
+  d: { granted: "no", position: "" },
+};
 
 /** b is elected in term 5 and promoted. */
 function elects(recorder: Recorder, former: Record<string, unknown>): void {
   const before = { lastLeader: a, leaderHeardAt: 1_000, ...former };
   recorder.changed(state("follower", 4, before), 1_500);
-  recorder.changed(state("candidate", 4, { ...before, phase: "asking" }), 4_000);
+  recorder.changed(state("candidate", 4, { ...before, phase: "preVoting" }), 4_000);
   recorder.changed(state("candidate", 5, { ...before, phase: "voting" }), 4_010);
-  const elected = { ...before, lastLeader: { id: "b", term: 5 }, votes, handover: null };
+  const elected = { ...before, lastLeader: { id: "b", term: 5 }, votes, transfer: null };
   recorder.changed(state("leader", 5, { ...elected, stage: "promoting" }), 4_050);
   recorder.promotes("stops its applier", 4_060);
   recorder.changed(state("leader", 5, { ...elected, stage: "leading" }), 4_250);
@@ -78,7 +81,7 @@ Deno.test("an election is timed from the winning round and keeps the first round
   const before = { lastLeader: a, leaderHeardAt: 1_000 };
   recorder.changed(state("follower", 4, { ...before, gone: { a: 1_600 } }), 1_700);
   recorder.changed(
-    state("candidate", 4, { ...before, gone: { a: 1_600 }, phase: "asking" }),
+    state("candidate", 4, { ...before, gone: { a: 1_600 }, phase: "preVoting" }),
     2_000,
   );
   elects(recorder, {});
@@ -91,16 +94,16 @@ Deno.test("an election is timed from the winning round and keeps the first round
 
 Deno.test("the previous leader records the cause and measures the write downtime", () => {
   const one = member("a");
-  const led = { stage: "leading", votes: {}, handover: null };
+  const led = { stage: "leading", votes: {}, transfer: null };
   one.recorder.changed(state("leader", 4, led), 100);
   const because: Reason = { name: "server_unavailable", health: "dead" };
-  one.recorder.changed(state("fencing", 4, { because }), 900);
+  one.recorder.changed(state("fencing", 4, { reason: because }), 900);
   one.recorder.changed(state("follower", 4), 950);
-  one.recorder.changed(state("follower", 5, { leader: { term: 5, opened: false } }), 1_000);
-  one.recorder.changed(state("follower", 5, { leader: { term: 5, opened: true } }), 1_300);
-  one.recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
+  one.recorder.changed(state("follower", 5, { leader: { term: 5, writable: false } }), 1_000);
+  one.recorder.changed(state("follower", 5, { leader: { term: 5, writable: true } }), 1_300);
+  one.recorder.rewound(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
   const other = member("b");
-  elects(other.recorder, { consented: true });
+  elects(other.recorder, { transferGranted: true });
   const [change] = changesOf(joinParts(one.parts(), other.parts()), "c");
   assert.equal(change?.cause.name, "server_unavailable");
   assert.equal(change?.cause.sentence, "MySQL on a was down");
@@ -111,11 +114,11 @@ Deno.test("the previous leader records the cause and measures the write downtime
 Deno.test("a switchover is timed from the demotion", () => {
   const { recorder, parts } = member("a");
   const led = { stage: "leading", votes: {} };
-  recorder.changed(state("leader", 4, { ...led, handover: null }), 100);
-  recorder.changed(state("leader", 4, { ...led, handover: { stage: "closing" } }), 200);
+  recorder.changed(state("leader", 4, { ...led, transfer: null }), 100);
+  recorder.changed(state("leader", 4, { ...led, transfer: { stage: "demoting" } }), 200);
   const why: Reason = { name: "handed_over", node: "b" as NodeId };
   recorder.changed(state("follower", 5, { why }), 260);
-  recorder.changed(state("follower", 5, { leader: { term: 5, opened: true } }), 350);
+  recorder.changed(state("follower", 5, { leader: { term: 5, writable: true } }), 350);
   const [part] = parts();
   assert.ok(part?.kind === "lost");
   assert.deepEqual([part.reasons[0]?.name, part.awayMs], ["handed_over", 150]);
@@ -124,23 +127,23 @@ Deno.test("a switchover is timed from the demotion", () => {
 Deno.test("an aborted switchover is not recorded", () => {
   const { recorder, parts } = member("a");
   const led = { stage: "leading", votes: {} };
-  recorder.changed(state("leader", 4, { ...led, handover: null }), 100);
-  recorder.changed(state("leader", 4, { ...led, handover: { stage: "closing" } }), 200);
-  recorder.changed(state("leader", 4, { ...led, handover: null }), 300);
+  recorder.changed(state("leader", 4, { ...led, transfer: null }), 100);
+  recorder.changed(state("leader", 4, { ...led, transfer: { stage: "demoting" } }), 200);
+  recorder.changed(state("leader", 4, { ...led, transfer: null }), 300);
   assert.deepEqual(parts(), []);
 });
 
 Deno.test("after a host crash, the agent records the rewind once it is back", () => {
   const { recorder, parts } = member("a");
   recorder.changed(state("follower", 4, { lastLeader: a }), 10);
-  recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-8`));
+  recorder.rewound(position(`${uuid}:1-9`), position(`${uuid}:1-8`));
   const [part] = parts();
   assert.ok(part?.kind === "lost");
   assert.deepEqual([part.term, part.givenUp, part.awayMs], [4, `${uuid}:9`, null]);
   // After another restart, the same record is updated.
   const again = member("a", parts());
   again.recorder.changed(state("follower", 5, { lastLeader: a }), 10);
-  again.recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
+  again.recorder.rewound(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
   assert.equal(again.parts().length, 1);
   assert.equal((again.parts()[0] as { givenUp: string }).givenUp, `${uuid}:8-9`);
 });

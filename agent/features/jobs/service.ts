@@ -69,9 +69,9 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
         leader: status?.leader ?? "",
         jobRuns: jobs.current !== null,
         // An operator may be rescuing data from a held or delayed replica.
-        onlyCopy: [...status?.troubles ?? [], ...status?.unfit?.reasons ?? []].some(({ name }) =>
-          ["only_copy", "replication_held", "replica_delayed"].includes(name)
-        ),
+        onlyCopy: [...status?.troubles ?? [], ...status?.unfit?.reasons ?? []].some((
+          { name },
+        ) => ["only_copy", "replication_held", "replica_delayed"].includes(name)),
       };
     },
     begin: () => jobs.submit("rebuild", { from: null, automatic: true }),
@@ -123,7 +123,7 @@ export function rebuildOptions(context: AgentContext): RebuildOptions {
       status: () => node.status(),
       inStep: () => {
         const { role, server, durable } = node.state;
-        return role === "follower" && server.inStep && durable.uncertain === null;
+        return role === "follower" && server.caughtUp && durable.uncertain === null;
       },
       pollNow: () => node.pollNow(),
       peers,

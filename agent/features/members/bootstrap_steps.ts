@@ -27,7 +27,7 @@ export async function bootstrapCluster(
   if (stored.kind !== "stored") return stored;
   const { cluster } = stored;
   const ids = nodes.map((node) => node.id as NodeId);
-  const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
+  const go = { kind: "bootstrapStart", cluster, first: first.id as NodeId } as const;
   const missed = refusals(await sendToAll(options, ids, go));
   const sentences = [
     `Bootstrapped cluster ${cluster} of ${ids.join(", ")}`,
@@ -54,14 +54,14 @@ export async function storeList(
   const begun = nodes.find((node) => node.founding && node.cluster !== null);
   const cluster = begun?.cluster ?? options.newUuid();
   if (begun === undefined) {
-    const founding = { cluster, founder: options.self, members: ids };
-    const promised = await sendLocalFirst(options, ids, { kind: "foundingPromise", founding });
+    const bootstrap = { cluster, coordinator: options.self, members: ids };
+    const promised = await sendLocalFirst(options, ids, { kind: "bootstrapReserve", bootstrap });
     if (promised.some(isRefused)) return await abort(options, { ids, cluster, verdicts: promised });
   }
   try {
     await preparation.before?.(cluster);
   } catch (error) {
-    if (begun === undefined) await sendToAll(options, ids, { kind: "foundingRelease", cluster });
+    if (begun === undefined) await sendToAll(options, ids, { kind: "bootstrapCancel", cluster });
     throw error;
   }
   const adoptedPrimary = (begun?.adoptedPrimary ?? preparation.adoptedPrimary) as
@@ -74,7 +74,7 @@ export async function storeList(
     ...adoptedPrimary === undefined ? {} : { adoptedPrimary },
     ...nodes.every(({ priority }) => priority !== undefined) ? { ownAccounts: true } : {},
   };
-  const store = { kind: "foundingStore", membership, begun: begun !== undefined } as const;
+  const store = { kind: "bootstrapStore", membership, begun: begun !== undefined } as const;
   const stored = await sendLocalFirst(options, ids, store);
   if (!stored.some(isRefused)) return { kind: "stored", cluster };
   const onlyAsked = begun === undefined && stored.length === 1;
@@ -91,15 +91,15 @@ async function abort(
     readonly verdicts: readonly Verdict[];
   },
 ): Promise<AddResult | BootstrapConflict> {
-  await sendToAll(options, ids, { kind: "foundingRelease", cluster });
-  const others = verdicts.filter(isRefused).flatMap(({ founding }) => founding ?? [])
+  await sendToAll(options, ids, { kind: "bootstrapCancel", cluster });
+  const others = verdicts.filter(isRefused).flatMap(({ bootstrap }) => bootstrap ?? [])
     .filter((other) => other.cluster !== cluster);
   // Several nodes may be reserved for the same bootstrap.
   const rivals = [...new Map(others.map((other) => [other.cluster, other])).values()];
   const [rival] = rivals;
   if (rival === undefined) return { kind: "refused", because: refusals(verdicts) };
   const fix =
-    `complete that bootstrap with "xenon cluster add" on ${rival.founder}, with the same nodes`;
+    `complete that bootstrap with "xenon cluster add" on ${rival.coordinator}, with the same nodes`;
   return { kind: "contested", because: [...refusals(verdicts), fix], rivals };
 }
 
@@ -111,11 +111,11 @@ export async function abortRivalBootstraps(
   options: FormationOptions,
   { rivals }: BootstrapConflict,
 ): Promise<void> {
-  for (const { cluster, founder, members } of rivals) {
-    const release = { kind: "foundingRelease", cluster } as const;
-    const { refused, membership } = await send(options, founder, release);
+  for (const { cluster, coordinator, members } of rivals) {
+    const release = { kind: "bootstrapCancel", cluster } as const;
+    const { refused, membership } = await send(options, coordinator, release);
     if (refused !== null || membership?.cluster === cluster) continue;
-    await sendToAll(options, members.filter((id) => id !== founder), release);
+    await sendToAll(options, members.filter((id) => id !== coordinator), release);
   }
 }
 
@@ -127,7 +127,7 @@ function memberOf(node: NodeInfo): Member {
 interface Verdict {
   readonly id: NodeId;
   readonly refused: string | null;
-  readonly founding: Bootstrap | null;
+  readonly bootstrap: Bootstrap | null;
   readonly membership: Membership | null;
 }
 
@@ -168,7 +168,7 @@ function verdictOf(id: NodeId, message: Message): Verdict {
 }
 
 function unknown(id: NodeId, refused: string): Verdict {
-  return { id, refused, founding: null, membership: null };
+  return { id, refused, bootstrap: null, membership: null };
 }
 
 function isRefused({ refused }: Verdict): boolean {
@@ -189,6 +189,6 @@ export async function finishBootstrap(
   const waiting = nodes.filter((node) => node.founding && node.cluster === cluster);
   const first = waiting.find((node) => !node.witness);
   if (first === undefined) return;
-  const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
+  const go = { kind: "bootstrapStart", cluster, first: first.id as NodeId } as const;
   await sendToAll(options, waiting.map((node) => node.id as NodeId), go);
 }

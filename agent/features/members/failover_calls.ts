@@ -3,13 +3,13 @@
  * set and its leader, then forces a new quorum without the members that the operator has declared
  * lost.
  */
-import type { Envelope, Message, SurveyReply } from "../../../raft/message.ts";
+import type { Envelope, InventoryReply, Message } from "../../../raft/message.ts";
 import {
   assess,
   type Assessment,
   committedLost,
+  type InventoryResult,
   listWithout,
-  type SurveyResult,
 } from "../../../raft/forced_quorum.ts";
 import { quorum } from "../../../raft/quorum.ts";
 import { chain, type Reason } from "../../../raft/reason.ts";
@@ -35,7 +35,7 @@ export interface FailoverOptions extends Pick<Context, "protocol" | "log" | "pee
 const deadlineMs = 3_000;
 
 interface Survey {
-  readonly surveyed: SurveyResult;
+  readonly surveyed: InventoryResult;
   readonly assessment: Assessment;
   readonly silence: ReadonlyMap<NodeId, string>;
 }
@@ -60,7 +60,7 @@ export class FailoverCalls {
     const answers = new Map<NodeId, MemberReply>();
     let asked = idsOf(store.current.durable.membership);
     while (asked.length > 0) {
-      const answer = await this.#askEach(asked, { kind: "survey" });
+      const answer = await this.#askEach(asked, { kind: "inventory" });
       for (const [id, one] of answer) answers.set(id, one);
       const lists = [...repliesOf(answers).values()].map(({ membership }) => membership);
       asked = [...new Set(lists.flatMap(idsOf))].filter((id) => !answers.has(id));
@@ -79,7 +79,7 @@ export class FailoverCalls {
 
   #report({ surveyed, assessment, silence }: Survey): FailoverSurvey {
     const { protocol } = this.#options;
-    const { membership, silent, electable, refused } = assessment;
+    const { membership, unreachable: silent, electable, refused } = assessment;
     const own = surveyed.get(protocol.id);
     const replies = [...surveyed.values()];
     const lastLeader = replies.flatMap((reply) => reply.lastLeader ?? [])
@@ -92,7 +92,7 @@ export class FailoverCalls {
       reply.lastLeader?.id === id ? [] : reply.leaderSilentMs ?? []
     );
     const next = listWithout(protocol.id, assessment, surveyed);
-    const held = own?.held ?? "";
+    const held = own?.position ?? "";
     return {
       cluster: membership.cluster,
       electable,
@@ -104,8 +104,8 @@ export class FailoverCalls {
       silentMs: silences.length === 0 ? null : Math.min(...silences),
       held,
       lost: own === undefined ? "" : protocol.positions.union(
-        protocol.positions.subtract(own.promised, own.held),
-        committedLost(protocol, own.held, { membership, surveyed }),
+        protocol.positions.subtract(own.promised, own.position),
+        committedLost(protocol, own.position, { membership, replies: surveyed }),
       ),
       next: { members: idsOf(next), ...quorum(next) },
     };
@@ -115,7 +115,7 @@ export class FailoverCalls {
   async #forceQuorum({ without }: Params<"cluster.failover">): Promise<unknown> {
     const { protocol, log, exchanges } = this.#options;
     const { surveyed, assessment } = await this.#survey();
-    const { membership, silent, refused } = assessment;
+    const { membership, unreachable: silent, refused } = assessment;
     if (refused !== null) throw refusal(refused);
     const changed = silent.filter((id) => !without.includes(id))
       .concat(without.filter((id): id is NodeId => !silent.includes(id as NodeId)));
@@ -139,7 +139,7 @@ export class FailoverCalls {
     if (surveyed.get(protocol.id)?.leader === protocol.id) {
       return { sentences: [`Evicted ${evicted}`] };
     }
-    const elected = await exchanges.operator((request, at) => ({ kind: "stand", at, request }));
+    const elected = await exchanges.operator((request, at) => ({ kind: "campaign", at, request }));
     if (elected.refused !== null) throw new RpcError("refused", elected.refused);
     return { sentences: [`${protocol.id} is now the leader, without ${evicted}`] };
   }
@@ -181,11 +181,11 @@ function idsOf(membership: Membership | null): readonly NodeId[] {
 }
 
 /** A node that lost its state file is a different member, and has no vote. */
-function repliesOf(answers: ReadonlyMap<NodeId, MemberReply>): ReadonlyMap<NodeId, SurveyReply> {
+function repliesOf(answers: ReadonlyMap<NodeId, MemberReply>): ReadonlyMap<NodeId, InventoryReply> {
   return new Map(
-    [...answers].flatMap(([id, answer]): [NodeId, SurveyReply][] => {
-      if (!("message" in answer) || answer.message.kind !== "surveyReply") return [];
-      return answer.message.unfitName === "state_file_new" ? [] : [[id, answer.message]];
+    [...answers].flatMap(([id, answer]): [NodeId, InventoryReply][] => {
+      if (!("message" in answer) || answer.message.kind !== "inventoryReply") return [];
+      return answer.message.ineligibleName === "state_file_new" ? [] : [[id, answer.message]];
     }),
   );
 }

@@ -1,11 +1,11 @@
 /** `cluster failover` on the target's agent, with reachable and unreachable members. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import type { Envelope, Message, SurveyReply } from "../../../raft/message.ts";
+import type { InventoryReply, Message } from "../../../raft/message.ts";
 import type { Config, Membership, NodeId, Position } from "../../../raft/types.ts";
 import type { PeerAnswer } from "../../base/ports.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
-import { encodeEnvelope } from "../../base/schemas/raft.ts";
+import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import { FailoverCalls } from "./failover_calls.ts";
 import { surveySchema } from "../../base/schemas/cluster.ts";
 
@@ -23,20 +23,20 @@ const outdated = {
   failed: { kind: "rpc", name: "invalidParams", because: 'Cannot read the message as "kind" ...' },
 } as PeerAnswer;
 
-function survey(changes: Partial<SurveyReply> = {}): SurveyReply {
+function survey(changes: Partial<InventoryReply> = {}): InventoryReply {
   return {
-    kind: "surveyReply",
+    kind: "inventoryReply",
     term: 5,
     membership,
     leader: null,
     leaderSilentMs: 60_000,
     lastLeader: { term: 5, id: a as NodeId },
-    held: `${origin}:1-9` as Position,
+    position: `${origin}:1-9` as Position,
     promised: "" as Position,
     uncertain: false,
     ready: true,
     votes: true,
-    unfit: null,
+    ineligible: null,
     ...changes,
   };
 }
@@ -46,9 +46,9 @@ class Named {
   /** The nodes that were sent the new list, in order. */
   readonly stored: string[] = [];
   stood = 0;
-  readonly #peers: Readonly<Record<string, PeerAnswer | SurveyReply>>;
+  readonly #peers: Readonly<Record<string, PeerAnswer | InventoryReply>>;
 
-  constructor(peers: Readonly<Record<string, PeerAnswer | SurveyReply>>) {
+  constructor(peers: Readonly<Record<string, PeerAnswer | InventoryReply>>) {
     this.#peers = peers;
   }
 
@@ -56,7 +56,7 @@ class Named {
     const found = new FailoverCalls({
       protocol: { id: c, positions: gtidPositions } as unknown as Config,
       store: { current: { durable: { membership, member: `member-${c}` } } } as never,
-      peers: { call: (to, { params }) => Promise.resolve(this.#peer(to, params as Envelope)) },
+      peers: { call: (to, { params }) => Promise.resolve(this.#peer(to, params)) },
       log: { write: () => {} } as never,
       exchanges: {
         ask: ({ message }) => Promise.resolve(this.#answer(c, message, survey())),
@@ -71,18 +71,21 @@ class Named {
     return await found(params, context);
   }
 
-  #peer(to: string, { message, ...envelope }: Envelope): PeerAnswer {
+  #peer(to: string, params: unknown): PeerAnswer {
+    const decoded = decodeEnvelope(params);
+    assert.ok(decoded.kind === "decoded");
+    const { message, ...envelope } = decoded.envelope;
     const known = this.#peers[to] ?? silent;
     if (!("kind" in known)) return known;
     const back = { ...envelope, from: to as NodeId, message: this.#answer(to, message, known) };
     return { ok: encodeEnvelope(back) };
   }
 
-  #answer(id: string, message: Message, reply: SurveyReply): Message {
-    if (message.kind === "survey") return reply;
+  #answer(id: string, message: Message, reply: InventoryReply): Message {
+    if (message.kind === "inventory") return reply;
     this.stored.push(id);
-    const told = { refused: null, held: "" as Position, member: id, membership: null };
-    return { kind: "verdict", ...told, founding: null };
+    const told = { refused: null, position: "" as Position, member: id, membership: null };
+    return { kind: "verdict", ...told, bootstrap: null };
   }
 }
 

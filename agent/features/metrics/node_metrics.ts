@@ -28,7 +28,7 @@ export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
 
 function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
   const { agentVersion: version, cluster, leader, counters } = status;
-  const writesOpen = state.role === "follower" ? state.leader?.opened ?? false : open;
+  const writesOpen = state.role === "follower" ? state.leader?.writable ?? false : open;
   return [
     gauge("xenon_build_info", "Version of the agent.", present([{ version }])),
     gauge(

@@ -58,7 +58,7 @@ Deno.test("a follower reports its leader, its lag, and why it is ineligible", ()
     }],
     mysql: { ...mysql, secondsBehind: "12" } as NodeStatus["mysql"],
     pause: { number: 1, leftMs: 60_000, until: "", reason: "" },
-  }, { role: "follower", server, leader: { opened: true } });
+  }, { role: "follower", server, leader: { writable: true } });
   const wanted = {
     "xenon_primary": "0",
     "xenon_leader_known": "1",

@@ -23,7 +23,7 @@ class Stage {
     role: "leader",
     stage: "leading",
     durable: { membership, term: 7 },
-    handover: null,
+    transfer: null,
     change: null,
     base: { position: "", origin: "" },
     previous: [],
@@ -32,10 +32,10 @@ class Stage {
       "b:1": {
         epoch: 1,
         listTerm: 1,
-        unfit: null,
-        held: "",
+        ineligible: null,
+        position: "",
         receivingFrom: "a:3306",
-        inStep: true,
+        caughtUp: true,
       },
     },
     get acks() {

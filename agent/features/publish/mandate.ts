@@ -10,7 +10,7 @@ import type { Mandate } from "./publisher.ts";
  * request in transit time to finish before the successor's.
  */
 export function mandateOf(config: Config, state: State): Mandate | null {
-  if (state.role !== "leader" || state.handover !== null || state.stage === "interim") return null;
+  if (state.role !== "leader" || state.transfer !== null || state.stage === "interim") return null;
   if (state.stage === "promoting" && readOnlyBy(config, state) !== null) return null;
   const { term } = state.durable;
   // Unlike the leadership itself, the command needs a quorum during a pause too.

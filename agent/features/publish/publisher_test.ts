@@ -90,13 +90,13 @@ Deno.test("only a leader whose server is or will be writable has a mandate", () 
   const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
   const mandate = (change: object, priority = 100) => {
     const durable = { term: 7, membership: { members } };
-    const state = { role: "leader", stage: "promoting", handover: null, acks: { b: 50 }, durable };
+    const state = { role: "leader", stage: "promoting", transfer: null, acks: { b: 50 }, durable };
     const config = { id: "a", leaseMs: 700, priority, superIdle: false };
     return mandateOf(config as Config, { ...state, ...change } as unknown as State);
   };
   assert.deepEqual(mandate({}), { term: 7, leaseEndsAt: 750 });
   assert.deepEqual(mandate({ stage: "leading", paused: true }), { term: 7, leaseEndsAt: 750 });
   assert.equal(mandate({}, 0), null);
-  const others = [{ role: "fencing" }, { stage: "interim" }, { handover: {} }, { diverged: {} }];
+  const others = [{ role: "fencing" }, { stage: "interim" }, { transfer: {} }, { diverged: {} }];
   for (const change of others) assert.equal(mandate(change), null, JSON.stringify(change));
 });

@@ -276,7 +276,7 @@ export class Rewind {
     const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
     const held = protocol.positions.subtract(before, position(gtids));
-    post({ kind: "tookBack", at: clock.now(), before, held });
+    post({ kind: "rewound", at: clock.now(), before, position: held });
     const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
     const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
     this.#note = `rewound ${what}: see xenon mysql rewound${warning}`;

@@ -18,7 +18,7 @@ const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
 /** Node `a`, the crashed leader of term 3, and what it knows of a later leader. */
 function stateOf(
   { leader = null, led = "a", members = ["a", "b", "c"], givenUpIn = 0, health = "dead" }: {
-    readonly leader?: { readonly term: number; readonly opened: boolean } | null;
+    readonly leader?: { readonly term: number; readonly writable: boolean } | null;
     readonly led?: string;
     readonly health?: string;
     readonly members?: readonly string[];
@@ -51,11 +51,15 @@ Deno.test("mayStart() waits for a later leader, unless the election needs this s
   const both = ["b", "c"];
   const twoDead = { deadMs: 0, heard: both, able: ["c"] };
   assert.equal(mayStart(protocol, stateOf({}), twoDead), "start", "the next one's server died too");
-  assert.equal(at(stateOf({ leader: { term: 4, opened: true } }), 0, both), "rewind");
-  assert.equal(at(stateOf({ leader: { term: 4, opened: false } }), 0, both), "rewind");
-  const afterLoss = stateOf({ leader: { term: 105, opened: true }, givenUpIn: 104 });
+  assert.equal(at(stateOf({ leader: { term: 4, writable: true } }), 0, both), "rewind");
+  assert.equal(at(stateOf({ leader: { term: 4, writable: false } }), 0, both), "rewind");
+  const afterLoss = stateOf({ leader: { term: 105, writable: true }, givenUpIn: 104 });
   assert.equal(at(afterLoss, 0, both), "start", "clients may have been told of what was given up");
-  assert.equal(at(stateOf({ leader: { term: 3, opened: true } }), 0, both), "wait", "its own term");
+  assert.equal(
+    at(stateOf({ leader: { term: 3, writable: true } }), 0, both),
+    "wait",
+    "its own term",
+  );
   assert.equal(at(stateOf({}), 2_000, both), "wait", "the others elect somebody");
   assert.equal(at(stateOf({}), 4_000, both), "start", "they cannot without this server");
   const elected = { deadMs: 4_000, heard: both, led: true };
@@ -77,14 +81,14 @@ Deno.test("mayStart() waits in a minority of five, unless an election has begun"
 });
 
 Deno.test("laterLeader() remembers a failed leader only while the server is down", () => {
-  const heard = laterLeader(protocol, stateOf({ leader: { term: 4, opened: true } }), null);
+  const heard = laterLeader(protocol, stateOf({ leader: { term: 4, writable: true } }), null);
   assert.equal(heard?.term, 4);
   assert.equal(laterLeader(protocol, stateOf({}), heard), heard);
   const twoDead = { deadMs: 0, heard: ["b", "c"], able: ["c"], later: heard };
   assert.equal(mayStart(protocol, stateOf({}), twoDead), "rewind");
   assert.equal(mayStart(protocol, stateOf({ givenUpIn: 104 }), twoDead), "start");
   assert.equal(
-    laterLeader(protocol, stateOf({ leader: { term: 5, opened: true } }), heard)?.term,
+    laterLeader(protocol, stateOf({ leader: { term: 5, writable: true } }), heard)?.term,
     5,
   );
   assert.equal(laterLeader(protocol, stateOf({ health: "alive" }), heard), null);
@@ -177,19 +181,19 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   });
   assert.match(await rewind.startBlocker(false) ?? "", /starts once a new leader is known/);
   assert.equal(await rewind.startBlocker(true), null, "an operator who starts it waits for nobody");
-  state = stateOf({ leader: { term: 4, opened: true } });
+  state = stateOf({ leader: { term: 4, writable: true } });
   assert.equal(await rewind.startBlocker(false), null);
   assert.match(said.pop() ?? "", /^Starting without a rewind.* disabled the semi-sync check/);
   assert.deepEqual(cuts, [], "clients may have been told of them");
   checked = true;
-  state = stateOf({ leader: { term: 4, opened: true } });
+  state = stateOf({ leader: { term: 4, writable: true } });
   assert.equal(await rewind.startBlocker(false), null);
   assert.deepEqual(cuts, [`${own}:7-8`]);
   assert.deepEqual(events, [{
-    kind: "tookBack",
+    kind: "rewound",
     at: 1_000,
     before: `${own}:1-5:7-8`,
-    held: `${own}:1-5`,
+    position: `${own}:1-5`,
   }]);
   assert.match(
     said.join(),
@@ -199,7 +203,7 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
 
 Deno.test("Rewind reports why a diverged node was not rewound", async () => {
   const invalid = { kind: "extra", set: `${own}:6` };
-  const state = { ...stateOf({ leader: { term: 4, opened: true } }), invalid } as State;
+  const state = { ...stateOf({ leader: { term: 4, writable: true } }), invalid } as State;
   const rewind = new Rewind({
     config: fakeConfig(),
     protocol,

@@ -4,14 +4,14 @@ import type { Millis } from "../../../raft/types.ts";
 
 /** The executed plus retrieved GTID set, and how many of its transactions are not applied. */
 export interface RateSample {
-  readonly held: string;
+  readonly position: string;
   readonly unapplied: number;
 }
 
 /** How many transactions a server had at one moment. */
 interface Sample {
   readonly at: Millis;
-  readonly held: number;
+  readonly position: number;
   readonly applied: number;
 }
 
@@ -26,15 +26,15 @@ export class ApplyRate {
   /** GTID sets are long, and rarely change on an idle server. */
   #counted = { text: "", count: 0 };
 
-  seen({ held: text, unapplied }: RateSample, at: Millis): void {
+  seen({ position: text, unapplied }: RateSample, at: Millis): void {
     if (text !== this.#counted.text) this.#counted = { text, count: Number(count(parse(text))) };
-    const held = this.#counted.count;
+    const position = this.#counted.count;
     // A server that has not been polled yet reports nothing, and a rewind or rebuild removes
     // transactions. Neither change is a rate.
     const kept = this.#samples.filter((one) =>
-      one.at > at - windowMs && one.held > 0 && one.held <= held
+      one.at > at - windowMs && one.position > 0 && one.position <= position
     );
-    this.#samples = [...kept, { at, held, applied: held - unapplied }];
+    this.#samples = [...kept, { at, position, applied: position - unapplied }];
   }
 
   /** The time of the last sample. */
@@ -44,19 +44,19 @@ export class ApplyRate {
 
   /** Whether the server got a transaction in the last seconds. */
   get isGrowing(): boolean {
-    return this.#samples[0]?.held !== this.#samples.at(-1)?.held;
+    return this.#samples[0]?.position !== this.#samples.at(-1)?.position;
   }
 
   /** The number of transactions in the last sample up to that time. */
   heldAt(at: Millis): number {
-    return this.#samples.findLast((one) => one.at <= at)?.held ?? 0;
+    return this.#samples.findLast((one) => one.at <= at)?.position ?? 0;
   }
 
   /** How long it takes to receive `left` transactions. */
   receivingMs(left: number): Millis {
     const [first, last] = [this.#samples[0], this.#samples.at(-1)];
     if (first === undefined || last === undefined) return 0;
-    return timeFor(left, { done: last.held - first.held, ms: last.at - first.at });
+    return timeFor(left, { done: last.position - first.position, ms: last.at - first.at });
   }
 
   /** How long it takes to apply the backlog. Only periods with a backlog show the apply rate. */
@@ -64,12 +64,12 @@ export class ApplyRate {
     let [done, ms] = [0, 0];
     for (const [index, next] of this.#samples.entries()) {
       const before = this.#samples[index - 1];
-      if (before === undefined || before.held === before.applied) continue;
+      if (before === undefined || before.position === before.applied) continue;
       done += next.applied - before.applied;
       ms += next.at - before.at;
     }
     const last = this.#samples.at(-1);
-    return last === undefined ? 0 : timeFor(last.held - last.applied, { done, ms });
+    return last === undefined ? 0 : timeFor(last.position - last.applied, { done, ms });
   }
 }
 

@@ -21,7 +21,7 @@ function stateOf(ids: readonly string[]): State {
     durable: { membership, term: 1, disabled: false, pause: null, uncertain: null },
     leader: { id: "a", term: 1 },
     invalid: null,
-    server: { health: "alive", unfit: null },
+    server: { health: "alive", ineligible: null },
     why: null,
   } as unknown as State;
 }

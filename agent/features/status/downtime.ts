@@ -132,7 +132,7 @@ export class DowntimeEstimator {
 
   #receiving({ heartbeatMs }: Config, id: NodeId, state: Leader): Backlog {
     const rate = this.#paces.get(id);
-    if (rate === undefined || state.replies[id]?.inStep === true) return idle;
+    if (rate === undefined || state.replies[id]?.caughtUp === true) return idle;
     const seenAt = rate.seenAt ?? 0;
     const polledAt = seenAt - Math.max(answerAgeMs, 2 * heartbeatMs);
     const left = Math.max(0, this.#own.heldAt(polledAt) - rate.heldAt(seenAt));
@@ -174,7 +174,7 @@ function longest(backlogs: readonly Backlog[]): Backlog {
 
 /** A node that is never writable may be elected to pass on its transactions. */
 function mayBeElected(config: Config, state: Leader, id: NodeId): boolean {
-  return (state.replies[id]?.unfit === null || isNeverPrimary(state, id)) &&
+  return (state.replies[id]?.ineligible === null || isNeverPrimary(state, id)) &&
     acknowledges(config, state, id) && unreplicableSet(config, state, id) === EMPTY_POSITION;
 }
 

@@ -16,7 +16,7 @@ const config = {
 } as unknown as Config;
 
 interface Had {
-  readonly held: number;
+  readonly position: number;
   readonly unapplied?: number;
   /** Its priority is 0. */
   readonly closed?: boolean;
@@ -24,10 +24,12 @@ interface Had {
 
 /** The state of a writable leader; `others` has the replies of b and c. */
 function leading(at: number, own: number, others: readonly [Had, Had]): State {
-  const replies = others.map(({ held, unapplied = 0, closed }, index) => [ids[index + 1], {
-    held: held === 0 ? "" : `${uuid}:1-${held}`,
+  const replies = others.map(({ position, unapplied = 0, closed }, index) => [ids[index + 1], {
+    position: position === 0 ? "" : `${uuid}:1-${position}`,
     unapplied,
-    ...closed ? { unfit: "it takes no writes", unfitName: "priority_zero" } : { unfit: null },
+    ...closed
+      ? { ineligible: "it takes no writes", ineligibleName: "priority_zero" }
+      : { ineligible: null },
     receivingFrom: "a:3306",
     acknowledges: true,
   }]);
@@ -37,7 +39,7 @@ function leading(at: number, own: number, others: readonly [Had, Had]): State {
     stage: "leading",
     heartbeatAt: at,
     acks: { "b:1": at, "c:1": at },
-    server: { held: `${uuid}:1-${own}`, unapplied: 0, purged: "" },
+    server: { position: `${uuid}:1-${own}`, unapplied: 0, purged: "" },
     replies: Object.fromEntries(replies),
     durable: { membership: { cluster: "x", epoch: 1, members } },
   } as unknown as State;
@@ -61,26 +63,26 @@ function saidOf(others: Replicas): string | undefined {
 }
 
 Deno.test("with caught-up replicas the downtime is one election", () => {
-  const inStep = (second: number): [Had, Had] => {
-    const held = 1_000 + 1_000 * second;
-    return [{ held, unapplied: 3 }, { held: held - 200 }];
+  const caughtUp = (second: number): [Had, Had] => {
+    const position = 1_000 + 1_000 * second;
+    return [{ position, unapplied: 3 }, { position: position - 200 }];
   };
-  assert.equal(saidOf(inStep), "about 1.5 s");
+  assert.equal(saidOf(caughtUp), "about 1.5 s");
 });
 
 Deno.test("each replica's relay log is counted at its own apply rate", () => {
   // b applies 400 a second, c 500.
   const behind = (second: number): [Had, Had] => [
-    { held: 1_000 + 1_000 * second, unapplied: 600 * second },
-    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
+    { position: 1_000 + 1_000 * second, unapplied: 600 * second },
+    { position: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
   ];
   assert.equal(saidOf(behind), "about 4.7 s: b:1 has 1800 received transactions to apply");
 });
 
 Deno.test("one lagging replica counts while clients write, because only it may have the last write", () => {
   const behind: Replicas = (second) => [
-    { held: 1_000 + 1_000 * second },
-    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
+    { position: 1_000 + 1_000 * second },
+    { position: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
   ];
   assert.deepEqual(estimated(behind), {
     ms: 4_200,
@@ -90,7 +92,7 @@ Deno.test("one lagging replica counts while clients write, because only it may h
   });
   const ended: Replicas = (
     second,
-  ) => [{ held: 4_000 }, { held: 4_000, unapplied: 3_000 - 100 * second }];
+  ) => [{ position: 4_000 }, { position: 4_000, unapplied: 3_000 - 100 * second }];
   assert.deepEqual(estimated(ended, 0), {
     ms: 1_520,
     crashMs: 200,
@@ -101,29 +103,29 @@ Deno.test("one lagging replica counts while clients write, because only it may h
 
 Deno.test("a replica that is behind in receiving cannot win, however little it has to apply", () => {
   const behind: Replicas = (second) => [
-    { held: 300 + 1_000 * second },
-    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
+    { position: 300 + 1_000 * second },
+    { position: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
   ];
   assert.equal(saidOf(behind), "about 4.2 s: c:1 has 2000 received transactions to apply");
 });
 
 Deno.test("a backlog counts before its rate is known, and a server's first poll is no rate", () => {
   const burst = (second: number): Had => ({
-    held: 1_000 + 1_000 * second,
+    position: 1_000 + 1_000 * second,
     unapplied: second < 3 ? 0 : 240,
   });
   assert.equal(estimated((second) => [burst(second), burst(second)]).crashMs, 320);
   const restarted: Replicas = (second) => [
-    { held: 1_000 + 1_000 * second },
-    { held: second < 1 ? 0 : 2_200 + 100 * second },
+    { position: 1_000 + 1_000 * second },
+    { position: second < 1 ? 0 : 2_200 + 100 * second },
   ];
   assert.equal(estimated(restarted).crashMs, 10_200);
 });
 
 Deno.test("one stalled applier is predicted, but does not count for the budget", () => {
   const { sentence, budgeted } = estimated((second) => [
-    { held: 1_000 + 1_000 * second },
-    { held: 1_000 + 1_000 * second, unapplied: 1_000 * second + 9 },
+    { position: 1_000 + 1_000 * second },
+    { position: 1_000 + 1_000 * second, unapplied: 1_000 * second + 9 },
   ]);
   assert.match(sentence ?? "", /^about 1.5 s to an hour or more: c:1/);
   assert.equal(budgeted, 0);
@@ -131,31 +133,31 @@ Deno.test("one stalled applier is predicted, but does not count for the budget",
 
 Deno.test("a lagging node with priority 0 counts, because only it may have the last write", () => {
   const behind = (second: number): [Had, Had] => [
-    { held: 1_000 + 1_000 * second },
-    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500, closed: true },
+    { position: 1_000 + 1_000 * second },
+    { position: 1_000 + 1_000 * second, unapplied: 500 * second + 500, closed: true },
   ];
   assert.equal(
     saidOf(behind),
     "about 1.5 s to 4.2 s: c:1 has 2000 received transactions to apply before it can pass on transactions that only it may have",
   );
-  const inStep = (second: number): [Had, Had] => {
-    const held = 1_000 + 1_000 * second;
-    return [{ held }, { held, unapplied: 3, closed: true }];
+  const caughtUp = (second: number): [Had, Had] => {
+    const position = 1_000 + 1_000 * second;
+    return [{ position }, { position, unapplied: 3, closed: true }];
   };
-  assert.equal(saidOf(inStep), "about 1.5 s");
+  assert.equal(saidOf(caughtUp), "about 1.5 s");
 });
 
 Deno.test("a replica that has much to receive delays the new primary", () => {
   const behind = (second: number): [Had, Had] => [
-    { held: 1_000 + 1_000 * second },
-    { held: 1_000 + 240 * second },
+    { position: 1_000 + 1_000 * second },
+    { position: 1_000 + 240 * second },
   ];
   assert.equal(saidOf(behind), "about 8.9 s: c:1 has 1780 transactions to receive");
 });
 
 Deno.test("a stalled applier gives the longest estimate", () => {
   const stopped = (second: number): Had => ({
-    held: 1_000 + 1_000 * second,
+    position: 1_000 + 1_000 * second,
     unapplied: 1_000 * second + 9,
   });
   assert.equal(
@@ -166,7 +168,7 @@ Deno.test("a stalled applier gives the longest estimate", () => {
 
 Deno.test("there is no estimate on a follower, or without an eligible replica", () => {
   const estimate = new DowntimeEstimator();
-  const state = leading(0, 1, [{ held: 1 }, { held: 1 }]);
+  const state = leading(0, 1, [{ position: 1 }, { position: 1 }]);
   assert.equal(estimate.now(config, { ...state, acks: {} } as unknown as State), null);
   assert.equal(estimate.now(config, { ...state, role: "follower" } as unknown as State), null);
 });
@@ -175,7 +177,7 @@ Deno.test("a replica reports its apply time once its rate is known", () => {
   const estimate = new DowntimeEstimator();
   const follower = { role: "follower" } as unknown as State;
   const after = (ms: number, unapplied: number) =>
-    estimate.seen(follower, { held: `${uuid}:1-10000`, unapplied }, ms);
+    estimate.seen(follower, { position: `${uuid}:1-10000`, unapplied }, ms);
   assert.equal(after(0, 0), 0);
   assert.equal(after(250, 5_000), 0, "it may be through in a moment");
   assert.equal(after(750, 4_900), 0);

@@ -63,7 +63,7 @@ export function localNodeInfo(
   },
   { facts, view, errant }: LocalServer,
 ): NodeInfo {
-  const { membership, member, founding } = durable;
+  const { membership, member, bootstrap: founding } = durable;
   const all = membership?.members ?? [];
   const unseen = `its ${serverStateMessage(view)}`;
   return {
@@ -88,7 +88,7 @@ export function localNodeInfo(
   };
 }
 
-function isUnseen({ unfit }: ServerView): boolean {
+function isUnseen({ ineligible: unfit }: ServerView): boolean {
   return typeof unfit === "object" && unfit?.name === "server_unseen";
 }
 

@@ -6,7 +6,7 @@ import { looseSemiSync, notesOf } from "./notes.ts";
 import { freshMemory } from "../../base/state/store.ts";
 
 const members = ["a", "b", "c"].map((id) => ({ id, member: id, kind: "voter" }));
-const durable = { membership: { cluster: "c", epoch: 1, members }, founding: null };
+const durable = { membership: { cluster: "c", epoch: 1, members }, bootstrap: null };
 const leading = { role: "leader", stage: "leading", durable } as unknown as State;
 const following = { role: "follower", durable } as unknown as State;
 

@@ -163,7 +163,7 @@ function pauseOf(state: State, now: number): NonNullable<NodeStatus["pause"]> | 
   const { pause } = state.durable;
   if (pause === null) return null;
   const { number, reason, until } = pause;
-  const leftMs = Math.max(0, until - state.dateAhead - now);
+  const leftMs = Math.max(0, until - state.wallClockOffset - now);
   return { number, leftMs, until: new Date(until).toISOString(), reason };
 }
 

@@ -71,7 +71,7 @@ export function failureTolerance({ config, state, facts, troubles }: ToleranceCo
   }
   const left = toleratedFailures(membership, n - unable.length) - extra;
   const neverPrimary = others.filter(({ id }) => isNeverPrimary(state, id))
-    .map(({ id }) => ({ name: state.replies[id]?.unfitName ?? "", node: id }));
+    .map(({ id }) => ({ name: state.replies[id]?.ineligibleName ?? "", node: id }));
   const passedOver = [...neverPrimary, ...suspect];
   const out = [...unable, ...passedOver].map(({ node }) => node);
   const writers = others.filter(({ id, kind }) => kind === "voter" && !out.includes(id)).length;
@@ -142,8 +142,12 @@ function blocker(
   if (!answers || (reply === undefined && kind !== "witness")) return "silent";
   if (kind === "witness" || reply === undefined) return null;
   // A node that is never writable still votes, acknowledges, and passes on the transactions that only it has.
-  if (reply.unfit !== null && !isNeverPrimary(state, id)) return reply.unfitName ?? "server_unfit";
-  if (reply.trouble !== null && !lastChoices.has(reply.trouble)) return reply.trouble;
+  if (reply.ineligible !== null && !isNeverPrimary(state, id)) {
+    return reply.ineligibleName ?? "server_unfit";
+  }
+  if (reply.healthWarning !== null && !lastChoices.has(reply.healthWarning)) {
+    return reply.healthWarning;
+  }
   if (gapToOthers(config, state, id) !== null) return "transactions_out_of_reach";
   if (unreplicableSet(config, state, id) !== EMPTY_POSITION) return "transactions_out_of_reach";
   return reply.receivingFrom === null ? "receiver_unconnected" : null;

@@ -5,9 +5,9 @@ import { failureTolerance } from "./tolerance.ts";
 
 /** A member's heartbeat reply; null if it is unreachable. */
 type Answer = {
-  unfit?: string;
-  unfitName?: string;
-  trouble?: string;
+  ineligible?: string;
+  ineligibleName?: string;
+  healthWarning?: string;
   from?: string | null;
   suspect?: true;
   silent?: true;
@@ -32,9 +32,9 @@ function marginWith(
     const receivingFrom = answer?.from === undefined ? "a:3306" : answer.from;
     const acknowledges = answer?.silent !== true;
     return [id, {
-      unfit: answer?.unfit ?? null,
-      unfitName: answer?.unfitName,
-      trouble: answer?.trouble ?? null,
+      ineligible: answer?.ineligible ?? null,
+      ineligibleName: answer?.ineligibleName,
+      healthWarning: answer?.healthWarning ?? null,
       suspect: answer?.suspect,
       receivingFrom,
       acknowledges,
@@ -61,9 +61,9 @@ function marginWith(
   return failureTolerance({ config: config as unknown as Config, state, facts: null, troubles });
 }
 
-const dead = { unfit: "the server is not running", from: null };
-const unfit = { unfit: "it is uncertain" };
-const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
+const dead = { ineligible: "the server is not running", from: null };
+const ineligible = { ineligible: "it is uncertain" };
+const closed = { ineligible: "it never takes writes", ineligibleName: "priority_zero" };
 
 const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
   "all are healthy": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
@@ -93,17 +93,17 @@ const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number
     "2/3 voters healthy; tolerates no further failure",
   ],
   "none is eligible, and one of them acknowledges": [
-    { b: unfit, c: null },
+    { b: ineligible, c: null },
     0,
     "1/3 voters healthy; no lossless failover is possible now",
   ],
   "a replica has a health warning": [
-    { b: { trouble: "applier_stopped" }, c: {} },
+    { b: { healthWarning: "applier_stopped" }, c: {} },
     0,
     "2/3 voters healthy; tolerates no further failure",
   ],
   "too few of five are eligible": [
-    { b: {}, c: unfit, d: null, e: null },
+    { b: {}, c: ineligible, d: null, e: null },
     0,
     "2/5 voters healthy; no lossless failover is possible now",
   ],
@@ -114,7 +114,10 @@ const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number
     "1/2 voters healthy; no lossless failover is possible now",
   ],
   "the only replica is dead while it is set to acknowledge": [
-    { b: dead, c: { witness: true, unfit: "a witness holds no data", from: null, silent: true } },
+    {
+      b: dead,
+      c: { witness: true, ineligible: "a witness holds no data", from: null, silent: true },
+    },
     0,
     "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
   ],
@@ -158,7 +161,7 @@ for (const [name, [others, losses, sentence]] of Object.entries(tellings)) {
 }
 
 Deno.test("the failure tolerance names each voter that it does not count, and why", () => {
-  const others = { b: unfit, c: null, d: { trouble: "applier_stopped" }, e: {} };
+  const others = { b: ineligible, c: null, d: { healthWarning: "applier_stopped" }, e: {} };
   assert.deepEqual(marginWith(others).reasons, [
     { name: "server_unfit", node: "b" },
     { name: "silent", node: "c" },

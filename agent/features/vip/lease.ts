@@ -123,7 +123,7 @@ export class VipLease implements VirtualIp {
     await prepareProbes(this.#options);
   }
 
-  async leadOn(signal: AbortSignal): Promise<void> {
+  async resumeLeading(signal: AbortSignal): Promise<void> {
     const generation = ++this.#generation;
     const { clock } = this.#options;
     this.tracker.start();
@@ -254,7 +254,7 @@ export class VipLease implements VirtualIp {
     const { vip, clock } = this.#options;
     const waitMs = waitBeforeAddMs(claim, vip.leaseMs);
     const freeAt = clock.now() + waitMs;
-    if (claim.released) return;
+    if (claim.vipReleased) return;
     let isOpen = false;
     const opened = claim.opened.then(() => isOpen = true, () => isOpen = true);
     // The probe takes time too, so it runs during the last part of the wait.

@@ -73,7 +73,7 @@ Deno.test("an unreleased address is added after the old lease and the promotion"
   const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();
   const taking = stage.address.take(
-    stage.claim({ released: false, oldLeaderSilentMs: 300, opened: server.promise }),
+    stage.claim({ vipReleased: false, oldLeaderSilentMs: 300, opened: server.promise }),
   );
   const seen = watch(taking);
   await stage.lead(1_900);
@@ -88,7 +88,9 @@ Deno.test("an unreleased address is added after the old lease and the promotion"
 Deno.test("the address waits for a promotion that outlasts the old lease", async () => {
   const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();
-  const seen = watch(stage.address.take(stage.claim({ released: false, opened: server.promise })));
+  const seen = watch(
+    stage.address.take(stage.claim({ vipReleased: false, opened: server.promise })),
+  );
   await stage.lead(5_000);
   assert.deepEqual([seen.state, stage.kernel.count("replace")], ["pending", 0]);
   // Another host could have taken it since the first probe, so the probe was repeated.
@@ -103,7 +105,7 @@ Deno.test("the address waits for a promotion that outlasts the old lease", async
 Deno.test("the take waits while another host answers for the address", async () => {
   const stage = new VipTestHost();
   stage.kernel.otherUntil = stage.clock.now() + 700;
-  const seen = watch(stage.address.take(stage.claim({ released: false })));
+  const seen = watch(stage.address.take(stage.claim({ vipReleased: false })));
   await stage.lead(700);
   assert.equal(seen.state, "pending");
   await stage.lead(200);
@@ -114,7 +116,7 @@ Deno.test("the take waits while another host answers for the address", async () 
 Deno.test("an address that another host keeps is not taken, and the host is named", async () => {
   const stage = new VipTestHost();
   stage.kernel.otherUntil = Infinity;
-  const seen = watch(stage.address.take(stage.claim({ released: false })));
+  const seen = watch(stage.address.take(stage.claim({ vipReleased: false })));
   await stage.lead(2_800);
   assert.equal(
     seen.state,
@@ -128,9 +130,12 @@ Deno.test("an address that another host keeps is not taken, and the host is name
 Deno.test("a failed promotion or a lost leadership ends the wait without adding the address", async () => {
   const failed = new VipTestHost();
   const opened = Promise.reject(new Error("no quorum"));
-  await assert.rejects(failed.address.take(failed.claim({ released: false, opened })), /no quorum/);
+  await assert.rejects(
+    failed.address.take(failed.claim({ vipReleased: false, opened })),
+    /no quorum/,
+  );
   const lost = new VipTestHost();
-  const seen = watch(lost.address.take(lost.claim({ released: false, oldLeaderSilentMs: 0 })));
+  const seen = watch(lost.address.take(lost.claim({ vipReleased: false, oldLeaderSilentMs: 0 })));
   await lost.lead(1_000);
   lost.leadership.abort(new Error("a later term exists"));
   await settle();
@@ -173,7 +178,7 @@ Deno.test("a resumed leader neither adds nor renews the address before a quorum 
     Object.assign(kernel, { expiresAt: clock.now() + leftMs, connectedUntil: Infinity });
     stage.confirmedAt = -Infinity;
     await address.removeAtBoot(true);
-    const seen = watch(address.leadOn(stage.leadership.signal));
+    const seen = watch(address.resumeLeading(stage.leadership.signal));
     await clock.advance(5_000);
     address.renew();
     assert.equal(kernel.count("replace"), 0);
@@ -288,7 +293,7 @@ Deno.test("during a pause the address survives an agent restart and is renewed a
   next.paused = true;
   next.kernel.expiresAt = next.clock.now() + 3_000;
   await next.address.removeAtBoot(true);
-  await next.address.leadOn(new AbortController().signal);
+  await next.address.resumeLeading(new AbortController().signal);
   assert.ok(next.kernel.present && next.address.holds());
   await next.lead(4_000);
   assert.deepEqual([next.kernel.present, next.warnings], [true, []]);
@@ -321,7 +326,7 @@ Deno.test("without arping the address is still taken, with one warning", async (
   const stage = new VipTestHost();
   stage.kernel.missing.add("arping");
   await stage.address.removeAtBoot();
-  const seen = watch(stage.address.take(stage.claim({ released: false })));
+  const seen = watch(stage.address.take(stage.claim({ vipReleased: false })));
   await stage.lead(2_000);
   assert.deepEqual([seen.state, stage.kernel.present], ["done", true]);
   assert.equal(stage.warnings.length, 1);
@@ -334,7 +339,7 @@ Deno.test("outside the host's networks, arping listens for a full second", async
   stage.kernel.onLink = false;
   stage.kernel.slowMs = 300;
   stage.kernel.otherUntil = stage.clock.now() + 600;
-  const seen = watch(stage.address.take(stage.claim({ released: false })));
+  const seen = watch(stage.address.take(stage.claim({ vipReleased: false })));
   await stage.lead(1_600);
   assert.deepEqual([seen.state, stage.kernel.present], ["pending", false]);
   await stage.lead(1_000);
@@ -349,7 +354,7 @@ Deno.test("a probe that never ran or was killed proves nothing, and the address 
   killed.kernel.slowMs = Infinity;
   for (const stage of [missing, killed]) {
     stage.kernel.onLink = false;
-    const seen = watch(stage.address.take(stage.claim({ released: false })));
+    const seen = watch(stage.address.take(stage.claim({ vipReleased: false })));
     await stage.lead(9_000);
     assert.match(
       seen.state,

@@ -25,7 +25,7 @@ export interface VirtualIp {
    * Resumes renewing the address of a primary that stayed writable, once a quorum has confirmed it.
    * Rejects if another host has the address, or if `signal` aborts the wait.
    */
-  leadOn(signal: AbortSignal): Promise<void>;
+  resumeLeading(signal: AbortSignal): Promise<void>;
   /**
    * During the promotion, waits for the old leader's lease and probes for a conflict. Adds the
    * address once clients may write, then waits for `opened`. If it rejects, this host does not have
@@ -65,7 +65,7 @@ export interface Claim {
   /** The shortest time since any voter heard the old leader; null if a voter does not know. */
   readonly oldLeaderSilentMs: number | null;
   /** The old leader confirmed that it removed the address. */
-  readonly released: boolean;
+  readonly vipReleased: boolean;
   /** Time since the end of a pause in which the old leader may have last been heard, or null. */
   readonly sincePauseMs: number | null;
   /** Resolves when clients may write. Defaults to `opened`. */
@@ -81,7 +81,7 @@ export const noVirtualIp: VirtualIp = {
   address: "",
   leaseMs: 0,
   removeAtBoot: () => Promise.resolve(),
-  leadOn: () => Promise.resolve(),
+  resumeLeading: () => Promise.resolve(),
   take: async ({ opened }) => void await opened,
   renew: () => {},
   part: () => {},
@@ -114,10 +114,10 @@ export function addressLifeMs(leaseMs: number, paused: boolean): number {
 
 /** How long a new leader must wait until the old leader's kernel has removed the address. */
 export function waitBeforeAddMs(
-  { oldLeaderSilentMs, released, sincePauseMs }: Omit<Claim, "admitted" | "opened" | "signal">,
+  { oldLeaderSilentMs, vipReleased, sincePauseMs }: Omit<Claim, "admitted" | "opened" | "signal">,
   leaseMs: number,
 ): number {
-  if (released) return 0;
+  if (vipReleased) return 0;
   // A newly started voter has heard no leader, so assume a renewal a moment ago.
   const silentMs = oldLeaderSilentMs ?? 0;
   const longMs = sincePauseMs === null

@@ -55,13 +55,13 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
   return {
     health: context.blocked ? "blocked" : "alive",
     incarnation: context.incarnation,
-    held: heldOf(facts, context.errant),
+    position: heldOf(facts, context.errant),
     errant: context.errant !== "",
     origin: facts.serverUuid,
     purged: position(facts.purged),
-    open: !facts.superReadOnly,
+    superWritable: !facts.superReadOnly,
     writable: acceptsWrites(facts),
-    unfit: reasons.length === 0
+    ineligible: reasons.length === 0
       ? context.unfit
       : [...reasons, ...(context.unfit === null ? [] : [reasonMessage(context.unfit)])].join("; "),
     receivingFrom: replication?.receiver === "running" && !context.sourceLost
@@ -69,10 +69,10 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
       : null,
     logEnd: facts.binlogEnd === null ? null : `${facts.binlogEnd.file}:${facts.binlogEnd.position}`,
     logEndAt: context.at,
-    inStep: context.inStep,
+    caughtUp: context.inStep,
     unapplied: Number(count(left)),
     applying: applyingNow(left, context),
-    trouble: null,
+    healthWarning: null,
     received: position(facts.received),
     relayLog: relayLogOf(facts),
     relayLogLost: relayLogLost(facts),
@@ -128,15 +128,15 @@ export function unreachableView(
     ...before,
     health: health === "slow" ? "hung" : health,
     slow: health === "slow",
-    open: false,
+    superWritable: false,
     writable: false,
-    unfit: because,
+    ineligible: because,
     receivingFrom: null,
     logEnd: null,
-    inStep: false,
+    caughtUp: false,
     unapplied: 0,
     applying: null,
-    trouble: null,
+    healthWarning: null,
   };
 }
 

@@ -19,7 +19,7 @@ const open: ServerFacts = { ...followerFacts, superReadOnly: false, readOnly: fa
 Deno.test("only a server without read-only flags and offline_mode is writable for clients", () => {
   const seen = (flags: Partial<ServerFacts>) => {
     const view = viewOf({ ...open, ...flags }, context);
-    return [view.open, view.writable];
+    return [view.superWritable, view.writable];
   };
   assert.deepEqual(seen({}), [true, true]);
   assert.deepEqual(seen({ readOnly: true }), [true, false]);

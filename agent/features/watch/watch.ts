@@ -175,7 +175,7 @@ export class Watch {
 
   /** A short description of the server's health. */
   get condition(): string {
-    const { health, unfit } = this.#view;
+    const { health, ineligible: unfit } = this.#view;
     return unfit === null ? health : `${health}: ${reasonMessage(unfit)}`;
   }
 
@@ -361,11 +361,11 @@ export class Watch {
 
   /** Reports the restart backoff, unless a more specific reason is already shown. */
   #reportBackoff(): void {
-    if (this.#view.unfit === gone) this.#reportUnavailable("dead", keepsDying);
+    if (this.#view.ineligible === gone) this.#reportUnavailable("dead", keepsDying);
   }
 
   #notStarted(because: string, requested: boolean): void {
-    if (this.#view.unfit !== because) this.#reportUnavailable("dead", because);
+    if (this.#view.ineligible !== because) this.#reportUnavailable("dead", because);
     if (requested) throw new Error(because);
   }
 
@@ -398,7 +398,7 @@ export class Watch {
   /** While a job controls the server, the Raft core sees it as down. */
   #leftToJob(apart: string | null): boolean {
     if (apart === null) return false;
-    if (this.#view.health !== "dead" || this.#view.unfit !== apart) {
+    if (this.#view.health !== "dead" || this.#view.ineligible !== apart) {
       this.#reportUnavailable("dead", apart);
     }
     // Start afresh afterwards, so that a refused connection is not mistaken for a shutdown.
@@ -457,7 +457,7 @@ export class Watch {
   /** Reports each failure once. */
   #fail(health: Unhealthy, because: string): void {
     if (this.#view.health === "hung" && health !== "unknown") return;
-    if (this.#view.health === health && this.#view.unfit === because) return;
+    if (this.#view.health === health && this.#view.ineligible === because) return;
     this.#reportUnavailable(health, because);
   }
 }

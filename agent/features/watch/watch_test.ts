@@ -75,7 +75,8 @@ class Stage {
     following: () => this.follows,
     leaderEnd: () => null,
     takesConnections: () => Promise.resolve(true),
-    report: ({ unfit }) => void this.conditions.push(unfit === null ? null : reasonMessage(unfit)),
+    report: ({ ineligible: unfit }) =>
+      void this.conditions.push(unfit === null ? null : reasonMessage(unfit)),
   });
 }
 

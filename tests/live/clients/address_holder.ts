@@ -45,7 +45,7 @@ async function hold(words: readonly string[]): Promise<void> {
   const opened = Promise.resolve();
   await virtual.take({
     oldLeaderSilentMs: null,
-    released: true,
+    vipReleased: true,
     sincePauseMs: null,
     opened,
     signal,

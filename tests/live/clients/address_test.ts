@@ -78,7 +78,13 @@ class Holder implements AsyncDisposable {
   async take(changes: Partial<Claim> = {}): Promise<void> {
     const { signal } = new AbortController();
     const opened = Promise.resolve();
-    const claim = { oldLeaderSilentMs: 60_000, released: true, sincePauseMs: null, opened, signal };
+    const claim = {
+      oldLeaderSilentMs: 60_000,
+      vipReleased: true,
+      sincePauseMs: null,
+      opened,
+      signal,
+    };
     await this.address.take({ ...claim, ...changes });
   }
 
@@ -205,14 +211,14 @@ for (const family of ["four", "six"] as const) {
     await waitFor(() => reaches(one, address), "it is there");
     await using holder = new Holder(one, address);
     const hardware = await hardwareOf(two);
-    await assert.rejects(holder.take({ released: false }), (error: Error) => {
+    await assert.rejects(holder.take({ vipReleased: false }), (error: Error) => {
       return error.message.toLowerCase().includes(
         `another host has it (mac address ${hardware}):`,
       );
     });
     assert.ok(!await one.has(address));
     await must(["ip", "-n", two.namespace, "addr", "del", ...place]);
-    await holder.take({ released: false });
+    await holder.take({ vipReleased: false });
     assert.ok(await one.has(address));
   });
 }
@@ -259,9 +265,9 @@ await testWithHosts(
     await must(["ip", "-n", two.namespace, "addr", "add", "10.214.0.2/24", "dev", hostInterface]);
     await using holder = new Holder(one, address);
     await must(["ip", "-n", two.namespace, "addr", "add", `${address}/24`, "dev", hostInterface]);
-    await assert.rejects(holder.take({ released: false }), /another host has it/);
+    await assert.rejects(holder.take({ vipReleased: false }), /another host has it/);
     await must(["ip", "-n", two.namespace, "addr", "del", `${address}/24`, "dev", hostInterface]);
-    await holder.take({ released: false });
+    await holder.take({ vipReleased: false });
     assert.ok(await reaches(two, address));
     await holder.address.drop();
     const routes = await must(["ip", "-n", one.namespace, "route"]);

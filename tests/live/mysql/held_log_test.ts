@@ -121,8 +121,8 @@ class Seen implements Disposable {
 
   #hear(view: ServerView, facts: ServerFacts | null): void {
     const now = performance.now();
-    const unfit = reasonMessage(view.unfit ?? "");
-    if (facts === null && unfit.includes("binary log")) this.odd.push(unfit);
+    const ineligible = reasonMessage(view.ineligible ?? "");
+    if (facts === null && ineligible.includes("binary log")) this.odd.push(ineligible);
     if (facts !== null && facts.binlogEnd === null) this.lateMs += now - this.#at;
     this.#at = now;
     this.last = view;
