@@ -66,7 +66,7 @@ export {
   type ClientOptions,
   createClient,
 } from "./agent/transport/rpc/client.ts";
-export type { CallFailure } from "./agent/transport/rpc/peers.ts";
+export type { CallFailure } from "./agent/base/schemas/calls.ts";
 export type { NodeStatus, Role } from "./agent/base/schemas/status.ts";
 export type { GtidOrder, GtidSet, Interval } from "./mysql/gtid.ts";
 

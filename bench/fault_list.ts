@@ -1,9 +1,9 @@
 /** The benchmarked faults, and how to inject and heal each. */
 import type { Cluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { readConfig } from "../cmd/real/cluster.ts";
-import { openCluster } from "../cmd/real/cluster.ts";
+import { openCluster, readConfig } from "../cmd/real/cluster.ts";
 import { pause } from "../lib/real_clock.ts";
+import { callPeer } from "../agent/base/schemas/calls.ts";
 
 export interface Scene {
   readonly cluster: Cluster;
@@ -139,8 +139,8 @@ async function tryToLeader(candidate: ClusterNode | undefined): Promise<void> {
   const found = { path: candidate.configPath, text: Deno.readTextFileSync(candidate.configPath) };
   const cluster = await openCluster(found);
   const question = { method: "raft.tryToLeader", params: {}, deadlineMs: handOverMs } as const;
-  const answer = await cluster.call(readConfig(found).server.id, question);
-  if (answer.kind !== "answered") throw new Error(`Cannot switch over: ${answer.because}`);
+  const answer = await callPeer(cluster, readConfig(found).server.id, question);
+  if ("failed" in answer) throw new Error(`Cannot switch over: ${answer.failed.because}`);
 }
 
 async function startAgentLater({ leader }: Scene): Promise<void> {

@@ -5,15 +5,15 @@ import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
 import type { HostFacts } from "../agent/features/checks/host_facts.ts";
 import type { ListedAddress } from "../agent/features/vip/vip_commands.ts";
-import type { Answer, Cluster, KnownMembers, Question } from "../agent/features/cluster/agents.ts";
+import type { Cluster, KnownMembers } from "../agent/features/cluster/agents.ts";
 import type { BackupCommand } from "./backup/command.ts";
 import type { RestoreCommand } from "./restore/command.ts";
-import type * as authority from "../agent/transport/tls/authority.ts";
 import type { Outcome } from "./exit.ts";
 import type { Stacks } from "./mysql/stacks.ts";
 import type { RemoteAccess } from "./calls/remote.ts";
+import type * as authority from "../agent/transport/tls/authority.ts";
 
-export type { Answer, Cluster, FileFindings, FoundConfig, KnownMembers, Question };
+export type { Cluster, FileFindings, FoundConfig, KnownMembers };
 
 /** Everything that a command's runner receives. */
 export interface CommandContext {

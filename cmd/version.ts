@@ -39,13 +39,13 @@ export async function runVersion(
   const { nodes } = await gather(cluster, factsDeadlineMs(command.common));
   const versions = nodes.map((node) => ({
     id: node.id,
-    xenon: node.kind === "answered" ? node.status.agentVersion : null,
-    mysql: node.kind === "answered" ? node.status.mysql.version : null,
+    xenon: "ok" in node ? node.ok.agentVersion : null,
+    mysql: "ok" in node ? node.ok.mysql.version : null,
   }));
   const facts = {
     table: tableOf(versionColumns, nodes, { wide: false }),
     value: { program: world.version, versions },
-    complete: nodes.every((node) => node.kind === "answered"),
+    complete: nodes.every((node) => "ok" in node),
   };
   return printFacts(facts, { form: command.form, world });
 }

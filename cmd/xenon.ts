@@ -5,7 +5,7 @@ import { openCluster } from "./calls/open.ts";
 import type { CommandContext } from "./ports.ts";
 import type { CommonOptions } from "./options.ts";
 import { commonOf, examples, type Found, type Tree } from "./arguments.ts";
-import { callAgent } from "../agent/features/cluster/agents.ts";
+import { callPeer, isUnreachable } from "../agent/base/schemas/calls.ts";
 
 export interface XenonCommand {
   readonly group: "xenon";
@@ -32,12 +32,16 @@ const defaultPingMs = 1000;
 export async function runXenon({ common }: XenonCommand, around: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const deadlineMs = common.timeoutMs ?? defaultPingMs;
-  const answer = await callAgent(cluster, cluster.local, {
+  const answer = await callPeer(cluster, cluster.local, {
     method: "node.ping",
     params: {},
     deadlineMs,
   });
-  if (answer.kind === "refused") throw refusedBy(cluster.local, answer.because);
-  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
+  if ("failed" in answer && !isUnreachable(answer.failed)) {
+    throw refusedBy(cluster.local, answer.failed.because);
+  }
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    throw unreachableAgent(cluster.local, answer.failed);
+  }
   return success("");
 }

@@ -2,8 +2,8 @@
 import { decodeNodeStatus, type NodeStatus } from "../agent/base/schemas/status.ts";
 import { getPage, type Page } from "./get_page.ts";
 import type { Secret } from "../agent/base/config/secret.ts";
-import { createPeers, type Peers } from "../agent/transport/rpc/peers.ts";
-import { callPeer } from "../agent/transport/rpc/call_peer.ts";
+import { createPeers, type PeerConnections } from "../agent/transport/rpc/peers.ts";
+import { callPeer } from "../agent/base/schemas/calls.ts";
 import { readSecretFile } from "../agent/base/credentials/secrets.ts";
 
 /** The default deadline, long enough for a busy machine: a late answer would count as none. */
@@ -17,7 +17,7 @@ export class AgentClient {
   /** `host:port` of the agent. */
   readonly id: string;
   #anonymousUntil = 0;
-  #signed: { readonly secret: string; readonly peers: Peers } | null = null;
+  #signed: { readonly secret: string; readonly peers: PeerConnections } | null = null;
   #calls = 0;
 
   constructor(id: string) {
@@ -62,7 +62,7 @@ export class AgentClient {
   }
 
   /** Reused, because a new one needs an extra request for the agent's challenge. */
-  #peersFor(secret: Secret): Peers {
+  #peersFor(secret: Secret): PeerConnections {
     if (this.#signed?.secret !== secret.reveal()) {
       this.#signed?.peers.close();
       this.#signed = { secret: secret.reveal(), peers: createPeers({ self: null, secret }) };

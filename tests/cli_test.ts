@@ -36,7 +36,7 @@ Deno.test("xenon cluster status does not hang on a host that accepts and never a
       const cluster = await openCluster(found);
       return {
         ...cluster,
-        call: (id, call) => cluster.call(id, call).finally(() => answered.add(id)),
+        call: (id, ...call) => cluster.call(id, ...call).finally(() => answered.add(id)),
       };
     };
     const outcome = run(words, { world, programs: { ...programs, openCluster: observed } });

@@ -1,7 +1,7 @@
 /** Client and server of /rpc over real loopback sockets. */
 import assert from "node:assert/strict";
 import { type Listener, serveHttp } from "../agent/transport/http/server.ts";
-import { createPeers, type Peers } from "../agent/transport/rpc/peers.ts";
+import { createPeers, type PeerConnections } from "../agent/transport/rpc/peers.ts";
 import { Secret } from "../agent/base/config/secret.ts";
 import { createHandler } from "../agent/transport/rpc/handler.ts";
 import { endpointsOf } from "../agent/features/status/endpoints.ts";
@@ -206,7 +206,7 @@ Deno.test("open endpoints are served, also after a refused body", async () => {
 
 interface TestNode {
   readonly at: string;
-  readonly peers: Peers;
+  readonly peers: PeerConnections;
   readonly server: Listener;
   readonly restart: () => Promise<Listener>;
 }

@@ -1,6 +1,10 @@
 /** Client and server of /rpc, connected in memory and with a clock that the test controls. */
 import assert from "node:assert/strict";
-import { createPeers, type Peers, type PeersOptions } from "../agent/transport/rpc/peers.ts";
+import {
+  createPeers,
+  type PeerConnections,
+  type PeersOptions,
+} from "../agent/transport/rpc/peers.ts";
 import type { Transport, TransportInit } from "../agent/transport/http/transport.ts";
 import { Secret } from "../agent/base/config/secret.ts";
 import { fakeRequest, responseOf } from "./fakes/http_request.ts";
@@ -318,7 +322,7 @@ Deno.test("answers of other programs are not taken for a node's", async () => {
 });
 
 interface World {
-  readonly peers: Peers;
+  readonly peers: PeerConnections;
   readonly handler: ReturnType<typeof createHandler>;
   /** Status of every answer so far, and every request as it left the caller. */
   readonly statuses: number[];
@@ -333,7 +337,7 @@ interface World {
   passTime(): void;
   restart(bootId: string): void;
   deliver(init: TransportInit): Promise<Response>;
-  peersWith(secret: Secret | null): Peers;
+  peersWith(secret: Secret | null): PeerConnections;
 }
 
 function createWorld(given: Partial<HandlerOptions> = {}): World {

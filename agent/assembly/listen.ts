@@ -9,7 +9,6 @@ import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
 import type { ShownNode } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { InvariantError } from "../../raft/invariant.ts";
-
 import type { OpenApi } from "../features/api/service.ts";
 import type { Context } from "../base/context.ts";
 import type { Security } from "../transport/tls/security.ts";

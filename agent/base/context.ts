@@ -20,11 +20,11 @@ import type {
   JobView,
   Log,
   Logins,
-  Peers,
   Server,
   ServerLocation,
   TakesConnections,
 } from "./ports.ts";
+import type { Peers } from "./schemas/calls.ts";
 import type { Finding } from "./schemas/checks.ts";
 import type { NodeStatus } from "./schemas/status.ts";
 import type { Store } from "./state/store.ts";

@@ -7,7 +7,6 @@ import type { Logins as MysqlLogins } from "../../mysql/client/login_probe.ts";
 import type { TemporaryAccounts } from "../../mysql/accounts/temporary_accounts.ts";
 import type { State } from "../../raft/state.ts";
 import type { Position } from "../../raft/types.ts";
-import type { CallFailure } from "../transport/rpc/peers.ts";
 import type { MysqlDatabase } from "../../mysql/database.ts";
 
 export type { Clock } from "../../lib/clock.ts";
@@ -17,37 +16,6 @@ export interface Files {
   /** Null if the file does not exist. */
   read(call: string, path: string): Promise<string | null>;
   writeDurably(call: string, path: string, text: string): Promise<void>;
-}
-
-/**
- * The result of a call to another agent. The kind `refused` means that no process listens on its
- * port.
- */
-export type PeerAnswer =
-  | { readonly ok: unknown }
-  | {
-    readonly failed: {
-      readonly kind: CallFailure["kind"];
-      readonly because: string;
-      /** The error name of an error response; see `RPC_ERROR_CODES`. */
-      readonly name?: string;
-      /** The individual reasons, if there are several. */
-      readonly reasons?: readonly string[];
-    };
-  };
-
-/** Calls to other agents. A call resolves within its deadline and never rejects. */
-export interface Peers {
-  call(
-    endpoint: string,
-    question: {
-      readonly method: string;
-      readonly params: unknown;
-      /** The params contain a password and must be encrypted. */
-      readonly confidential?: boolean;
-    },
-    options: { readonly deadlineMs: number; readonly signal?: AbortSignal },
-  ): Promise<PeerAnswer>;
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Runs `xenon backup`. Reading commands go straight to the repository, so they work when the cluster is gone. */
 import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { withDamage } from "../../backup/repository/catalog.ts";
 import {
@@ -27,6 +26,7 @@ import { resolveWhen } from "../when.ts";
 import type { BackupCommand, FindRequest } from "./command.ts";
 import { optionalConfig, settingsFor } from "./open_repository.ts";
 import { findFacts, listFacts } from "./show.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 const progressEveryMs = 5_000;
 
@@ -86,27 +86,29 @@ async function statusOfAgent(
   const cluster = await openCluster(common, around).catch(() => null);
   if (cluster === null) return null;
   const deadlineMs = factsDeadlineMs(common);
-  const answer = await callAgent(cluster, cluster.local, {
+  const answer = await callPeer(cluster, cluster.local, {
     method: "backup.status",
     params: {},
     deadlineMs,
   });
-  return answer.kind === "answered" ? answer.result.repository : null;
+  return "ok" in answer ? answer.ok.repository : null;
 }
 
 async function startJob({ kind, common }: BackupCommand, around: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(common, around);
-  const answer = await callAgent(cluster, cluster.local, {
+  const answer = await callPeer(cluster, cluster.local, {
     method: "backup.start",
     params: { kind: kind === "drill" ? "drill" : "backup" },
     deadlineMs: changeDeadlineMs(common),
   });
-  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
-  if (answer.kind === "refused") {
-    if (answer.denied) throw refusedBy(cluster.local, answer.because);
-    throw new CommandError(answer.because, { next: "see xenon backup list" });
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    throw unreachableAgent(cluster.local, answer.failed);
   }
-  const { node, job } = answer.result;
+  if ("failed" in answer) {
+    if (answer.failed.kind === "denied") throw refusedBy(cluster.local, answer.failed.because);
+    throw new CommandError(answer.failed.because, { next: "see xenon backup list" });
+  }
+  const { node, job } = answer.ok;
   around.world.report(`Started job ${job} on ${node}`);
   return await followJob({ ...cluster, local: node }, {
     number: job,

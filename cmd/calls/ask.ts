@@ -1,6 +1,6 @@
 /** Sends one request to the local agent and prints its report. */
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import { type AgentCall, callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 import { unreachableAgent } from "./gather.ts";
 import type { Cluster } from "../ports.ts";
 import type {
@@ -22,11 +22,16 @@ export async function requestLocal<M extends MethodName>(
   cluster: Cluster,
   { what, next, ...call }: LocalRequest<M>,
 ): Promise<Result<M>> {
-  const answer = await callAgent(cluster, cluster.local, call);
-  if (answer.kind === "answered") return answer.result;
-  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
-  const complete = answer.because.startsWith(`Cannot ${what}`);
-  throw new CommandError(complete ? answer.because : `Cannot ${what}: ${answer.because}`, { next });
+  const answer = await callPeer(cluster, cluster.local, call);
+  if ("ok" in answer) return answer.ok;
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    throw unreachableAgent(cluster.local, answer.failed);
+  }
+  const complete = answer.failed.because.startsWith(`Cannot ${what}`);
+  throw new CommandError(
+    complete ? answer.failed.because : `Cannot ${what}: ${answer.failed.because}`,
+    { next },
+  );
 }
 
 /** Requests a change and prints what the agent did. */

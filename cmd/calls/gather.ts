@@ -11,6 +11,7 @@ import {
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
+import { type CallFailure, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 /** Throws if no member responds. */
 export async function gather(cluster: Cluster, deadlineMs: number): Promise<Gathered> {
@@ -25,7 +26,9 @@ export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Prom
   if (seen.view !== null) return seen;
   const [local] = seen.nodes;
   // With the wrong secret every member refuses, and that is the error to report.
-  if (local?.how === "refused" || seen.members.length < 2) throw missingLocal(cluster.local, local);
+  if ((local && !isUnreachable(local.failed)) || seen.members.length < 2) {
+    throw missingLocal(cluster.local, local);
+  }
   return seen;
 }
 
@@ -42,9 +45,9 @@ export async function gatherForChange(cluster: Cluster, deadlineMs: number): Pro
 export async function gatherWithLeader(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
   const seen = await gatherForChange(cluster, deadlineMs);
   const leader = seen.nodes.find(({ id }) => id === seen.view?.leader);
-  if (leader?.kind !== "missing" || leader.how !== "late") return seen;
+  if (leader === undefined || "ok" in leader || leader.failed.kind !== "timeout") return seen;
   const answer = await askStatus(cluster, leader.id, deadlineMs);
-  if (answer.kind === "missing") return seen;
+  if ("failed" in answer) return seen;
   const nodes = seen.nodes.map((node) => node === leader ? answer : node);
   return { nodes, view: newestOf(nodes) };
 }
@@ -62,14 +65,15 @@ export async function nodesOf(
 /** The status of the local agent. Throws if it does not respond. */
 export async function askLocal(cluster: Cluster, deadlineMs: number): Promise<NodeStatus> {
   const local = await askStatus(cluster, cluster.local, deadlineMs);
-  if (local.kind === "answered") return local.status;
+  if ("ok" in local) return local.ok;
   throw missingLocal(cluster.local, local);
 }
 
 function missingLocal(endpoint: string, local: MissingNode | undefined): CommandError {
-  const { because = "", how } = local ?? {};
-  if (how === "refused") return refusedBy(endpoint, because);
-  return unreachableAgent(endpoint, { because, late: how === "late" });
+  const { failed = { kind: "unreachable", because: "" } } = local ?? {};
+  return isUnreachable(failed)
+    ? unreachableAgent(endpoint, failed)
+    : refusedBy(endpoint, failed.because);
 }
 
 export function refusedBy(endpoint: string, because: string): CommandError {
@@ -85,9 +89,9 @@ const lateNext = "check that its host is reachable and its agent is not frozen o
 
 export function unreachableAgent(
   endpoint: string,
-  { because, late = false }: { readonly because: string; readonly late?: boolean },
+  { because, kind }: CallFailure,
 ): CommandError {
   return new CommandError(`Cannot reach the agent at "${endpoint}": ${because}`, {
-    next: late ? lateNext : `start it with systemctl start xenon, or ${elsewhere}`,
+    next: kind === "timeout" ? lateNext : `start it with systemctl start xenon, or ${elsewhere}`,
   });
 }

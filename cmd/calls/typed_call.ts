@@ -1,7 +1,7 @@
 /** Collects the results and failures of calls, for commands that change several nodes in turn. */
 import type { ChangeReport } from "../../agent/base/schemas/release.ts";
 import type { Cluster } from "../ports.ts";
-import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import { type AgentCall, callPeer } from "../../agent/base/schemas/calls.ts";
 import type { MethodName, Result } from "../../agent/base/schemas/methods.ts";
 
 export type Reply<T> =
@@ -15,10 +15,10 @@ export async function callTyped<M extends MethodName>(
   id: string,
   call: AgentCall<M>,
 ): Promise<Reply<Result<M>>> {
-  const answer = await callAgent(cluster, id, call);
-  return answer.kind === "answered"
-    ? { id, value: answer.result }
-    : { id, failure: `${id}: ${answer.because}` };
+  const answer = await callPeer(cluster, id, call);
+  return "ok" in answer
+    ? { id, value: answer.ok }
+    : { id, failure: `${id}: ${answer.failed.because}` };
 }
 
 export function failuresIn(replies: readonly Reply<unknown>[]): readonly string[] {

@@ -3,7 +3,7 @@ import { printReport, requestLocal } from "../calls/ask.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
-import type { AgentCall } from "../../agent/features/cluster/agents.ts";
+import type { AgentCall } from "../../agent/base/schemas/calls.ts";
 
 /** Ends with exit code 1 if the command would be refused. */
 export async function showAddPlan(

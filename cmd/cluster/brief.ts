@@ -1,6 +1,6 @@
 /** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
 import { unhealthy } from "../../agent/features/cluster/conditions.ts";
-import type { Gathered, NodeAnswer, Unanswered } from "../../agent/features/cluster/gather.ts";
+import type { Gathered, StatusResult, Unanswered } from "../../agent/features/cluster/gather.ts";
 import { repositoryLines } from "../backup/status_line.ts";
 import { readerLines } from "./node_json.ts";
 import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
@@ -50,33 +50,33 @@ export function nodeLines(
   });
 }
 
-function isLeader(node: NodeAnswer): boolean {
-  return node.kind === "answered" && node.status.role === "LEADER";
+function isLeader(node: StatusResult): boolean {
+  return "ok" in node && node.ok.role === "LEADER";
 }
 
 /** Without a leader no node replicates, so a node is healthy if it can vote and be elected. */
-function needsAttention(node: NodeAnswer, view: (Gathered | Unanswered)["view"]): boolean {
+function needsAttention(node: StatusResult, view: (Gathered | Unanswered)["view"]): boolean {
   if (view === null) return true;
-  if (node.kind === "answered" && node.status.troubles.length > 0) return true;
-  if (view.role === "LEADER" || node.kind === "missing") return unhealthy(node, view) !== null;
-  const { role, mysql } = node.status;
+  if ("ok" in node && node.ok.troubles.length > 0) return true;
+  if (view.role === "LEADER" || "failed" in node) return unhealthy(node, view) !== null;
+  const { role, mysql } = node.ok;
   return role === "INVALID" || (role !== "WITNESS" && mysql.state !== "ALIVE");
 }
 
 /** The role and a short state. */
 function labelsOf(
-  node: NodeAnswer,
-  all: readonly NodeAnswer[],
+  node: StatusResult,
+  all: readonly StatusResult[],
 ): { readonly role: string; readonly state: string } {
-  if (node.kind === "missing") return { role: "UNKNOWN", state: "unreachable" };
-  const { role, mysql, leader, ageMs, backup } = node.status;
+  if ("failed" in node) return { role: "UNKNOWN", state: "unreachable" };
+  const { role, mysql, leader, ageMs, backup } = node.ok;
   const state = () => {
     if (role === "WITNESS") return "votes only";
     if (mysql.state !== "ALIVE") return "MySQL is down";
     if (role === "LEADER") return mysql.option === "READWRITE" ? "writable" : "still read-only";
     if (leader === "") return "waiting for a primary";
     if (!mysql.receiverRunning || !mysql.applierRunning) return "not replicating";
-    const behind = secondsBehind(node.status);
+    const behind = secondsBehind(node.ok);
     if (behind !== "" && behind !== "0") return `${behind} s behind`;
     // MySQL reports no lag until it notices that its source is gone.
     const known = behind === "0" && ageMs < staleMs && isUp(all.find(({ id }) => id === leader));
@@ -87,11 +87,11 @@ function labelsOf(
   return { role, state: [state(), ...age, ...job === undefined ? [] : [job]].join(", ") };
 }
 
-function isUp(node: NodeAnswer | undefined): boolean {
-  return node?.kind === "answered" && node.status.mysql.state === "ALIVE";
+function isUp(node: StatusResult | undefined): boolean {
+  return node !== undefined && "ok" in node && node.ok.mysql.state === "ALIVE";
 }
 
-function reasonOf(node: NodeAnswer): string {
-  if (node.kind === "answered") return sentenceOf(node);
-  return oneLine(node.because).replace(`Node ${node.id} `, "");
+function reasonOf(node: StatusResult): string {
+  if ("ok" in node) return sentenceOf(node);
+  return oneLine(node.failed.because).replace(`Node ${node.id} `, "");
 }

@@ -12,9 +12,9 @@ import type { Cluster, CommandContext, World } from "../ports.ts";
 import { printReport } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { unreachableAgent } from "../calls/gather.ts";
 import { enableGtid } from "./enable_gtid.ts";
+import { callPeer, isError, isUnreachable, reasonsOf } from "../../agent/base/schemas/calls.ts";
 
 /** The options of `add`. Only those that were given are sent to the agent. */
 export interface AddOptions {
@@ -155,12 +155,15 @@ export async function changeCluster(
   const { nodes, deadlineMs } = request;
   const { method, cannot, next } = changes[verb];
   const params = paramsOf(request);
-  const answer = await callAgent(cluster, cluster.local, { method, params, deadlineMs });
-  if (answer.kind === "answered") return printReport(answer.result);
-  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
+  const answer = await callPeer(cluster, cluster.local, { method, params, deadlineMs });
+  if ("ok" in answer) return printReport(answer.ok);
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    throw unreachableAgent(cluster.local, answer.failed);
+  }
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
-  const { because, reasons = [] } = answer;
-  if (answer.busy) {
+  const { because } = answer.failed;
+  const reasons = reasonsOf(answer.failed);
+  if (isError(answer.failed, "busy")) {
     throw new CatchingUp(`Cannot ${cannot(quoted)} yet`, {
       next: "retry later, or wait longer with --timeout SECONDS",
       details: [because],

@@ -3,7 +3,7 @@ import { repositoryLines } from "../backup/status_line.ts";
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
-import type { Gathered, NodeAnswer } from "../../agent/features/cluster/gather.ts";
+import type { Gathered, StatusResult } from "../../agent/features/cluster/gather.ts";
 import { extraKeys, gtidJson, readerLines, statusJson } from "./node_json.ts";
 import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
 import {
@@ -77,13 +77,13 @@ export async function clusterRaft(cluster: Cluster, deadlineMs: number): Promise
   const { nodes } = await gather(cluster, deadlineMs);
   const raft = nodes.map((node) => ({
     ...withExtra(idOf)(node),
-    ...(node.kind === "missing" ? {} : {
-      leader: node.status.leader,
-      voters: node.status.voters,
-      idle: node.status.idle,
-      witness: node.status.witness,
-      promotion: node.status.promotion,
-      counters: node.status.counters,
+    ...("failed" in node ? {} : {
+      leader: node.ok.leader,
+      voters: node.ok.voters,
+      idle: node.ok.idle,
+      witness: node.ok.witness,
+      promotion: node.ok.promotion,
+      counters: node.ok.counters,
     }),
   }));
   return { ...tables(raftColumns, nodes), value: { raft } };
@@ -94,8 +94,8 @@ export async function clusterXenon(cluster: Cluster, deadlineMs: number): Promis
   const { nodes } = await gather(cluster, deadlineMs);
   const xenon = nodes.map((node) => ({
     ...withExtra(idOf)(node),
-    ...(node.kind === "missing" ? {} : {
-      settings: Object.fromEntries(node.status.settings.map(({ name, value }) => [name, value])),
+    ...("failed" in node ? {} : {
+      settings: Object.fromEntries(node.ok.settings.map(({ name, value }) => [name, value])),
     }),
   }));
   return { ...tables(xenonColumns, nodes), value: { xenon } };
@@ -103,12 +103,12 @@ export async function clusterXenon(cluster: Cluster, deadlineMs: number): Promis
 
 function tables(
   columns: Parameters<typeof tableOf>[0],
-  nodes: readonly NodeAnswer[],
+  nodes: readonly StatusResult[],
 ): Pick<Facts, "table" | "wide" | "complete"> {
   return {
     table: tableOf(columns, nodes, { wide: false }),
     wide: tableOf(columns, nodes, { wide: true }),
-    complete: nodes.every((node) => node.kind === "answered"),
+    complete: nodes.every((node) => "ok" in node),
   };
 }
 
@@ -136,14 +136,14 @@ function summary({ nodes, view }: Gathered): string {
     .map((line) => `${line}\n`).join("");
 }
 
-function withExtra(json: (node: NodeAnswer) => Readonly<Record<string, unknown>>) {
-  return (node: NodeAnswer) => ({ ...json(node), ...extraKeys(node) });
+function withExtra(json: (node: StatusResult) => Readonly<Record<string, unknown>>) {
+  return (node: StatusResult) => ({ ...json(node), ...extraKeys(node) });
 }
 
-function idOf({ id }: NodeAnswer): Readonly<Record<string, unknown>> {
+function idOf({ id }: StatusResult): Readonly<Record<string, unknown>> {
   return { id };
 }
 
-function rank(node: NodeAnswer): number {
-  return node.kind === "answered" && node.status.role === "LEADER" ? 1 : 0;
+function rank(node: StatusResult): number {
+  return "ok" in node && node.ok.role === "LEADER" ? 1 : 0;
 }

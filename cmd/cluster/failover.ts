@@ -20,7 +20,7 @@ import { renderSections } from "../why/sections.ts";
 import { startServers } from "./survivors.ts";
 import { assessCluster, pauseOf } from "../../agent/features/cluster/verdict.ts";
 import type { MethodCall } from "../../agent/base/schemas/methods.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 export interface FailoverRequest {
   readonly kind: "failover";
@@ -86,7 +86,7 @@ export async function failOver(
 async function isBlockedLeader(cluster: Cluster, to: string): Promise<boolean> {
   const { nodes, view } = await gatherAnywhere(cluster, roundDeadlineMs);
   if (view === null || view.role !== "LEADER") return false;
-  const answering = nodes.filter(({ kind, id }) => kind === "answered" && view.voters.includes(id));
+  const answering = nodes.filter((node) => "ok" in node && view.voters.includes(node.id));
   // During a pause, a leader keeps its role even without a majority.
   const pausedWithoutQuorum = pauseOf(nodes) !== null && answering.length < view.quorum.q;
   const blocked = lacksServers({ nodes, view });
@@ -105,17 +105,22 @@ async function isBlockedLeader(cluster: Cluster, to: string): Promise<boolean> {
 
 /** Only the candidate itself knows which members it can reach. */
 async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey> {
-  const answer = await callAgent(cluster, to, {
+  const answer = await callPeer(cluster, to, {
     method: "cluster.survey",
     params: {},
     deadlineMs: surveyMs,
   });
-  if (answer.kind === "silent") throw unreachableAgent(to, answer);
-  if (answer.kind === "refused" && answer.denied) throw refusedBy(to, answer.because);
-  if (answer.kind === "answered") return answer.result;
-  throw new CommandError(`Cannot get a failover plan from ${to}: ${oneLine(answer.because)}`, {
-    next: "check that it is a member and runs this version of xenon, then retry",
-  });
+  if ("failed" in answer && isUnreachable(answer.failed)) throw unreachableAgent(to, answer.failed);
+  if ("failed" in answer && !isUnreachable(answer.failed) && answer.failed.kind === "denied") {
+    throw refusedBy(to, answer.failed.because);
+  }
+  if ("ok" in answer) return answer.ok;
+  throw new CommandError(
+    `Cannot get a failover plan from ${to}: ${oneLine(answer.failed.because)}`,
+    {
+      next: "check that it is a member and runs this version of xenon, then retry",
+    },
+  );
 }
 
 function refuseIfUnnecessary(
@@ -276,13 +281,13 @@ async function promote(
 ): Promise<Pick<NodeStatus, "id" | "members">> {
   const { method, params, limitMs, world } = call;
   const endsAt = world.now() + limitMs;
-  const answer = await callAgent(cluster, to, { method, params, deadlineMs: limitMs });
-  if (answer.kind === "answered") return { id: to, members: [] };
+  const answer = await callPeer(cluster, to, { method, params, deadlineMs: limitMs });
+  if ("ok" in answer) return { id: to, members: [] };
   const poll = () => gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
   let seen = await poll();
   if (isPending(seen)) {
     const what = seen?.view?.role === "LEADER" ? "a writable primary" : "the next election";
-    world.report(`Waiting for ${what}: ${oneLine(answer.because)}`);
+    world.report(`Waiting for ${what}: ${oneLine(answer.failed.because)}`);
   }
   while (isPending(seen) && world.now() < endsAt) {
     await world.sleep(pauseMs);
@@ -300,7 +305,7 @@ async function promote(
     }
   }
   const now = seen === null ? "" : `; now: ${assessCluster(seen).sentence}`;
-  throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.because)}${now}`, {
+  throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.because)}${now}`, {
     next: "retry, or find the cause with xenon why",
   });
 }
@@ -310,9 +315,9 @@ async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Pr
   const { method, params, limitMs, world } = call;
   const endsAt = world.now() + limitMs;
   const next = "check xenon cluster status";
-  const answer = await callAgent(cluster, to, { method, params, deadlineMs: limitMs });
-  if (answer.kind !== "answered") {
-    throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.because)}`, { next });
+  const answer = await callPeer(cluster, to, { method, params, deadlineMs: limitMs });
+  if ("failed" in answer) {
+    throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.because)}`, { next });
   }
   world.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
   for (; world.now() < endsAt; await world.sleep(pauseMs)) {

@@ -9,6 +9,7 @@ import {
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Cluster, Programs } from "../ports.ts";
 import { run } from "../run.ts";
+import { errorResult } from "../../agent/base/schemas/calls.ts";
 
 const [left = "", other = "", gone = ""] = guideNodes;
 const id = "5d4b9f7e-0000-4000-8000-000000000182";
@@ -67,25 +68,25 @@ async function failover(words: string, place: Place = {}) {
   const started = () => fake.calls.some(({ method }) => method === "mysql.start");
   const cluster: Cluster = {
     local: left,
-    call: (endpoint, question) => {
+    call: (endpoint, question, deadline) => {
       if (slow && question.method === "cluster.failover") {
-        return Promise.resolve({ kind: "refused", because: "not elected: no majority answered" });
+        return Promise.resolve(errorResult("refused", "not elected: no majority answered"));
       }
       if (slow && question.method === "node.status" && world.now() > 4_000) {
         const { mysql } = statusOf(gone);
         const status = statusOf(left, { ...alone, role: "LEADER", leader: left, mysql });
-        return Promise.resolve({ kind: "answered", result: status });
+        return Promise.resolve({ ok: status });
       }
       const asked = fake.calls.some(({ method }) => method === "raft.tryToLeader");
       if (handsOn !== undefined && question.method === "raft.tryToLeader") {
-        void fake.call(endpoint, question);
-        return Promise.resolve({ kind: "refused", because: closedSentence });
+        void fake.call(endpoint, question, deadline);
+        return Promise.resolve(errorResult("refused", closedSentence));
       }
       if (handsOn !== undefined && question.method === "node.status" && asked) {
         const isOver = handsOn === "soon" && world.now() > 4_000;
         if (endpoint === gone) {
           const result = statusOf(gone, isOver ? {} : { leader: left, role: "FOLLOWER" });
-          return Promise.resolve({ kind: "answered", result });
+          return Promise.resolve({ ok: result });
         }
         const { mysql } = statusOf(gone);
         const handing = { mysql: { ...mysql, option: "READONLY" }, role: "LEADER" } as const;
@@ -93,14 +94,14 @@ async function failover(words: string, place: Place = {}) {
         const result = isOver
           ? statusOf(left)
           : statusOf(left, { ...handing, leader: left, reasons, sentence: closedSentence });
-        return Promise.resolve({ kind: "answered", result });
+        return Promise.resolve({ ok: result });
       }
-      if (question.method !== "cluster.survey") return fake.call(endpoint, question);
+      if (question.method !== "cluster.survey") return fake.call(endpoint, question, deadline);
       if (outdated) {
-        return Promise.resolve({ kind: "refused", because: "no method cluster.survey" });
+        return Promise.resolve(errorResult("refused", "no method cluster.survey"));
       }
-      if (!stopped || started()) return fake.call(endpoint, question);
-      return Promise.resolve({ kind: "answered", result: { ...lost, refused: dead } });
+      if (!stopped || started()) return fake.call(endpoint, question, deadline);
+      return Promise.resolve({ ok: { ...lost, refused: dead } });
     },
   };
   const programs = {

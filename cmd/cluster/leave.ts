@@ -4,7 +4,7 @@
  */
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, FoundConfig, Programs, StoppedAgentState } from "../ports.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 export interface LeaveRequest {
   /** Skip the confirmation. */
@@ -47,13 +47,13 @@ async function refuseIfStillMember(
   const others = state.members.filter((id) => id !== self);
 
   const answers = await Promise.all(others.map(async (id) => {
-    const answer = await callAgent(cluster, id, {
+    const answer = await callPeer(cluster, id, {
       method: "node.introduce",
       params: {},
       deadlineMs,
     });
-    if (answer.kind !== "answered") return { id, listsSelf: null };
-    const { cluster: theirCluster, members } = answer.result;
+    if ("failed" in answer) return { id, listsSelf: null };
+    const { cluster: theirCluster, members } = answer.ok;
     return { id, listsSelf: theirCluster === state.cluster && members.includes(self) };
   }));
   const listing = answers.filter(({ listsSelf }) => listsSelf === true).map(({ id }) => id);

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { leaveCluster, type LeaveRequest } from "./leave.ts";
-import type { Answer, Cluster, Programs, StoppedAgentState } from "../ports.ts";
+import type { Cluster, Programs, StoppedAgentState } from "../ports.ts";
+import type { CallResult } from "../../agent/base/schemas/calls.ts";
 
 const self = "10.0.0.1:8801";
 const other = "10.0.0.2:8801";
-const silent: Answer = { kind: "silent", because: "nobody there" };
+const silent: CallResult = { failed: { kind: "unreachable", because: "nobody there" } };
 const found = { path: "/etc/xenon.toml", text: "" };
 
 const info = { id: other, member: "m", founding: false, witness: false, held: "", problems: [] };
@@ -12,7 +13,7 @@ const info = { id: other, member: "m", founding: false, witness: false, held: ""
 interface Place {
   readonly members: readonly string[];
   /** The other member's response. */
-  readonly answer?: Answer;
+  readonly answer?: CallResult;
   /** The reply to the confirmation prompt; null without a terminal. */
   readonly typed?: string | null;
 }
@@ -54,9 +55,8 @@ Deno.test("the only member leaves its cluster and is shown the next step", async
 });
 
 Deno.test("a node that other members still list cannot leave", async () => {
-  const answer: Answer = {
-    kind: "answered",
-    result: { ...info, cluster: "c", members: [self, other] },
+  const answer: CallResult = {
+    ok: { ...info, cluster: "c", members: [self, other] },
   };
   for (const force of [false, true]) {
     const { told, done } = await leave({ members: [self, other], answer }, { force });
@@ -67,7 +67,7 @@ Deno.test("a node that other members still list cannot leave", async () => {
 
 Deno.test("a node can leave if the others have left or removed it", async () => {
   for (const result of [{ cluster: null, members: [] }, { cluster: "c", members: [other] }]) {
-    const answer: Answer = { kind: "answered", result: { ...info, ...result } };
+    const answer: CallResult = { ok: { ...info, ...result } };
     assert.equal((await leave({ members: [self, other], answer }, {})).done, "forgotten,free");
   }
 });

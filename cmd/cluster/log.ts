@@ -3,7 +3,7 @@ import type { LogPage } from "../../agent/features/log/log_ring.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
 import type { Cluster, World } from "../ports.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 export interface LogRequest {
   /** Unix time in milliseconds, both inclusive. */
@@ -27,7 +27,7 @@ export async function clusterLog(
 ): Promise<Facts> {
   const { nodes } = await gather(cluster, request.deadlineMs);
   const answers = await Promise.all(nodes.map(async (node): Promise<LogAnswer> => {
-    if (node.kind === "missing") return { kind: "none", id: node.id, because: node.because };
+    if ("failed" in node) return { kind: "none", id: node.id, because: node.failed.because };
     return await askForLog(cluster, node.id, { ...request, world });
   }));
   const lines = answers.flatMap((answer) =>
@@ -58,9 +58,9 @@ async function askForLog(
 ): Promise<LogAnswer> {
   const askedAt = world.date();
   const params = { since: instant(sinceMs), until: instant(untilMs) };
-  const answer = await callAgent(cluster, id, { method: "node.log", params, deadlineMs });
-  if (answer.kind !== "answered") return { kind: "none", id, because: answer.because };
-  const page = answer.result;
+  const answer = await callPeer(cluster, id, { method: "node.log", params, deadlineMs });
+  if ("failed" in answer) return { kind: "none", id, because: answer.failed.because };
+  const page = answer.ok;
   const answeredAt = world.date();
   return { kind: "page", id, page, clock: clockNote(Date.parse(page.now), askedAt, answeredAt) };
 }

@@ -3,10 +3,10 @@
  */
 import { readerName } from "../../agent/base/schemas/readers.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { applierRuns, receiverRuns } from "../../agent/features/cluster/conditions.ts";
 import { backupCell, mysqlCell, secondsBehind, threadsCell } from "./node_tables.ts";
 import { sentenceOf } from "../../agent/features/cluster/text.ts";
+import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -14,7 +14,7 @@ type Json = Readonly<Record<string, unknown>>;
  * One element of `cluster status json`. Key order is fixed. Values are empty for an unreachable
  * node.
  */
-export function statusJson(node: NodeAnswer): Json {
+export function statusJson(node: StatusResult): Json {
   const of = reader(node);
   return {
     "id": node.id,
@@ -29,7 +29,7 @@ export function statusJson(node: NodeAnswer): Json {
 }
 
 /** One element of `cluster gtid json`. Newlines inside GTID sets are removed. */
-export function gtidJson(node: NodeAnswer): Json {
+export function gtidJson(node: StatusResult): Json {
   const of = reader(node);
   return {
     "id": node.id,
@@ -55,9 +55,9 @@ export function mysqlStatusJson(status: NodeStatus): Json {
 }
 
 /** Keys that radondb/xenon lacks. They never appear in the compatible JSON. */
-export function extraKeys(node: NodeAnswer): Json {
-  if (node.kind === "missing") return { answered: false, sentence: sentenceOf(node) };
-  const { status } = node;
+export function extraKeys(node: StatusResult): Json {
+  if ("failed" in node) return { answered: false, sentence: sentenceOf(node) };
+  const { ok: status } = node;
   return {
     answered: true,
     sentence: sentenceOf(node),
@@ -78,14 +78,14 @@ export function extraKeys(node: NodeAnswer): Json {
 }
 
 /** One line for each replica or other reader outside the cluster. */
-export function readerLines(node: NodeAnswer): readonly string[] {
-  const readers = node.kind === "answered" ? node.status.readers ?? [] : [];
+export function readerLines(node: StatusResult): readonly string[] {
+  const readers = "ok" in node ? node.ok.readers ?? [] : [];
   return readers.map((one) => {
     const kind = one.serverUuid === "" ? "Binary log reader" : "Unmanaged replica";
     return `${kind} of ${node.id}: ${readerName(one)}${one.connected ? "" : ", disconnected"}`;
   });
 }
 
-function reader(node: NodeAnswer): (of: (status: NodeStatus) => string) => string {
-  return (of) => node.kind === "answered" ? of(node.status) : "";
+function reader(node: StatusResult): (of: (status: NodeStatus) => string) => string {
+  return (of) => "ok" in node ? of(node.ok) : "";
 }

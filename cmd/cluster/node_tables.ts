@@ -3,9 +3,9 @@
  * because scripts parse them.
  */
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
 import { applierRuns, receiverRuns } from "../../agent/features/cluster/conditions.ts";
+import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 
 /** The cell of an unreachable node. The misspelling is radondb/xenon's. */
 export const unknown = "UNKNOW";
@@ -98,7 +98,7 @@ export const versionColumns: readonly Column[] = [
 /** One row per node, in the given order. */
 export function tableOf(
   columns: readonly Column[],
-  nodes: readonly NodeAnswer[],
+  nodes: readonly StatusResult[],
   { wide }: { readonly wide: boolean },
 ): Table {
   const shown = columns.filter((column) => wide || column.wide !== true);
@@ -106,9 +106,7 @@ export function tableOf(
     header: ["ID", ...shown.map(({ title }) => title)],
     rows: nodes.map((node) => [
       node.id,
-      ...shown.map(({ of, silent = unknown }) =>
-        node.kind === "answered" ? of(node.status) : silent
-      ),
+      ...shown.map(({ of, silent = unknown }) => "ok" in node ? of(node.ok) : silent),
     ]),
   };
 }

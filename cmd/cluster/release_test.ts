@@ -1,9 +1,9 @@
 /** The order of a release, against agents that become unreachable at every possible call. */
 import assert from "node:assert/strict";
 import type { ReleasePlan } from "../../agent/base/schemas/release.ts";
-import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { guideNodes, type RecordedCall, statusOf } from "../../tests/fakes/cluster.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Cluster, Programs, Question } from "../ports.ts";
+import type { Cluster, Programs } from "../ports.ts";
 import { releaseCluster } from "./release.ts";
 import { quorumRefusal } from "../../agent/features/release/release_guard.ts";
 
@@ -27,8 +27,8 @@ class Agents {
       call: (id, question) =>
         Promise.resolve(
           this.calls++ >= this.silentFrom || id === this.lost
-            ? { kind: "silent", because: "no answer" }
-            : { kind: "answered", result: this.#answer(id, question) },
+            ? { failed: { kind: "unreachable", because: "no answer" } }
+            : { ok: this.#answer(id, question as RecordedCall) },
         ),
     };
     const common = { config: undefined, timeoutMs: undefined };
@@ -37,7 +37,7 @@ class Agents {
     return releaseCluster(cluster, { ...command, ...options }, around);
   }
 
-  #answer(id: string, { method, params }: Question): unknown {
+  #answer(id: string, { method, params }: RecordedCall): unknown {
     if (method === "node.status") return statusOf(id);
     if (method === "release.inspect") return this.#inspection(id);
     if (method === "release.probe") {

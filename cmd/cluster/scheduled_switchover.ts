@@ -6,9 +6,9 @@ import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { oneLine, timeOf } from "../../agent/features/cluster/text.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { printFacts } from "../output/facts.ts";
-import type { Answer, Cluster, World } from "../ports.ts";
+import type { Cluster, World } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer, type CallResult } from "../../agent/base/schemas/calls.ts";
 
 interface OutputOptions {
   readonly form: FactsForm;
@@ -40,7 +40,7 @@ export async function scheduleSwitchover(cluster: Cluster, schedule: Schedule): 
   }
   const params = { at: atMs, to };
   const deadlineMs = changeDeadlineMs(common);
-  const answer = await callAgent(cluster, leader, {
+  const answer = await callPeer(cluster, leader, {
     method: "raft.orderSwitchover",
     params,
     deadlineMs,
@@ -81,7 +81,7 @@ export async function cancelSwitchover(
 ): Promise<Outcome> {
   const deadlineMs = changeDeadlineMs(common);
   const question = { method: "raft.cancelSwitchover", params: {}, deadlineMs } as const;
-  const { cancelled } = resultOf(leader, await callAgent(cluster, leader, question));
+  const { cancelled } = resultOf(leader, await callPeer(cluster, leader, question));
   const sentence = cancelled === null
     ? "No switchover is scheduled"
     : `Canceled the switchover scheduled for ${
@@ -94,9 +94,9 @@ export async function cancelSwitchover(
   }, { form, world });
 }
 
-function resultOf<T>(leader: string, answer: Answer<T>): T {
-  if (answer.kind === "answered") return answer.result;
-  const { because } = answer;
+function resultOf<T>(leader: string, answer: CallResult<T>): T {
+  if ("ok" in answer) return answer.ok;
+  const { because } = answer.failed;
   throw new CommandError(`Cannot change the switchover schedule on ${leader}: ${because}`, {
     next: "fix the reported problem, or upgrade that agent if it runs an older version",
   });

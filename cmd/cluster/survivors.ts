@@ -7,7 +7,7 @@ import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
 import { roundDeadlineMs } from "../calls/open.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 export interface StartOptions {
   readonly ask: () => Promise<FailoverSurvey>;
@@ -31,7 +31,7 @@ export async function startServers(
     if (node === null || started.has(node)) return survey;
     started.add(node);
     world.report(`Starting MySQL on ${node} to read its GTID set`);
-    await callAgent(cluster, node, {
+    await callPeer(cluster, node, {
       method: "mysql.start",
       params: {},
       deadlineMs: roundDeadlineMs,
@@ -56,10 +56,10 @@ function stoppedIn({ refused }: FailoverSurvey): string | null {
 }
 
 async function isAlive(cluster: Cluster, node: string): Promise<boolean> {
-  const answer = await callAgent(cluster, node, {
+  const answer = await callPeer(cluster, node, {
     method: "node.status",
     params: {},
     deadlineMs: roundDeadlineMs,
   });
-  return answer.kind === "answered" && answer.result.mysql.state === "ALIVE";
+  return "ok" in answer && answer.ok.mysql.state === "ALIVE";
 }

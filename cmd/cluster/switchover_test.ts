@@ -8,6 +8,7 @@ import {
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Cluster, Programs } from "../ports.ts";
 import { run } from "../run.ts";
+import { errorResult } from "../../agent/base/schemas/calls.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const able = (id: string) => ({ id, unapplied: 0, refused: null });
@@ -47,10 +48,10 @@ async function switchover(words: string, place: Place = {}) {
   const fake = createFakeCluster(Object.fromEntries(guideNodes.map((id) => [id, up(id)])));
   const cluster: Cluster = {
     local: first,
-    call: (endpoint, question) =>
+    call: (endpoint, question, deadline) =>
       question.method === "raft.tryToLeader" && refusal !== undefined
-        ? Promise.resolve({ kind: "refused", because: refusal })
-        : fake.call(endpoint, question),
+        ? Promise.resolve(errorResult("refused", refusal))
+        : fake.call(endpoint, question, deadline),
   };
   const programs = {
     openCluster: () => Promise.resolve(cluster),

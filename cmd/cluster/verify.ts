@@ -15,6 +15,7 @@ import { askJobs, cancelJob, followJob } from "../jobs/run.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { VerifyCommand } from "./verify_command.ts";
+import { createCluster } from "../../agent/features/cluster/agents.ts";
 
 const deadlineMs = 10_000;
 const codes = { equal: exitCodes.ok, different: exitCodes.failed, incomplete: exitCodes.partial };
@@ -30,7 +31,7 @@ export async function verifyCluster(
     command,
     await gather(cluster, factsDeadlineMs(common)),
   );
-  const agent = through(cluster, node);
+  const agent = createCluster(cluster, node);
   if (action === "cancel") {
     await cancelJob(agent, number, deadlineMs);
     return success(
@@ -69,7 +70,7 @@ async function chooseJob(cluster: Cluster, command: VerifyCommand, seen: Gathere
     const params = { kind: "verify", wish: { tables, nodes, maxLagMs, resume } };
     return {
       node,
-      ...await askJobs(through(cluster, node), { method: "jobs.submit", params, deadlineMs }),
+      ...await askJobs(createCluster(cluster, node), { method: "jobs.submit", params, deadlineMs }),
     };
   };
   if (last?.state === "running") {
@@ -96,7 +97,7 @@ async function chooseJob(cluster: Cluster, command: VerifyCommand, seen: Gathere
 /** The running verification, or else the newest, on any member. */
 async function lastJob(cluster: Cluster, { nodes }: Gathered) {
   const call = { method: "jobs.list", params: {}, deadlineMs } as const;
-  const answering = nodes.filter(({ kind }) => kind === "answered");
+  const answering = nodes.filter((node) => "ok" in node);
   const lists = valuesIn(
     await Promise.all(answering.map(({ id }) => callTyped(cluster, id, call))),
   );
@@ -104,10 +105,6 @@ async function lastJob(cluster: Cluster, { nodes }: Gathered) {
     .filter(({ kind }) => kind === "verify")
     .sort((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt));
   return jobs.find(({ state }) => state === "running") ?? jobs.find(({ step }) => step !== "");
-}
-
-function through(cluster: Cluster, local: string): Cluster {
-  return { local, call: (id, question) => cluster.call(id, question) };
 }
 
 function reportFacts(report: VerifyReport, summary: VerifySummary): Facts {

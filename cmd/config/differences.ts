@@ -4,7 +4,7 @@ import { displayName } from "../../agent/base/config/config_schema.ts";
 import { gather } from "../calls/gather.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster } from "../ports.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 interface Reply {
   readonly id: string;
@@ -18,15 +18,15 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
   const { nodes } = await gather(cluster, deadlineMs);
   const replies = await Promise.all(nodes.map(async (node): Promise<Reply> => {
     const { id } = node;
-    if (node.kind === "missing") return { id, settings: null, because: node.because };
-    const answer = await callAgent(cluster, id, {
+    if ("failed" in node) return { id, settings: null, because: node.failed.because };
+    const answer = await callPeer(cluster, id, {
       method: "node.settings",
       params: {},
       deadlineMs,
     });
-    if (answer.kind !== "answered") return { id, settings: null, because: answer.because };
+    if ("failed" in answer) return { id, settings: null, because: answer.failed.because };
     const settings = new Map(
-      answer.result.settings.map((one) => [`${one.section}.${one.key}`, one]),
+      answer.ok.settings.map((one) => [`${one.section}.${one.key}`, one]),
     );
     return { id, settings, because: "" };
   }));

@@ -38,7 +38,7 @@ export function printHaproxy({ nodes, view }: Gathered, options: HaproxyOptions)
   const servers = nodes.filter(({ id }) => id !== view.witness).map((node): Server => {
     const agent = endpointOf(node.id);
     const name = node.id.replace(/[^\w.-]+/g, "_").replace(/^_/, "");
-    if (node.kind === "answered") return { name, agent, mysql: node.status.mysql.endpoint };
+    if ("ok" in node) return { name, agent, mysql: node.ok.mysql.endpoint };
     const mysql = formatEndpoint({ host: agent.host, port: usualPort });
     notes.push(`xenon: ${node.id} did not respond; check that its MySQL is at ${mysql}\n`);
     return { name, agent, mysql };

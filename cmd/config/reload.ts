@@ -14,7 +14,7 @@ import { invalidConfigError } from "../lookup.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 interface Reply {
   readonly id: string;
@@ -36,14 +36,16 @@ export async function reloadConfigs(
 }
 
 async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Promise<Reply> {
-  const answer = await callAgent(cluster, id, { method: "node.reload", params: {}, deadlineMs });
-  if (answer.kind === "silent") return { id, reloaded: null, failed: unreachableAgent(id, answer) };
-  if (answer.kind === "refused") {
-    const message = `Cannot reload the configuration of "${id}": ${answer.because}`;
+  const answer = await callPeer(cluster, id, { method: "node.reload", params: {}, deadlineMs });
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    return { id, reloaded: null, failed: unreachableAgent(id, answer.failed) };
+  }
+  if ("failed" in answer) {
+    const message = `Cannot reload the configuration of "${id}": ${answer.failed.because}`;
     const next = "if the agent is an older version, restart it with systemctl restart xenon";
     return { id, reloaded: null, failed: new CommandError(message, { next }) };
   }
-  const reloaded = answer.result;
+  const reloaded = answer.ok;
   const problems = countProblems(reloaded.findings);
   return {
     id,

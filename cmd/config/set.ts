@@ -13,7 +13,7 @@ import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext, Programs } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
 import type { Input } from "../../agent/base/schemas/methods.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 type SetCommand = ConfigCommand & { readonly kind: "set" };
 
@@ -86,11 +86,13 @@ async function setOne(
   id: string,
   how: { readonly params: Input<"node.set">; readonly deadlineMs: number },
 ): Promise<Reply> {
-  const answer = await callAgent(cluster, id, { method: "node.set", ...how });
-  if (answer.kind === "silent") return { id, failed: unreachableAgent(id, answer) };
-  if (answer.kind === "answered") return { id, answer: answer.result };
+  const answer = await callPeer(cluster, id, { method: "node.set", ...how });
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    return { id, failed: unreachableAgent(id, answer.failed) };
+  }
+  if ("ok" in answer) return { id, answer: answer.ok };
   const next = "correct that on its host";
-  return { id, failed: new CommandError(`${id}: ${answer.because}`, { next }) };
+  return { id, failed: new CommandError(`${id}: ${answer.failed.because}`, { next }) };
 }
 
 function nothingChanged(

@@ -8,6 +8,8 @@ import {
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { run } from "../run.ts";
+import { errorResult } from "../../agent/base/schemas/calls.ts";
+import { isRecord } from "../../agent/base/schemas/json.ts";
 
 const change = {
   path: "/etc/xenon/xenon.toml",
@@ -31,10 +33,10 @@ async function xenon(
     ]),
   );
   const cluster = createFakeCluster({ ...nodes, ...others });
-  const call: typeof cluster.call = (id, question) =>
-    id === fullDisk && question.params["write"] === true
-      ? Promise.resolve({ kind: "refused", because: "the disk is full" })
-      : cluster.call(id, question);
+  const call: typeof cluster.call = (id, question, deadline) =>
+    id === fullDisk && isRecord(question.params) && question.params.write === true
+      ? Promise.resolve(errorResult("refused", "the disk is full"))
+      : cluster.call(id, question, deadline);
   const asked: string[] = [];
   const programs = {
     openCluster: () => Promise.resolve({ ...cluster, call }),

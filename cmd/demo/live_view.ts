@@ -3,12 +3,12 @@
  * place. Otherwise only lines are printed.
  */
 import type { Cluster } from "../../lab/cluster.ts";
-import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { statusBrief } from "../cluster/brief.ts";
 import { probeMs } from "../../lab/agent_client.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { writeOut } from "../real/terminal.ts";
 import { pause } from "../../lib/real_clock.ts";
+import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 
 const redrawMs = 500;
 const columnsDefault = 160;
@@ -77,13 +77,13 @@ export class LiveView implements AsyncDisposable {
 }
 
 async function tableOf(cluster: Cluster): Promise<string> {
-  const answers = await Promise.all(cluster.nodes.map(async (node): Promise<NodeAnswer> => {
+  const answers = await Promise.all(cluster.nodes.map(async (node): Promise<StatusResult> => {
     const status = await node.status(probeMs);
     return status === null
-      ? { kind: "missing", id: node.id, because: "no response" }
-      : { kind: "answered", id: node.id, status };
+      ? { id: node.id, failed: { kind: "unreachable", because: "no response" } }
+      : { id: node.id, ok: status };
   }));
-  const statuses = answers.flatMap((node) => node.kind === "answered" ? [node.status] : []);
+  const statuses = answers.flatMap((node) => "ok" in node ? [node.ok] : []);
   const view = statuses.find(({ role }) => role === "LEADER") ?? statuses[0];
   return view === undefined ? "" : statusBrief({ nodes: answers, view }, columnsOf());
 }

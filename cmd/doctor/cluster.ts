@@ -3,15 +3,15 @@ import { backupCheckNames } from "../../agent/features/backup/warnings.ts";
 import { compareCheckups, isTiming, type Member } from "../../agent/features/checks/members.ts";
 import { type Finding, lastChoices, passed } from "../../agent/base/schemas/checks.ts";
 import type { Checkup } from "../../agent/base/schemas/checkup.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { repositoryLines } from "../backup/status_line.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
-import type { NodeAnswer } from "../../agent/features/cluster/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, World } from "../ports.ts";
 import { adviceFor } from "../../agent/features/cluster/advice.ts";
 import type { NodeFinding } from "./show.ts";
+import type { StatusResult } from "../../agent/features/cluster/gather.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 interface LocalHost {
   /** Null if the configuration is invalid. */
@@ -46,23 +46,23 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
   if (view?.cluster === null) return noCluster;
   // Several logins in a row may each wait ten seconds for DNS.
   const deadlineMs = local.common.timeoutMs ?? 40_000;
-  const answering = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
+  const answering = nodes.filter((node) => "ok" in node).map(({ id }) => id);
   const remote = await Promise.all(
     answering.filter((id) => id !== cluster.local).map(async (id) => {
       const sentAt = local.world.date();
-      const answer = await callAgent(cluster, id, {
+      const answer = await callPeer(cluster, id, {
         method: "node.checkup",
         params: {},
         deadlineMs,
       });
-      if (answer.kind === "answered") {
-        const { result: checkup } = answer;
+      if ("ok" in answer) {
+        const { ok: checkup } = answer;
         // The member read its clock at some time during the call.
         const readAt = Math.min(Math.max(checkup.date, sentAt), local.world.date());
         const member = { id, checkup, aheadMs: checkup.date - readAt };
         return { id, member, findings: checkup.findings };
       }
-      const sentence = `its agent did not check its host: ${answer.because}`;
+      const sentence = `its agent did not check its host: ${answer.failed.because}`;
       const fix = "upgrade the agent, or run xenon doctor there";
       return { id, member: [], findings: [{ name: "agent_older", sentence, fix }] };
     }),
@@ -89,16 +89,25 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ...on("", repositoryLines(view).map((sentence) => ({ name: "repository_state", sentence }))),
     ],
     unreachable: nodes.flatMap((node) =>
-      node.kind === "answered" ? [] : adviceFor(node).map(({ name, sentence: fix }) => {
-        return { node: node.id, severity: "error", name, sentence: node.because, fix } as const;
+      "ok" in node ? [] : adviceFor(node).map(({ name, sentence: fix }) => {
+        return {
+          node: node.id,
+          severity: "error",
+          name,
+          sentence: node.failed.because,
+          fix,
+        } as const;
       })
     ),
     leads: view?.role === "LEADER" && view.id === cluster.local,
   };
 }
 
-function healthWarnings(node: NodeAnswer, covered: readonly string[]): readonly Finding<string>[] {
-  if (node.kind === "missing") return [];
+function healthWarnings(
+  node: StatusResult,
+  covered: readonly string[],
+): readonly Finding<string>[] {
+  if ("failed" in node) return [];
   return adviceFor(node).filter(({ name }) => !covered.includes(name)).map(({ name, sentence }) => {
     return {
       severity: lastChoices.has(name) || backupCheckNames.some((one) => one === name)
@@ -118,18 +127,18 @@ async function runPreflight(
 ): Promise<readonly Finding<string>[]> {
   const id = answering.includes(cluster.local) ? cluster.local : answering[0];
   if (id === undefined || answering.length < 2) return [];
-  const answer = await callAgent(cluster, id, {
+  const answer = await callPeer(cluster, id, {
     method: "cluster.examine",
     params: {},
     deadlineMs,
   });
-  if (answer.kind !== "answered") return [];
+  if ("failed" in answer) return [];
   const name = "member_unreached";
   const findings = [
-    ...answer.result.unlike.map(({ setting: about, ...conflict }): Finding<string> => {
+    ...answer.ok.unlike.map(({ setting: about, ...conflict }): Finding<string> => {
       return { ...conflict, about, severity: isTiming({ about }) ? "warning" : "error" };
     }),
-    ...answer.result.unreached.map((sentence) => ({ name, sentence })),
+    ...answer.ok.unreached.map((sentence) => ({ name, sentence })),
   ];
   const reached = passed("every member can log in to the MySQL of every other");
   return findings.length > 0 ? findings : [{ name, ...reached }];
@@ -145,8 +154,8 @@ async function checkSsh(
     members.map(async ({ id: from }) => {
       if (destination === null || from === to) return [];
       const call = { method: "backup.check", params: { destination }, deadlineMs } as const;
-      const answer = await callAgent(cluster, from, call);
-      const problems = answer.kind === "answered" ? answer.result.problems : [answer.because];
+      const answer = await callPeer(cluster, from, call);
+      const problems = "ok" in answer ? answer.ok.problems : [answer.failed.because];
       const results = problems.length === 0
         ? [passed(`${from} can send data to ${to} over ssh`)]
         : problems.map((problem) => ({

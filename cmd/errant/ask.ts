@@ -3,7 +3,7 @@ import type { Report } from "../../agent/base/schemas/errant.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 /** An agent answers every call within 30 s. */
 const deadlineMs = 35_000;
@@ -19,9 +19,9 @@ export async function ask<M extends MethodName>(
   node: string,
   { what, ...call }: Call<M>,
 ): Promise<Result<M>> {
-  const answer = await callAgent(cluster, node, { ...call, deadlineMs });
-  if (answer.kind === "answered") return answer.result;
-  throw new CommandError(`Cannot ${what} on ${node}: ${answer.because}`, {
+  const answer = await callPeer(cluster, node, { ...call, deadlineMs });
+  if ("ok" in answer) return answer.ok;
+  throw new CommandError(`Cannot ${what} on ${node}: ${answer.failed.because}`, {
     next: "check with xenon cluster status that it is healthy and runs this version, then retry",
   });
 }

@@ -49,7 +49,7 @@ async function collect(cluster: Cluster, seen: Gathered, only: string | null): P
   const reports: NodeReport[] = [];
   const notes: string[] = [];
   for (const node of seen.nodes.filter(({ id }) => ids.includes(id))) {
-    if (node.kind === "missing") notes.push(`${node.id} is unreachable: ${node.because}`);
+    if ("failed" in node) notes.push(`${node.id} is unreachable: ${node.failed.because}`);
     else {
       await askReport(cluster, node.id).then(
         (report) => reports.push({ node: node.id, report, member: true }),
@@ -62,9 +62,11 @@ async function collect(cluster: Cluster, seen: Gathered, only: string | null): P
 
 function statusOf({ nodes }: Gathered, id: string): NodeStatus {
   const node = nodes.find((one) => one.id === id);
-  if (node?.kind === "answered") return node.status;
+  if (node !== undefined && "ok" in node) return node.ok;
   if (node !== undefined) {
-    throw new CommandError(`Cannot reach ${id}: ${node.because}`, { next: "start its agent" });
+    throw new CommandError(`Cannot reach ${id}: ${node.failed.because}`, {
+      next: "start its agent",
+    });
   }
   const next = `specify one of ${nodes.map((one) => one.id).join(", ")}`;
   throw new CommandError(`${id} is not a member of this cluster`, { next });
@@ -87,9 +89,7 @@ async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: Node
     );
   }
   if (replica.mysql.state !== "ALIVE") refuse("its MySQL server does not respond", "run xenon why");
-  const others = seen.nodes.flatMap((node) =>
-    node.kind === "answered" && node.id !== id ? [node.status] : []
-  );
+  const others = seen.nodes.flatMap((node) => "ok" in node && node.id !== id ? [node.ok] : []);
   const busy = others.find(({ backup }) => backup.state !== "NONE");
   if (busy !== undefined) {
     refuse(`a rebuild or backup is using ${busy.id}`, "wait until it has finished");

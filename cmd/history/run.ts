@@ -30,7 +30,7 @@ export async function runHistory(
     : command.kind === "list"
     ? listFacts(history)
     : disturbanceFacts(history);
-  const missing = seen.nodes.filter(({ kind }) => kind !== "answered");
+  const missing = seen.nodes.filter((node) => "failed" in node);
   const notes = [
     ...missing.map(({ id }) => `${id} is unreachable, so its disturbances are not listed`),
     ...history.silent.map((id) => `${id} returned no history: it runs an older version or is busy`),

@@ -5,9 +5,14 @@ import { printFacts } from "../output/facts.ts";
 import { refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { jobsTable, progressLine } from "./lines.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
-import type { Answer, Cluster, CommandContext } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import type { JobsCommand } from "./command.ts";
-import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import {
+  type AgentCall,
+  type CallFailure,
+  callPeer,
+  isUnreachable,
+} from "../../agent/base/schemas/calls.ts";
 import type { MethodName, Result } from "../../agent/base/schemas/methods.ts";
 
 /** The agent writes the job's journal before it responds. */
@@ -91,7 +96,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
       if (!quiet) screen.progress(progressLine(page.job));
     } else if (world.now() - lastResponseAt > unreachableMsMax) {
       const because = `no response for ${unreachableMsMax / 1_000} s`;
-      throw unreachableAgent(cluster.local, { because });
+      throw unreachableAgent(cluster.local, { kind: "unreachable", because });
     }
     if (screen.detached) return detachedFrom(number);
     await screen.wait(pollMs);
@@ -111,13 +116,13 @@ async function readPage(
   at: { readonly number: number | null; readonly from: number; readonly deadlineMs: number },
 ): Promise<JobPage | null> {
   const { number, from, deadlineMs } = at;
-  const answer = await callAgent(cluster, cluster.local, {
+  const answer = await callPeer(cluster, cluster.local, {
     method: "jobs.read",
     params: { number, from },
     deadlineMs,
   });
-  if (answer.kind === "refused") throw refused(cluster, answer);
-  return answer.kind === "silent" ? null : answer.result;
+  if ("failed" in answer && !isUnreachable(answer.failed)) throw refused(cluster, answer.failed);
+  return "failed" in answer ? null : answer.ok;
 }
 
 function outcomeOf(job: JobSummary): Outcome {
@@ -136,17 +141,19 @@ export async function askJobs<M extends MethodName>(
   cluster: Cluster,
   call: AgentCall<M>,
 ): Promise<Result<M>> {
-  const answer = await callAgent(cluster, cluster.local, call);
-  if (answer.kind === "answered") return answer.result;
-  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
-  throw refused(cluster, answer);
+  const answer = await callPeer(cluster, cluster.local, call);
+  if ("ok" in answer) return answer.ok;
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    throw unreachableAgent(cluster.local, answer.failed);
+  }
+  throw refused(cluster, answer.failed);
 }
 
 /** An authentication failure needs a different remedy than a rejected job. */
 function refused(
   cluster: Cluster,
-  { because, denied = false }: Answer & { readonly kind: "refused" },
+  { because, kind }: CallFailure,
 ): CommandError {
-  if (denied) return refusedBy(cluster.local, because);
+  if (kind === "denied") return refusedBy(cluster.local, because);
   return new CommandError(because, { next: "list this node's jobs with xenon jobs" });
 }

@@ -5,7 +5,8 @@ import { createFakeScreen } from "../../tests/fakes/screen.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { progressLine } from "./lines.ts";
 import { askJobs, followJob, submitJob } from "./run.ts";
-import type { Answer, Cluster, Programs, Question } from "../ports.ts";
+import type { Cluster, Programs } from "../ports.ts";
+import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
 
 const running: JobSummary = {
   number: 7,
@@ -27,22 +28,23 @@ const running: JobSummary = {
 /** An agent whose job returns a few more of these lines on each call, and then ends. */
 function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
   let told = 0;
-  const asked: Question[] = [];
+  const asked: RpcRequest[] = [];
   const cluster: Cluster = {
     local: "a:1",
-    call: (_endpoint, question): Promise<Answer> => {
+    call: (_endpoint, question): Promise<CallResult> => {
       asked.push(question);
       if (question.method === "jobs.submit") {
-        return Promise.resolve({ kind: "answered", result: { number: 7 } });
+        return Promise.resolve({ ok: { number: 7 } });
       }
       // Simulates an agent restart: one call gets no response.
-      if (asked.length === 3) return Promise.resolve({ kind: "silent", because: "refused" });
+      if (asked.length === 3) {
+        return Promise.resolve({ failed: { kind: "unreachable", because: "refused" } });
+      }
       const { from } = question.params as { from: number };
       told = Math.min(lines.length, told + 2);
       const job = told < lines.length ? running : { ...running, ...end };
       return Promise.resolve({
-        kind: "answered",
-        result: { job, from, lines: lines.slice(from, told) },
+        ok: { job, from, lines: lines.slice(from, told) },
       });
     },
   };
@@ -99,7 +101,7 @@ Deno.test("progressLine() shows that the remaining time is still being estimated
 });
 
 Deno.test("a wrong secret gets its own remedy, whatever the agent's message", async () => {
-  const saying = (answer: Answer): Cluster => {
+  const saying = (answer: CallResult): Cluster => {
     return { local: "a:1", call: () => Promise.resolve(answer) };
   };
   const question = { method: "jobs.list", params: {}, deadlineMs: 1_000 } as const;
@@ -110,7 +112,10 @@ Deno.test("a wrong secret gets its own remedy, whatever the agent's message", as
       /^list this node's jobs/,
     ]] as const
   ) {
-    const asked = askJobs(saying({ kind: "refused", because, denied }), question);
+    const asked = askJobs(
+      saying(denied ? { failed: { kind: "denied", because } } : errorResult("refused", because)),
+      question,
+    );
     await assert.rejects(asked, (error) => error instanceof CommandError && next.test(error.next));
   }
 });

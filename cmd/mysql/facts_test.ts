@@ -3,7 +3,8 @@ import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/clust
 import { mysqlStatus, showRewound } from "./facts.ts";
 import { printFacts } from "../output/facts.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Answer, Cluster } from "../ports.ts";
+import type { Cluster } from "../ports.ts";
+import { type CallResult, errorResult } from "../../agent/base/schemas/calls.ts";
 
 const [follower = "", , leader = ""] = guideNodes;
 const deadlineMs = 1500;
@@ -58,7 +59,7 @@ Deno.test("mysqlStatus() reports a replica's two threads separately", async () =
   assert.equal(json.seconds_behind_master, "12");
 });
 
-function clusterThat(answer: Answer): Cluster {
+function clusterThat(answer: CallResult): Cluster {
   return { local: "a:8801", call: () => Promise.resolve(answer) };
 }
 
@@ -66,7 +67,7 @@ const one = { at: "2026-11-23 15:58:33", gtids: "u:7-8", transactions: 2, file: 
 
 Deno.test("mysql rewound lists the rewound transactions and how to read them", async () => {
   const result = { taken: [one] };
-  const facts = await showRewound(clusterThat({ kind: "answered", result }), 100);
+  const facts = await showRewound(clusterThat({ ok: result }), 100);
   const shown = printFacts(facts, { form: "table", world: createFakeWorld() }).stdout;
   assert.match(shown, /2026-11-23 15:58:33 \| +2 \| u:7-8 \| \/m\/binlog\.1 \|/);
   assert.match(shown, /mysqlbinlog --verbose FILE/);
@@ -74,11 +75,11 @@ Deno.test("mysql rewound lists the rewound transactions and how to read them", a
 });
 
 Deno.test("mysql rewound reports why the list is unavailable", async () => {
-  const refused = clusterThat({ kind: "refused", because: "unknown method" });
+  const refused = clusterThat(errorResult("refused", "unknown method"));
   await assert.rejects(
     showRewound(refused, 100),
     /Cannot list the rewound transactions: unknown method/,
   );
-  const strange = clusterThat({ kind: "answered", result: [] });
+  const strange = clusterThat({ ok: [] });
   await assert.rejects(showRewound(strange, 100), /Cannot read the result of node\.takenBack/);
 });

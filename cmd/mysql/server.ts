@@ -3,7 +3,7 @@ import { requestChange, requestLocal } from "../calls/ask.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
 import type { Input, Result } from "../../agent/base/schemas/methods.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 export interface ServerRequest {
   readonly what: "start" | "shutdown";
@@ -70,12 +70,12 @@ export async function prepareStop(
   pid: number,
   fence: () => Promise<string>,
 ): Promise<Outcome> {
-  const ping = await callAgent(cluster, cluster.local, {
+  const ping = await callPeer(cluster, cluster.local, {
     method: "node.ping",
     params: {},
     deadlineMs: callMs,
   });
-  if (ping.kind === "silent") return success(`${await fence()}\n`);
+  if ("failed" in ping && isUnreachable(ping.failed)) return success(`${await fence()}\n`);
   const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;
   try {
     return await requestChange(cluster, { ...question, what: "prepare the stop of mysqld", next });

@@ -2,21 +2,22 @@ import assert from "node:assert/strict";
 import { CommandError, exitCodes } from "../exit.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { killServer, setVariables, startOrStopServer } from "./server.ts";
-import type { Answer, Cluster, Question } from "../ports.ts";
+import type { Cluster } from "../ports.ts";
+import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
 
 const local = "192.168.0.109:8801";
 
 /** An agent that returns these responses in order and then repeats the last. */
-function agent(...answers: readonly (Answer | unknown)[]) {
-  const calls: Question[] = [];
+function agent(...answers: readonly (CallResult | unknown)[]) {
+  const calls: RpcRequest[] = [];
   const cluster: Cluster = {
     local,
     call(_endpoint, question) {
       const answer = answers[Math.min(calls.length, answers.length - 1)];
       calls.push(question);
-      const shaped = answer as Answer;
+      const shaped = answer as CallResult;
       return Promise.resolve(
-        typeof shaped?.kind === "string" ? shaped : { kind: "answered", result: answer },
+        shaped !== null && "failed" in shaped ? shaped : { ok: answer },
       );
     },
   };
@@ -77,8 +78,8 @@ Deno.test("a restarted agent, no response, a rejection and a malformed response 
   const world = createFakeWorld();
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ ...page("running"), number: 2 }, /The result of the start is unknown/],
-    [{ kind: "silent", because: "connection refused" }, /Cannot reach the agent/],
-    [{ kind: "refused", because: "a witness has no" }, /Cannot start mysqld: a witness has no/],
+    [{ failed: { kind: "unreachable", because: "connection refused" } }, /Cannot reach the agent/],
+    [errorResult("refused", "a witness has no"), /Cannot start mysqld: a witness has no/],
     [{ state: "maybe" }, /Cannot read the result of mysql\.work/],
     [null, /Cannot read the result of mysql\.work/],
   ];
@@ -92,7 +93,7 @@ Deno.test("kill and sysvar print what the agent did, or why not", async () => {
   const did = agent({ sentences: ["mysqld 7 is killed; the monitor starts it again"] });
   const killed = await killServer(did.cluster, 1_000);
   assert.equal(killed.stdout, "mysqld 7 is killed; the monitor starts it again\n");
-  const refusing = agent({ kind: "refused", because: "the agent alone decides read_only" });
+  const refusing = agent(errorResult("refused", "the agent alone decides read_only"));
   const request = { statement: "SET GLOBAL read_only=0", deadlineMs: 1_000 };
   await assert.rejects(
     setVariables(refusing.cluster, request),

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { printFacts } from "../output/facts.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { changeUser, getUsers } from "./users.ts";
-import type { Answer, Cluster, Question } from "../ports.ts";
+import type { Cluster } from "../ports.ts";
+import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
 
 const local = "192.168.0.109:8801";
 const deadlineMs = 1_000;
 
-function agent(answer: Answer) {
-  const calls: Question[] = [];
+function agent(answer: CallResult) {
+  const calls: RpcRequest[] = [];
   const cluster: Cluster = {
     local,
     call(_endpoint, question) {
@@ -22,7 +23,7 @@ function agent(answer: Answer) {
 const account = { kind: "password", user: "app", host: "%" } as const;
 
 Deno.test("a password is read when the command runs, and sent encrypted", async () => {
-  const { cluster, calls } = agent({ kind: "answered", result: { sentences: ["It is done"] } });
+  const { cluster, calls } = agent({ ok: { sentences: ["It is done"] } });
   const change = { account, password: { kind: "prompt" } } as const;
   const world = createFakeWorld({ readSecret: () => Promise.resolve("typed word") });
   const { stdout } = await changeUser(cluster, world, { change, deadlineMs });
@@ -32,7 +33,7 @@ Deno.test("a password is read when the command runs, and sent encrypted", async 
 });
 
 Deno.test("a refusal is shown with the next step and without the password", async () => {
-  const { cluster } = agent({ kind: "refused", because: "nobody leads just now" });
+  const { cluster } = agent(errorResult("refused", "nobody leads just now"));
   const change = { account, password: { kind: "given", text: "secret word" } } as const;
   await assert.rejects(changeUser(cluster, createFakeWorld(), { change, deadlineMs }), (error) => {
     assert.match(String(error), /Cannot change the account: nobody leads just now/);
@@ -43,7 +44,7 @@ Deno.test("a refusal is shown with the next step and without the password", asyn
 
 Deno.test("a rejection that already starts with Cannot is not prefixed again", async () => {
   const because = "Cannot change the account as it does not exist";
-  const { cluster } = agent({ kind: "refused", because });
+  const { cluster } = agent(errorResult("refused", because));
   const change = { account, password: { kind: "given", text: "secret word" } } as const;
   await assert.rejects(
     changeUser(cluster, createFakeWorld(), { change, deadlineMs }),
@@ -56,7 +57,7 @@ Deno.test("getuser prints exactly radondb/xenon's keys", async () => {
     { user: "app", host: "%", superior: false },
     { user: "root", host: "localhost", superior: true },
   ];
-  const { cluster } = agent({ kind: "answered", result: { accounts } });
+  const { cluster } = agent({ ok: { accounts } });
   const facts = await getUsers(cluster, deadlineMs);
   const look = { world: createFakeWorld() } as const;
   assert.equal(
@@ -71,7 +72,7 @@ Deno.test("getuser prints exactly radondb/xenon's keys", async () => {
 
 Deno.test("a response without accounts is rejected", async () => {
   for (const result of [null, { accounts: [{ user: "x" }] }, { accounts: "x" }]) {
-    const { cluster } = agent({ kind: "answered", result });
+    const { cluster } = agent({ ok: result });
     await assert.rejects(getUsers(cluster, deadlineMs), /Cannot read the result of user\.list/);
   }
 });

@@ -2,8 +2,8 @@
 import { CommandError, type Outcome } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 import { printReport } from "../calls/ask.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { unreachableAgent } from "../calls/gather.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 export type RoleVerb = "trytoleader" | "disable" | "enable";
 
@@ -31,10 +31,12 @@ export async function changeRole(
   const { method, cannot } = changes[verb];
   const { deadlineMs, forMs } = request;
   const params = forMs === undefined ? {} : { forMs };
-  const answer = await callAgent(cluster, cluster.local, { method, params, deadlineMs });
-  if (answer.kind === "answered") return printReport(answer.result);
-  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
-  throw new CommandError(`Cannot ${cannot(`"${cluster.local}"`)}: ${answer.because}`, {
+  const answer = await callPeer(cluster, cluster.local, { method, params, deadlineMs });
+  if ("ok" in answer) return printReport(answer.ok);
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    throw unreachableAgent(cluster.local, answer.failed);
+  }
+  throw new CommandError(`Cannot ${cannot(`"${cluster.local}"`)}: ${answer.failed.because}`, {
     next: "check each node's message in xenon cluster status",
   });
 }

@@ -1,56 +1,7 @@
 import assert from "node:assert/strict";
-import type { CallFailure, CallResult, Peers } from "../../agent/transport/rpc/peers.ts";
 import { exitCodes, explain } from "../exit.ts";
 import { openCluster, readConfig } from "./cluster.ts";
-import { createCluster } from "../../agent/features/cluster/agents.ts";
-
-/** Peers that give one result to every call and remember what they were asked. */
-function peersOf(result: CallResult) {
-  const asked: unknown[] = [];
-  const peers: Peers = {
-    call: (...words) => {
-      asked.push(words);
-      return Promise.resolve(result);
-    },
-    close: () => {},
-  };
-  return { peers, asked };
-}
-
-Deno.test("createCluster() passes a question on with its deadline and gives the result", async () => {
-  const { peers, asked } = peersOf({ ok: { fine: true } });
-  const cluster = createCluster(peers, "a:1");
-  const question = { method: "node.status", params: { a: 1 }, deadlineMs: 70 } as const;
-  assert.deepEqual(await cluster.call("b:1", question), {
-    kind: "answered",
-    result: { fine: true },
-  });
-  assert.deepEqual(asked, [
-    ["b:1", { method: "node.status", params: { a: 1 } }, { deadlineMs: 70 }],
-  ]);
-});
-
-Deno.test("createCluster() distinguishes a rejection from an unreachable agent", async () => {
-  const because = "for a reason";
-  const question = { method: "node.ping", params: {}, deadlineMs: 70 } as const;
-  const kinds = {
-    denied: "refused",
-    rpc: "refused",
-    decode: "refused",
-    refused: "silent",
-    timeout: "silent",
-    unreachable: "silent",
-    canceled: "silent",
-  } as const;
-  for (const [kind, wanted] of Object.entries(kinds)) {
-    const failed = { kind, name: "refused", because } as CallFailure;
-    const cluster = createCluster(peersOf({ failed }).peers, "a:1");
-    const told = { timeout: { late: true }, refused: { gone: true }, denied: { denied: true } };
-    const more = Object.entries(told).find(([name]) => name === kind)?.[1] ?? {};
-    const answer = await cluster.call("a:1", question);
-    assert.deepEqual(answer, { kind: wanted, because, ...more }, kind);
-  }
-});
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 Deno.test("readConfig() lists every mistake with its line, below them one line that sums up", () => {
   const text = '[server]\nendpoint = 5\n\n[raft]\nheartbeat-timeout = "often"\n';
@@ -78,8 +29,8 @@ Deno.test("openCluster() calls the configured endpoint and fails in time if noth
   const cluster = await openCluster({ path: "/x.toml", text });
   assert.equal(cluster.local, `127.0.0.1:${port}`);
   const question = { method: "node.ping", params: {}, deadlineMs: 2000 } as const;
-  const answer = await cluster.call(cluster.local, question);
-  assert.equal(answer.kind, "silent");
+  const answer = await callPeer(cluster, cluster.local, question);
+  assert.equal("failed" in answer && answer.failed.kind, "refused");
 });
 
 Deno.test("on a machine without an agent the config names whom to ask", async () => {

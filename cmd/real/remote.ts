@@ -1,10 +1,18 @@
 /** Calls the agents with a token, through the HTTP API of one member. */
 import { type ApiClient, ApiError, createApiClient } from "../../agent/features/api/client.ts";
-import type { Answer, Cluster, Question } from "../../agent/features/cluster/agents.ts";
+import type { Cluster } from "../../agent/features/cluster/agents.ts";
 import { readSecretFile } from "../../agent/base/credentials/secrets.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { RemoteAccess } from "../calls/remote.ts";
 import { CommandError } from "../exit.ts";
+import {
+  type CallDeadline,
+  type CallResult,
+  errorResult,
+  type RpcRequest,
+} from "../../agent/base/schemas/calls.ts";
+import { decodeRelayed } from "../../agent/features/api/schemas.ts";
+import { isRecord } from "../../agent/base/schemas/json.ts";
 
 const connectMs = 5_000;
 /** Added to a call's deadline for the way to the relaying member and back. */
@@ -15,7 +23,10 @@ export async function openRemote(access: RemoteAccess): Promise<Cluster> {
   for (const client of await createClients(access)) {
     try {
       const { node } = await client.whoami({}, { signal: AbortSignal.timeout(connectMs) });
-      return { local: node, call: (id, question) => relay(client, id, question) };
+      return {
+        local: node,
+        call: (id, request, deadline) => relay(client, id, { ...request, ...deadline }),
+      };
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.status === 401) {
@@ -51,18 +62,23 @@ async function createClients(
 async function relay(
   client: ApiClient,
   node: string,
-  { method, params, confidential, deadlineMs }: Question,
-): Promise<Answer> {
+  { method, params, confidential, deadlineMs }: RpcRequest & CallDeadline,
+): Promise<CallResult> {
   // No token may make such a call, so the password need not leave this host.
-  const call = { node, method, params: confidential ? {} : params, deadlineMs };
+  const call = {
+    node,
+    method,
+    params: !confidential && isRecord(params) ? params : {},
+    deadlineMs,
+  };
   const signal = AbortSignal.timeout(Math.ceil(deadlineMs) + relayMs);
   try {
-    return await client.rpc(call, { signal });
+    return decodeRelayed(await client.rpc(call, { signal }));
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     const because = error.message;
     return error.status === null
-      ? { kind: "silent", because, late: signal.aborted }
-      : { kind: "refused", because };
+      ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", because } }
+      : errorResult("refused", because);
   }
 }

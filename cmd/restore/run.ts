@@ -5,7 +5,6 @@ import {
   restoreHost,
   temporaryServerMemoryBytes,
 } from "../../agent/features/backup/worker_tasks.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { advance, type Meter, shown } from "../../agent/features/jobs/job_meter.ts";
 import { readServerLocation } from "../../agent/features/server/server.ts";
 import { type PlanRequest, planRestore } from "../../backup/recovery/plan.ts";
@@ -30,6 +29,7 @@ import type { CommandContext, Screen, World } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import type { RestoreCommand } from "./command.ts";
 import { datadirLines, planLines, serverLines } from "./show.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
 /** The leader learns of a commit by polling. */
@@ -107,13 +107,13 @@ async function timeTarget(
   if (cluster === null) return { target };
   await context.world.sleep(Math.max(0, commitKnownMs - ageMs));
   const call = { params: {}, deadlineMs: factsDeadlineMs(common) };
-  const local = await callAgent(cluster, cluster.local, { ...call, method: "node.status" });
-  if (local.kind !== "answered" || local.result.leader === "") return { target };
-  const leader = await callAgent(cluster, local.result.leader, {
+  const local = await callPeer(cluster, cluster.local, { ...call, method: "node.status" });
+  if ("failed" in local || local.ok.leader === "") return { target };
+  const leader = await callPeer(cluster, local.ok.leader, {
     ...call,
     method: "backup.status",
   });
-  const committed = leader.kind === "answered" ? leader.result.committed : null;
+  const committed = "ok" in leader ? leader.ok.committed : null;
   return committed === null ? { target } : { target, committed: parse(committed) };
 }
 

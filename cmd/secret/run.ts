@@ -1,6 +1,5 @@
 /** Runs `xenon secret rotate`. agent/base/credentials/secret_ring.ts explains the steps. */
 import * as v from "valibot";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { parseConfig } from "../../agent/base/config/config.ts";
 import { Secret } from "../../agent/base/config/secret.ts";
 import { CLONE_USER } from "../../agent/features/jobs/copy_calls.ts";
@@ -18,6 +17,7 @@ import { findConfig } from "../lookup.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { callEachMember } from "../tls/each_member.ts";
 import type { SecretCommand } from "./command.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 const progress = {
   accept: "Every member accepts the new secret",
@@ -82,16 +82,16 @@ async function updateOwnFile(
 /** The account's password is derived from the secret, so the old secret could still clone the data. */
 async function renewCloneAccount(cluster: Cluster, deadlineMs: number): Promise<void> {
   const request = { params: {}, deadlineMs };
-  const list = await callAgent(cluster, cluster.local, { method: "user.list", ...request });
-  const answered = list.kind === "answered";
-  if (answered && !list.result.accounts.some(({ user }) => user === CLONE_USER)) return;
+  const list = await callPeer(cluster, cluster.local, { method: "user.list", ...request });
+  const answered = "ok" in list;
+  if (answered && !list.ok.accounts.some(({ user }) => user === CLONE_USER)) return;
   const answer = answered
-    ? await callAgent(cluster, cluster.local, { method: "copy.admit", ...request })
+    ? await callPeer(cluster, cluster.local, { method: "copy.admit", ...request })
     : list;
-  if (answer.kind === "answered") return;
+  if ("ok" in answer) return;
   throw new CommandError(
     `The secret was rotated, but the MySQL account ${CLONE_USER} may still have the password that ` +
-      `was derived from the old one: ${answer.because}`,
+      `was derived from the old one: ${answer.failed.because}`,
     { next: "run xenon secret rotate again once the cluster has a writable primary" },
   );
 }

@@ -1,5 +1,5 @@
 /** One step of a change that every member must complete before the next step starts. */
-import { type AgentCall, callAgent } from "../../agent/features/cluster/agents.ts";
+import { type AgentCall, callPeer } from "../../agent/base/schemas/calls.ts";
 import type { MethodName } from "../../agent/base/schemas/methods.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
@@ -19,9 +19,9 @@ export async function callEachMember<M extends MethodName>(
   { call, failure, retry }: MemberStep<M>,
 ): Promise<void> {
   for (const id of ids.toSorted()) {
-    const answer = await callAgent(cluster, id, call);
-    if (answer.kind === "answered") continue;
-    throw new CommandError(`${failure} on ${id}: ${answer.because}`, {
+    const answer = await callPeer(cluster, id, call);
+    if ("ok" in answer) continue;
+    throw new CommandError(`${failure} on ${id}: ${answer.failed.because}`, {
       next: `the cluster keeps working; every agent must be running and newer than 0.2.0. ` +
         `Correct the cause, then run ${retry} again`,
     });

@@ -1,5 +1,4 @@
 /** Runs `xenon tls`. */
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/schemas/tls.ts";
 import { nodesOf } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
@@ -11,6 +10,7 @@ import type { CommandContext } from "../ports.ts";
 import { writeAuthority, writeCertificate } from "./certificates.ts";
 import type { TlsCommand } from "./command.ts";
 import { callEachMember } from "./each_member.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 
 export async function runTls(command: TlsCommand, around: CommandContext): Promise<Outcome> {
   switch (command.kind) {
@@ -53,8 +53,8 @@ async function changeMode(
       params: {},
       deadlineMs: changeDeadlineMs(common),
     } as const;
-    const answer = await callAgent(cluster, id, call);
-    return answer.kind === "answered" && answer.result.mode === target;
+    const answer = await callPeer(cluster, id, call);
+    return "ok" in answer && answer.ok.mode === target;
   };
   const done = await Promise.all(ids.map(isDone));
   // Turning TLS off on one node needs all others in "prefer" or "off", which `done` nodes are.
@@ -87,11 +87,11 @@ async function showStatus(
   const call = { method: "tls.status", params: {}, deadlineMs: changeDeadlineMs(common) } as const;
   const date = (at: number | null) => at === null ? null : new Date(at).toISOString();
   const nodes = await Promise.all(ids.map(async (id) => {
-    const answer = await callAgent(cluster, id, call);
-    if (answer.kind !== "answered") {
-      return { id, mode: null, expires: null, caExpires: null, problems: [answer.because] };
+    const answer = await callPeer(cluster, id, call);
+    if ("failed" in answer) {
+      return { id, mode: null, expires: null, caExpires: null, problems: [answer.failed.because] };
     }
-    const { mode, expiresAt, caExpiresAt, problems } = answer.result;
+    const { mode, expiresAt, caExpiresAt, problems } = answer.ok;
     return { id, mode, expires: date(expiresAt), caExpires: date(caExpiresAt), problems };
   }));
   const problems = nodes.flatMap(({ id, problems }) => problems.map((one) => `${id}: ${one}`));

@@ -6,8 +6,8 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { WebhookCommand } from "./command.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 import type { WebhookTestResults } from "../../agent/base/schemas/node.ts";
+import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 
 interface NodeResult {
   readonly id: string;
@@ -31,21 +31,23 @@ export async function runWebhook(
 }
 
 async function ask(cluster: Cluster, id: string, deadlineMs: number): Promise<NodeResult> {
-  const answer = await callAgent(cluster, id, {
+  const answer = await callPeer(cluster, id, {
     method: "node.tryWebhooks",
     params: {},
     deadlineMs,
   });
   const none = (failed: CommandError): NodeResult => ({ id, tried: [], failed });
-  if (answer.kind === "silent") return none(unreachableAgent(id, answer));
-  if (answer.kind === "refused") {
-    if (answer.denied) return none(refusedBy(id, answer.because));
+  if ("failed" in answer && isUnreachable(answer.failed)) {
+    return none(unreachableAgent(id, answer.failed));
+  }
+  if ("failed" in answer) {
+    if (answer.failed.kind === "denied") return none(refusedBy(id, answer.failed.because));
     const next = "upgrade that agent if it runs an older version";
     return none(
-      new CommandError(`Cannot test the webhooks of "${id}": ${answer.because}`, { next }),
+      new CommandError(`Cannot test the webhooks of "${id}": ${answer.failed.because}`, { next }),
     );
   }
-  const { tried } = answer.result;
+  const { tried } = answer.ok;
   if (tried.length > 0) return { id, tried, failed: null };
   return none(
     new CommandError(`No webhooks are configured on "${id}"`, {

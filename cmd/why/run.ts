@@ -43,7 +43,7 @@ export async function runWhy(command: WhyCommand, around: CommandContext): Promi
       rows: [["Verdict", "", verdict.sentence], ...rows],
     },
     value,
-    complete: seen.nodes.every(({ kind }) => kind === "answered"),
+    complete: seen.nodes.every((node) => "ok" in node),
   }, { form: command.form, world });
 }
 
@@ -57,5 +57,5 @@ async function withLocalNode(
   if (seen.view === null || seen.nodes.some((node) => node.id === id)) return seen;
   const status = await askLocal(cluster, deadlineMs).catch(() => null);
   if (status === null) return seen;
-  return { ...seen, nodes: [...seen.nodes, { kind: "answered", id, status }] };
+  return { ...seen, nodes: [...seen.nodes, { id, ok: status }] };
 }

@@ -3,8 +3,14 @@
  * reaches its deadline.
  */
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { Answer, Cluster, Question } from "../../cmd/ports.ts";
+import type { Cluster } from "../../cmd/ports.ts";
 import { settle } from "./clock.ts";
+import {
+  type CallDeadline,
+  type CallResult,
+  errorResult,
+  type RpcRequest,
+} from "../../agent/base/schemas/calls.ts";
 
 /** A command awaits one thing after another before it waits for a node. */
 const settleRounds = 200;
@@ -26,35 +32,45 @@ export type FakeNode =
   /** Answers something that is not a NodeStatus. */
   | { readonly kind: "garbled"; readonly result: unknown };
 
+export interface RecordedCall extends RpcRequest, CallDeadline {
+  readonly endpoint: string;
+  readonly params: Readonly<Record<string, unknown>>;
+}
+
 export interface FakeCluster extends Cluster {
   /** Every call in the order it was made. */
-  readonly calls: readonly (Question & { readonly endpoint: string })[];
+  readonly calls: readonly RecordedCall[];
   /** Advances time to the deadlines of waiting calls until none is left. */
   finish<Result>(command: Promise<Result>): Promise<{ result: Result; elapsedMs: number }>;
 }
 
 /** A cluster whose first node is the local one. */
 export function createFakeCluster(nodes: Readonly<Record<string, FakeNode>>): FakeCluster {
-  const calls: (Question & { readonly endpoint: string })[] = [];
+  const calls: RecordedCall[] = [];
   let waiting: { readonly deadlineMs: number; readonly give: () => void }[] = [];
 
-  async function call(endpoint: string, question: Question): Promise<Answer> {
-    calls.push({ endpoint, ...question });
+  async function call(
+    endpoint: string,
+    question: RpcRequest,
+    { deadlineMs }: CallDeadline,
+  ): Promise<CallResult> {
+    calls.push({ endpoint, ...question as Omit<RecordedCall, "endpoint">, deadlineMs });
     const node = nodes[endpoint];
     await Promise.resolve();
-    if (node === undefined) return { kind: "silent", because: "connection refused" };
-    if (node.kind === "refusing") return { ...node, kind: "refused" };
-    if (node.kind === "garbled") return { kind: "answered", result: node.result };
+    if (node === undefined) {
+      return { failed: { kind: "unreachable", because: "connection refused" } };
+    }
+    if (node.kind === "refusing") return errorResult("refused", node.because, node.reasons);
+    if (node.kind === "garbled") return { ok: node.result };
     if (node.kind === "up") {
       const result = question.method === "node.status"
         ? node.status
         : node.answers?.[question.method] ?? { sentences: [`${endpoint} did ${question.method}`] };
-      return { kind: "answered", result };
+      return { ok: result };
     }
-    const { deadlineMs } = question;
-    return await new Promise<Answer>((resolve) => {
+    return await new Promise<CallResult>((resolve) => {
       const because = `no answer within ${deadlineMs / 1000} s`;
-      waiting.push({ deadlineMs, give: () => resolve({ kind: "silent", because, late: true }) });
+      waiting.push({ deadlineMs, give: () => resolve({ failed: { kind: "timeout", because } }) });
     });
   }
 

@@ -3,7 +3,7 @@
  * and the advised command must restore them. The prediction and the advice are the product's own.
  */
 import { clusterAdvice } from "../../agent/features/cluster/explain_cluster.ts";
-import { type Gathered, newestOf, type NodeAnswer } from "../../agent/features/cluster/gather.ts";
+import { type Gathered, newestOf, type StatusResult } from "../../agent/features/cluster/gather.ts";
 import { nextLosses } from "../../agent/features/cluster/next_loss.ts";
 import { assessCluster } from "../../agent/features/cluster/verdict.ts";
 import { Counters } from "../../agent/features/status/counters.ts";
@@ -99,13 +99,15 @@ function gather({ agents, servers }: SimCluster): Gathered {
   return { nodes: all.filter(({ id }) => view.members.includes(id)), view };
 }
 
-function epochOf(node: NodeAnswer): number {
-  return node.kind === "answered" ? node.status.epoch : 0;
+function epochOf(node: StatusResult): number {
+  return "ok" in node ? node.ok.epoch : 0;
 }
 
-function answerOf(agent: SimAgent, server: FakeServer): NodeAnswer {
+function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
   const { config, state } = agent;
-  if (state === null) return { kind: "missing", id: config.id, because: "its host is down" };
+  if (state === null) {
+    return { id: config.id, failed: { kind: "unreachable", because: "its host is down" } };
+  }
   const status = snapshot({
     config,
     state,
@@ -128,7 +130,7 @@ function answerOf(agent: SimAgent, server: FakeServer): NodeAnswer {
     cooldown: null,
     counters: new Counters().current,
   });
-  return { kind: "answered", id: config.id, status };
+  return { id: config.id, ok: status };
 }
 
 /** Without GTID sets, whose simulated form status cannot parse. */

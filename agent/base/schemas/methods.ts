@@ -222,21 +222,3 @@ export function isChange(method: string, params: unknown): boolean {
   return accessOf(method).changes ||
     (method === "errant.checksum" && isRecord(params) && params.lock === true);
 }
-
-/** The call as the transport takes it. */
-export function requestOf<M extends MethodName>({ method, params }: MethodCall<M>) {
-  return { method, params, ...accessOf(method).confidential && { confidential: true } };
-}
-
-/** Unknown keys are dropped, so an older caller can read the result of a newer agent. */
-export function decodeResult<M extends MethodName>(
-  method: M,
-  value: unknown,
-): { readonly ok: Result<M> } | { readonly because: string } {
-  const decoded = v.safeParse(methods[method].result, value);
-  if (decoded.success) return { ok: decoded.output as Result<M> };
-  const [issue] = decoded.issues;
-  const problem = `"${v.getDotPath(issue) ?? "result"}" is ${issue.received}`;
-  const expected = issue.expected === null ? "" : `, expected ${issue.expected}`;
-  return { because: `Cannot read the result of ${method}: ${problem}${expected}` };
-}

@@ -1,7 +1,6 @@
 /** The handlers of the API's routes that change something. */
 import { wait } from "../../../lib/clock.ts";
 import type { BackupStatus, RepositoryJobKind } from "../../base/schemas/backup.ts";
-import { callAgent } from "../cluster/agents.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs } from "../cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../cluster/pause.ts";
 import { Refusal } from "../cluster/refusal.ts";
@@ -9,6 +8,7 @@ import { describePlan, planSwitchover, runSwitchover } from "../cluster/switchov
 import { oneLine } from "../cluster/text.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
 import type { ActionResult } from "./schemas.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 const deadlineMs = 30_000;
 const pollMs = 200;
@@ -83,7 +83,7 @@ export const actions = {
     act(context, dryRun, async (seen) => {
       for (const id of [node, from ?? node]) requireMember(seen, id);
       const params = { kind: "rebuild", wish: { from, force, dryRun } };
-      const answer = await callAgent(context.cluster, node, {
+      const answer = await callPeer(context.cluster, node, {
         method: "jobs.submit",
         params,
         deadlineMs,
@@ -100,11 +100,11 @@ export const actions = {
       const what = kind === "drill" ? "restore drill" : "backup";
       const call = { params: {}, deadlineMs };
       if (dryRun) {
-        const status = await callAgent(cluster, leader, { ...call, method: "backup.status" });
+        const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
         const location = usableRepository(resultOf(leader, status), kind);
         return { messages: [`Dry run: a ${what} would start, with the repository ${location}`] };
       }
-      const started = await callAgent(cluster, leader, {
+      const started = await callPeer(cluster, leader, {
         ...call,
         method: "backup.start",
         params: { kind },
@@ -120,7 +120,7 @@ export const actions = {
     act(context, false, async (seen) => {
       requireMember(seen, node);
       const call = { method: "jobs.cancel", params: { number }, deadlineMs } as const;
-      resultOf(node, await callAgent(context.cluster, node, call));
+      resultOf(node, await callPeer(context.cluster, node, call));
       return { job: { node, number }, messages: [`Job ${number} on ${node} is being canceled`] };
     }),
 } satisfies Partial<Handlers>;
@@ -156,7 +156,7 @@ async function dryRunResult(
   const call = { method: "jobs.read", params: { number, from: 0 }, deadlineMs } as const;
   const endsAt = clock.now() + deadlineMs;
   for (;;) {
-    const { job, lines } = resultOf(node, await callAgent(cluster, node, call));
+    const { job, lines } = resultOf(node, await callPeer(cluster, node, call));
     if (job.state !== "running") return { ok: job.state === "done", messages: lines };
     if (clock.now() >= endsAt) {
       return { ok: false, messages: [...lines, `The checks are still running as job ${number}`] };

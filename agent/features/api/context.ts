@@ -1,12 +1,13 @@
 /** What the handlers of the API's routes have in common. */
 import type { Clock } from "../../../lib/clock.ts";
 import type { Principal } from "../auth/authenticate.ts";
-import type { Answer, Cluster } from "../cluster/agents.ts";
-import type { ClusterView, NodeAnswer } from "../cluster/gather.ts";
+import type { Cluster } from "../cluster/agents.ts";
+import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import { Refusal } from "../cluster/refusal.ts";
 import { HttpError } from "../../transport/http/route.ts";
 import type { Feed } from "./feed.ts";
 import type { RouteName, RouteParams, RouteResult } from "./routes.ts";
+import { type CallResult, isError, isUnreachable, reasonsOf } from "../../base/schemas/calls.ts";
 
 export interface ApiContext {
   readonly principal: Principal;
@@ -26,7 +27,7 @@ export type Handlers = {
 };
 
 /** The agent connects only to members, never to an address that a client makes up. */
-export function requireMember({ nodes }: ClusterView, id: string): NodeAnswer {
+export function requireMember({ nodes }: ClusterView, id: string): StatusResult {
   const node = nodes.find((one) => one.id === id);
   if (node !== undefined) return node;
   throw new HttpError(
@@ -35,12 +36,14 @@ export function requireMember({ nodes }: ClusterView, id: string): NodeAnswer {
   );
 }
 
-export function resultOf<T>(node: string, answer: Answer<T>): T {
-  if (answer.kind === "answered") return answer.result;
-  if (answer.kind === "silent") throw new HttpError(502, `Cannot reach ${node}: ${answer.because}`);
-  if (answer.busy) throw new HttpError(503, answer.because);
-  throw new Refusal(`${node}: ${answer.because}`, {
+export function resultOf<T>(node: string, answer: CallResult<T>): T {
+  if ("ok" in answer) return answer.ok;
+  if (isUnreachable(answer.failed)) {
+    throw new HttpError(502, `Cannot reach ${node}: ${answer.failed.because}`);
+  }
+  if (isError(answer.failed, "busy")) throw new HttpError(503, answer.failed.because);
+  throw new Refusal(`${node}: ${answer.failed.because}`, {
     next: "fix the cause, then try again",
-    details: answer.reasons ?? [],
+    details: reasonsOf(answer.failed),
   });
 }

@@ -1,7 +1,7 @@
 /** Builds the cluster document of GET /cluster and GET /events from the members' status. */
 import type { Advice } from "../cluster/advice.ts";
 import { clusterAdvice } from "../cluster/explain_cluster.ts";
-import type { ClusterView, NodeAnswer } from "../cluster/gather.ts";
+import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import { assessCluster, pauseOf } from "../cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "./schemas.ts";
 import { describeSummary, lastVerification } from "../verify/report.ts";
@@ -53,11 +53,11 @@ export function clusterDocument(
   };
 }
 
-export function memberOf(node: NodeAnswer): ClusterDocument["members"][number] {
+export function memberOf(node: StatusResult): ClusterDocument["members"][number] {
   const { id } = node;
-  return node.kind === "answered"
-    ? { id, answered: true, error: null, status: node.status }
-    : { id, answered: false, error: node.because, status: null };
+  return "ok" in node
+    ? { id, answered: true, error: null, status: node.ok }
+    : { id, answered: false, error: node.failed.because, status: null };
 }
 
 export function warningOf({ node, name, sentence, fix }: Advice): Warning {

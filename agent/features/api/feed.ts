@@ -6,18 +6,19 @@
  * waiting for the call to the failed host to time out.
  */
 import { Periodic } from "../../../lib/periodic.ts";
-import { callAgent, type Cluster } from "../cluster/agents.ts";
+import type { Cluster } from "../cluster/agents.ts";
 import {
   askStatus,
   type ClusterView,
   gatherCluster,
   newestOf,
-  type NodeAnswer,
   statusesOf,
+  type StatusResult,
 } from "../cluster/gather.ts";
 import { clusterDocument, fingerprintOf } from "./document.ts";
 import type { ClusterDocument, Job } from "./schemas.ts";
 import type { Context } from "../../base/context.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface FeedOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
@@ -35,7 +36,7 @@ export interface Snapshot {
 }
 
 interface Member {
-  readonly answer: NodeAnswer;
+  readonly answer: StatusResult;
   readonly jobs: readonly Job[];
   readonly holdsVip: boolean;
 }
@@ -182,21 +183,19 @@ class Polling {
   }
 }
 
-async function readMember({ cluster, vip }: FeedOptions, answer: NodeAnswer): Promise<Member> {
-  if (answer.kind === "missing") return { answer, jobs: [], holdsVip: false };
+async function readMember({ cluster, vip }: FeedOptions, answer: StatusResult): Promise<Member> {
+  if ("failed" in answer) return { answer, jobs: [], holdsVip: false };
   const { id: node } = answer;
   const call = { params: {}, deadlineMs };
   const [jobs, held] = await Promise.all([
-    callAgent(cluster, node, { ...call, method: "jobs.list" }),
-    vip === "" ? null : callAgent(cluster, node, { ...call, method: "node.vip" }),
+    callPeer(cluster, node, { ...call, method: "jobs.list" }),
+    vip === "" ? null : callPeer(cluster, node, { ...call, method: "node.vip" }),
   ]);
-  const running = jobs.kind === "answered"
-    ? jobs.result.jobs.filter(({ state }) => state === "running")
-    : [];
+  const running = "ok" in jobs ? jobs.ok.jobs.filter(({ state }) => state === "running") : [];
   return {
     answer,
     jobs: running.map((job) => ({ node, ...job })),
-    holdsVip: held?.kind === "answered" && held.result.held,
+    holdsVip: held !== null && "ok" in held && held.ok.held,
   };
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { wait } from "../../../lib/clock.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { Feed } from "./feed.ts";
 import { createMembers } from "./members.ts";
@@ -85,8 +85,7 @@ Deno.test("the API hides hook commands, which may contain a password", async () 
   const answer = await scene().cluster.call(self, {
     method: "node.settings",
     params: {},
-    deadlineMs: 1_000,
-  });
+  }, { deadlineMs: 1_000 });
   assert.match(JSON.stringify(answer), /"leader-start-command","value":"\(hidden\)"/);
   assert.doesNotMatch(JSON.stringify(answer), /hunter2/);
 });
@@ -98,7 +97,7 @@ Deno.test("API clients cannot occupy the connections that heartbeats need", asyn
     { length: 50 },
     (_, index) =>
       ["node.log", "node.status", "raft.pause"].map((method) =>
-        cluster.call(leader, { method, params: { index }, deadlineMs: 1_000 + 100 * index })
+        cluster.call(leader, { method, params: { index } }, { deadlineMs: 1_000 + 100 * index })
       ),
   );
   await clock.advance(60_000);

@@ -2,14 +2,15 @@
 import { isHookName } from "../../base/config/config_key.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
+import type { Cluster, KnownMembers } from "../cluster/agents.ts";
+import { accessOf } from "../../base/schemas/methods.ts";
 import {
-  type Answer,
-  type Cluster,
-  createCluster,
-  type KnownMembers,
-  type Question,
-} from "../cluster/agents.ts";
-import { accessOf, decodeResult } from "../../base/schemas/methods.ts";
+  type CallDeadline,
+  type CallResult,
+  decodeResult,
+  errorResult,
+  type RpcRequest,
+} from "../../base/schemas/calls.ts";
 import { createSlots } from "../../transport/rpc/slots.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Context } from "../../base/context.ts";
@@ -22,6 +23,8 @@ export interface MembersOptions extends Pick<Context, "clock" | "peers"> {
   readonly onFault: (error: unknown) => void;
 }
 
+type TimedRequest = RpcRequest & CallDeadline;
+
 /** An agent keeps 16 connections to a peer. API clients must never occupy them all, or heartbeats would wait. */
 const readsPerMemberMax = 5;
 const changesPerMemberMax = 2;
@@ -33,27 +36,27 @@ const sharedMsMin = 1_500;
 
 export function createMembers(options: MembersOptions): Cluster {
   const { self, peers, members } = options;
-  const remote = createCluster(peers, self);
   const limit = (perKeyMax: number) => createSlots({ max: Infinity, perKeyMax });
   const slots = { reads: limit(readsPerMemberMax), changes: limit(changesPerMemberMax) };
-  const inFlight = new Map<string, Promise<Answer>>();
-  async function send(id: string, question: Question): Promise<Answer> {
-    const answer = await (id === self ? callSelf(options, question) : remote.call(id, question));
-    return question.method === "node.settings" ? hideCommands(answer) : answer;
+  const inFlight = new Map<string, Promise<CallResult>>();
+  async function send(id: string, call: TimedRequest): Promise<CallResult> {
+    const answer = await (id === self ? callSelf(options, call) : peers.call(id, call, call));
+    return call.method === "node.settings" ? hideCommands(answer) : answer;
   }
-  function limited(id: string, question: Question, kind: keyof typeof slots): Promise<Answer> {
+  function limited(id: string, call: TimedRequest, kind: keyof typeof slots): Promise<CallResult> {
     const release = slots[kind].take(id);
-    if (release !== null) return send(id, question).finally(release);
+    if (release !== null) return send(id, call).finally(release);
     const because = `Too many API requests are waiting for ${id}; try again`;
-    return Promise.resolve({ kind: "refused", because, busy: true });
+    return Promise.resolve(errorResult("busy", because));
   }
   return {
     local: self,
     members: () => Promise.resolve(members()),
-    call(id, question) {
-      const { method, params } = question;
-      if (accessOf(method).changes) return limited(id, question, "changes");
-      const shared = { ...question, deadlineMs: Math.max(question.deadlineMs, sharedMsMin) };
+    call(id, request, { deadlineMs }) {
+      const call = { ...request, deadlineMs };
+      const { method, params } = request;
+      if (accessOf(method).changes) return limited(id, call, "changes");
+      const shared = { ...call, deadlineMs: Math.max(call.deadlineMs, sharedMsMin) };
       const exempt = polled.has(method) && shared.deadlineMs === sharedMsMin;
       const key = JSON.stringify([id, method, exempt ? {} : params, shared.deadlineMs]);
       const answer = inFlight.get(key) ??
@@ -61,52 +64,44 @@ export function createMembers(options: MembersOptions): Cluster {
           inFlight.delete(key)
         );
       inFlight.set(key, answer);
-      return withDeadline(options.clock, { id, ...question }, answer);
+      return withDeadline(options.clock, { id, ...call }, answer);
     },
   };
 }
 
 /** An operator's hook command may contain a password, which a token must not reveal. */
-function hideCommands(answer: Answer): Answer {
-  if (answer.kind !== "answered") return answer;
-  const decoded = decodeResult("node.settings", answer.result);
-  if ("because" in decoded) return { kind: "refused", because: decoded.because };
+function hideCommands(answer: CallResult): CallResult {
+  if ("failed" in answer) return answer;
+  const decoded = decodeResult("node.settings", answer.ok);
+  if ("failed" in decoded) return decoded;
   const settings = decoded.ok.settings.map((setting) =>
     isHookName(setting.key) && setting.value ? { ...setting, value: "(hidden)" } : setting
   );
-  return { kind: "answered", result: { settings } };
+  return { ok: { settings } };
 }
 
 function callSelf(
   { self, clock, methods, onFault }: MembersOptions,
-  question: Question,
-): Promise<Answer> {
+  call: TimedRequest,
+): Promise<CallResult> {
   const timedOut = new AbortController();
-  async function run(): Promise<Answer> {
-    const { method, params } = question;
+  async function run(): Promise<CallResult> {
+    const { method, params } = call;
     const handler = Object.hasOwn(methods(), method) ? methods()[method] : undefined;
     if (handler === undefined) {
-      return { kind: "refused", because: `${self} has no method ${method}` };
+      return errorResult("methodNotFound", `${self} has no method ${method}`);
     }
     try {
       const context = { from: null, cluster: null, remote: "127.0.0.1", signal: timedOut.signal };
-      return { kind: "answered", result: await handler(params, context) ?? null };
+      return { ok: await handler(params, context) ?? null };
     } catch (error) {
-      if (error instanceof RpcError) {
-        const { message: because, reasons, kind } = error;
-        return {
-          kind: "refused",
-          because,
-          ...reasons.length > 0 && { reasons },
-          ...kind === "busy" && { busy: true },
-        };
-      }
+      if (error instanceof RpcError) return errorResult(error.kind, error.message, error.reasons);
       onFault(error);
-      return { kind: "refused", because: `${method} failed on ${self}: ${messageOf(error)}` };
+      return errorResult("internal", `${method} failed on ${self}: ${messageOf(error)}`);
     }
   }
-  return withDeadline(clock, { id: self, ...question }, run()).then((answer) => {
-    if (answer.kind === "silent") timedOut.abort();
+  return withDeadline(clock, { id: self, ...call }, run()).then((answer) => {
+    if ("failed" in answer && answer.failed.kind === "timeout") timedOut.abort();
     return answer;
   });
 }
@@ -114,10 +109,10 @@ function callSelf(
 function withDeadline(
   clock: Clock,
   { id, deadlineMs }: { readonly id: string; readonly deadlineMs: number },
-  answer: Promise<Answer>,
-): Promise<Answer> {
-  const { promise, resolve } = Promise.withResolvers<Answer>();
+  answer: Promise<CallResult>,
+): Promise<CallResult> {
+  const { promise, resolve } = Promise.withResolvers<CallResult>();
   const because = `${id} did not respond within ${Math.round(deadlineMs)} ms`;
-  const cancel = clock.after(deadlineMs, () => resolve({ kind: "silent", because, late: true }));
+  const cancel = clock.after(deadlineMs, () => resolve({ failed: { kind: "timeout", because } }));
   return Promise.race([answer, promise]).finally(cancel);
 }

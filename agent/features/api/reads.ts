@@ -1,10 +1,10 @@
 /** The handlers of the API's GET routes. */
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
-import { type Answer, callAgent, type Cluster } from "../cluster/agents.ts";
+import type { Cluster } from "../cluster/agents.ts";
 import { askAudit } from "../cluster/audit.ts";
 import { explainCluster } from "../cluster/explain_cluster.ts";
 import { explainNode } from "../cluster/explain_node.ts";
-import { askStatus, type ClusterView, type NodeAnswer, statusesOf } from "../cluster/gather.ts";
+import { askStatus, type ClusterView, statusesOf, type StatusResult } from "../cluster/gather.ts";
 import { askHistory } from "../cluster/history.ts";
 import type { Change } from "../history/changes.ts";
 import { HttpError } from "../../transport/http/route.ts";
@@ -13,6 +13,7 @@ import { type ApiContext, type Handlers, requireMember, resultOf } from "./conte
 import { memberOf } from "./document.ts";
 import type { RouteParams } from "./routes.ts";
 import type { History, NodeDetails } from "./schemas.ts";
+import { callPeer, type CallResult, isError, isUnreachable } from "../../base/schemas/calls.ts";
 
 const deadlineMs = 3_000;
 const allTime = { since: "0000-01-01T00:00:00.000Z", until: "9999-12-31T00:00:00.000Z" };
@@ -48,7 +49,7 @@ export const reads = {
     const call = { method: "node.samples", params: {}, deadlineMs } as const;
     const replies = await Promise.all(
       statusesOf(seen.nodes).map(async ({ id: node }) => {
-        const result = valueOf(await callAgent(cluster, node, call));
+        const result = valueOf(await callPeer(cluster, node, call));
         return result === null ? [] : [{ node, ...result }];
       }),
     );
@@ -63,12 +64,12 @@ export const reads = {
     const { seen } = await feed.current();
     const replies = await Promise.all(
       statusesOf(seen.nodes).map(async ({ id: node }) => {
-        const answer = await callAgent(cluster, node, {
+        const answer = await callPeer(cluster, node, {
           method: "jobs.list",
           params: {},
           deadlineMs,
         });
-        return { node, jobs: answer.kind === "answered" ? answer.result.jobs : null };
+        return { node, jobs: "ok" in answer ? answer.ok.jobs : null };
       }),
     );
     return {
@@ -82,8 +83,10 @@ export const reads = {
 
   async job({ feed, cluster }, { node, ...params }) {
     requireMember((await feed.current()).seen, node);
-    const answer = await callAgent(cluster, node, { method: "jobs.read", params, deadlineMs });
-    if (answer.kind === "refused" && !answer.busy) throw new HttpError(404, answer.because);
+    const answer = await callPeer(cluster, node, { method: "jobs.read", params, deadlineMs });
+    if ("failed" in answer && !isUnreachable(answer.failed) && !isError(answer.failed, "busy")) {
+      throw new HttpError(404, answer.failed.because);
+    }
     const page = resultOf(node, answer);
     return { ...page, job: { node, ...page.job } };
   },
@@ -91,7 +94,7 @@ export const reads = {
   async backups({ feed, cluster }) {
     // The other members have only a copy of the leader's view.
     const node = (await feed.current()).document.primary ?? cluster.local;
-    const answer = await callAgent(cluster, node, {
+    const answer = await callPeer(cluster, node, {
       method: "backup.status",
       params: {},
       deadlineMs,
@@ -111,7 +114,7 @@ export const reads = {
 } satisfies Partial<Handlers>;
 
 function missingIn({ nodes }: ClusterView): readonly string[] {
-  return nodes.filter(({ kind }) => kind === "missing").map(({ id }) => id);
+  return nodes.filter((node) => "failed" in node).map(({ id }) => id);
 }
 
 function changeOf(change: Change): History["changes"][number] {
@@ -146,15 +149,15 @@ async function nodeDetails(
     log: [],
     errors: [],
   };
-  if (node.kind === "missing") return none;
+  if ("failed" in node) return none;
   const call = { params: {}, deadlineMs };
-  const hasServer = node.status.role !== "WITNESS" && node.status.mysql.state === "ALIVE";
+  const hasServer = node.ok.role !== "WITNESS" && node.ok.mysql.state === "ALIVE";
   const [gtids, errant, settings, primarySettings, log] = await Promise.all([
-    hasServer ? compareGtids(cluster, node.status, primary) : null,
-    hasServer ? callAgent(cluster, id, { ...call, method: "errant.report" }) : null,
+    hasServer ? compareGtids(cluster, node.ok, primary) : null,
+    hasServer ? callPeer(cluster, id, { ...call, method: "errant.report" }) : null,
     askSettings(cluster, id, hasServer),
     primary === null ? null : askSettings(cluster, primary, true),
-    callAgent(cluster, id, { method: "node.log", params: allTime, deadlineMs }),
+    callPeer(cluster, id, { method: "node.log", params: allTime, deadlineMs }),
   ]);
   const parts = {
     errant,
@@ -179,13 +182,13 @@ async function nodeDetails(
     settings: compareSettings(settings.values, primarySettings?.values ?? new Map()),
     log: lines.slice(Math.max(0, lines.length - logLines)).map(({ line }) => line),
     errors: Object.entries(parts).flatMap(([part, answer]) =>
-      answer === null || answer.kind === "answered" ? [] : `${part}: ${answer.because}`
+      answer === null || "ok" in answer ? [] : `${part}: ${answer.failed.because}`
     ),
   };
 }
 
-function valueOf<T>(answer: Answer<T> | null): T | null {
-  return answer?.kind === "answered" ? answer.result : null;
+function valueOf<T>(answer: CallResult<T> | null): T | null {
+  return answer !== null && "ok" in answer ? answer.ok : null;
 }
 
 async function compareGtids(
@@ -194,13 +197,13 @@ async function compareGtids(
   primary: string | null,
 ): Promise<NodeDetails["gtids"]> {
   if (id === primary) return { executed, retrieved, missing: "", extra: "" };
-  const answer: NodeAnswer | null = primary === null
+  const answer: StatusResult | null = primary === null
     ? null
     : await askStatus(cluster, primary, deadlineMs);
-  if (answer?.kind !== "answered" || answer.status.mysql.state !== "ALIVE") {
+  if (answer === null || "failed" in answer || answer.ok.mysql.state !== "ALIVE") {
     return { executed, retrieved, missing: null, extra: null };
   }
-  const [own, theirs] = [parse(executed), parse(answer.status.mysql.executed)];
+  const [own, theirs] = [parse(executed), parse(answer.ok.mysql.executed)];
   // The two sets are from different polls, so a replica can seem ahead by what it has just retrieved.
   const replicated = subtract(parse(retrieved), parse(errant));
   const extra = formatLine(subtract(subtract(own, theirs), replicated));
@@ -215,8 +218,8 @@ type Settings = ReadonlyMap<string, NodeDetails["settings"][number]["value"]>;
 async function askSettings(cluster: Cluster, id: string, hasServer: boolean) {
   const call = { params: {}, deadlineMs };
   const [agent, mysqld] = await Promise.all([
-    callAgent(cluster, id, { ...call, method: "node.settings" }),
-    hasServer ? callAgent(cluster, id, { ...call, method: "node.variables" }) : null,
+    callPeer(cluster, id, { ...call, method: "node.settings" }),
+    hasServer ? callPeer(cluster, id, { ...call, method: "node.variables" }) : null,
   ]);
   const values: Settings = new Map([
     ...(valueOf(agent)?.settings ?? []).map(({ section, key, value }) =>

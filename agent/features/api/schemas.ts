@@ -7,6 +7,13 @@ import { sampleSchema } from "../../base/schemas/node.ts";
 import { nodeStatusSchema } from "../../base/schemas/status.ts";
 import { repositoryStatusSchema } from "../../base/schemas/backup.ts";
 import { summarySchema } from "../../base/schemas/verify.ts";
+import {
+  type CallResult,
+  errorResult,
+  isError,
+  isUnreachable,
+  reasonsOf,
+} from "../../base/schemas/calls.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
 const about = <Schema extends v.GenericSchema>(description: string, schema: Schema) =>
@@ -177,7 +184,7 @@ export const actionSchema = v.object({
   ),
 });
 
-/** See `Answer` in agent/features/cluster/agents.ts. */
+/** A `CallResult` under the released names of this API: "refused" is an error response, and "silent" is none. */
 export const rpcAnswerSchema = v.variant("kind", [
   v.object({ kind: v.literal("answered"), result: v.unknown() }),
   v.object({
@@ -194,6 +201,30 @@ export const rpcAnswerSchema = v.variant("kind", [
     gone: v.exactOptional(v.boolean()),
   }),
 ]);
+
+export function encodeRelayed(result: CallResult): Body<typeof rpcAnswerSchema> {
+  if ("ok" in result) return { kind: "answered", result: result.ok };
+  const { failed, failed: { kind, because } } = result;
+  if (kind === "refused") return { kind: "silent", because, gone: true };
+  if (kind === "timeout") return { kind: "silent", because, late: true };
+  if (isUnreachable(failed)) return { kind: "silent", because };
+  if (kind === "denied") return { kind: "refused", because, denied: true };
+  if (isError(failed, "busy")) return { kind: "refused", because, busy: true };
+  const reasons = reasonsOf(failed);
+  return { kind: "refused", because, ...reasons.length > 0 && { reasons } };
+}
+
+/** Of the names of errors, the API carries only "busy". */
+export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
+  if (body.kind === "answered") return { ok: body.result };
+  const { because } = body;
+  if (body.kind === "silent") {
+    const kind = body.gone ? "refused" : body.late ? "timeout" : "unreachable";
+    return { failed: { kind, because } };
+  }
+  if (body.denied) return { failed: { kind: "denied", because } };
+  return errorResult(body.busy ? "busy" : "refused", because, body.reasons);
+}
 
 type DeepReadonly<T> = unknown extends T ? T : { readonly [K in keyof T]: DeepReadonly<T[K]> };
 

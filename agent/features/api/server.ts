@@ -3,7 +3,7 @@ import { messageOf } from "../../../lib/message_of.ts";
 import { auditDetails } from "../auth/audit_calls.ts";
 import type { AuditEvent, AuditLog } from "../auth/audit_log.ts";
 import type { Authenticate, Principal } from "../auth/authenticate.ts";
-import type { Answer, Cluster } from "../cluster/agents.ts";
+import type { Cluster } from "../cluster/agents.ts";
 import { Refusal } from "../cluster/refusal.ts";
 import {
   HttpError,
@@ -24,6 +24,8 @@ import { describeNeededRole, hasRole, relayDenial } from "./relay.ts";
 import { apiPrefix, type RouteParams } from "./routes.ts";
 import { withoutRowValues } from "./row_values.ts";
 import type { Context } from "../../base/context.ts";
+import type { CallResult } from "../../base/schemas/calls.ts";
+import { encodeRelayed } from "./schemas.ts";
 
 export interface ApiOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
@@ -108,7 +110,7 @@ async function runRoute(
   params: Readonly<Record<string, unknown>>,
 ): Promise<unknown> {
   const { options, principal } = call;
-  if (name === "rpc") return await relay(call, params as RouteParams<"rpc">);
+  if (name === "rpc") return encodeRelayed(await relay(call, params as RouteParams<"rpc">));
   const handler = handlers[name as keyof Handlers] as (
     context: ApiContext,
     params: unknown,
@@ -141,14 +143,13 @@ function eventsReply({ options: { feed, authenticate }, request, principal }: Ca
 async function relay(
   call: Call,
   { node, method, params, deadlineMs }: RouteParams<"rpc">,
-): Promise<Answer> {
+): Promise<CallResult> {
   const { options: { cluster, createLink }, principal } = call;
   // A token gets a link with at most its own role. A session gets none, or it could renew itself.
   if (method === "dashboard.link" && !principal.session) {
     const role = params.viewer === true ? "viewer" : principal.role;
     return {
-      kind: "answered",
-      result: await createLink({ name: principal.name, role, token: true }),
+      ok: await createLink({ name: principal.name, role, token: true }),
     };
   }
   const members = [cluster.local, ...(await cluster.members?.())?.members ?? []];
@@ -156,10 +157,10 @@ async function relay(
   if (denial !== null) throw forbid(call, isMethod(method) ? method : "an unknown method", denial);
   if (!members.includes(node)) throw new HttpError(404, `"${node}" is not a member of the cluster`);
   const run = () =>
-    cluster.call(node, { method, params, deadlineMs: Math.min(deadlineMs, relayMsMax) });
+    cluster.call(node, { method, params }, { deadlineMs: Math.min(deadlineMs, relayMsMax) });
   if (!isChange(method, params)) return await run();
   const details = `on ${node} ${auditDetails(method, params)}`.trim();
-  const errorOf = (answer: Answer) => answer.kind === "answered" ? null : answer.because;
+  const errorOf = (answer: CallResult) => "ok" in answer ? null : answer.failed.because;
   return await audited(call, { action: method, details, run, errorOf });
 }
 

@@ -7,7 +7,7 @@
  */
 import { messageOf } from "../../../lib/message_of.ts";
 import { Periodic } from "../../../lib/periodic.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { Params, Result } from "../../base/schemas/methods.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { createAuthenticate } from "./authenticate.ts";
 import { hashToken } from "./token_records.ts";
 import { type TokenMembership, Tokens } from "./tokens.ts";

@@ -1,7 +1,7 @@
 /** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
 import { formatVersion } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
 import { Scheduler } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
@@ -106,7 +106,7 @@ export class Leadership {
       });
       return "ok" in answer
         ? { id, format: answer.ok.format ?? 1, unconfigured: answer.ok.repository === null }
-        : { id, format: 1, unconfigured: answer.failed.name === "methodNotFound" };
+        : { id, format: 1, unconfigured: isError(answer.failed, "methodNotFound") };
     }));
     if (states.length > 0 && states.every(({ format }) => format >= formatVersion)) {
       this.archive.allowUpgrade();

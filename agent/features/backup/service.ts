@@ -8,7 +8,7 @@ import { describeLocation, type RepositorySettings } from "../../../backup/repos
 import { messageOf } from "../../../lib/message_of.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { Follower } from "./follower.ts";

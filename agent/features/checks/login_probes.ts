@@ -5,7 +5,7 @@
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import { memberOf, replicaOf } from "../../../raft/quorum.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { checkLogins, isUnconfirmed, type LoginTarget, type Outcome, record } from "./logins.ts";
 import type { Finding } from "../../base/schemas/checks.ts";

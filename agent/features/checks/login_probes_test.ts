@@ -6,7 +6,7 @@ import type { Config, NodeId } from "../../../raft/types.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import { fakeStatus } from "../../../tests/fakes/status.ts";
 import { LoginProbes } from "./login_probes.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 
 const well: LoginProbeResult = {
   kind: "in",

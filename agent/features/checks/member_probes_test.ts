@@ -5,7 +5,7 @@ import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import type { Store } from "../../base/state/store.ts";
 import { MemberProbes } from "./member_probes.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 
 const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";

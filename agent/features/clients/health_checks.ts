@@ -8,7 +8,7 @@ import {
   type HttpRequest,
   jsonReply,
 } from "../../transport/http/route.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import { type ShownNode, whyNoPrimary, whyNoReplica } from "../status/endpoints.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import type { Traffic } from "./traffic.ts";

@@ -1,7 +1,7 @@
 /** What an operator should do about a node, derived from the names of its reasons and health warnings. */
 import { isNeverWritable } from "../../../raft/priority.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import type { NodeAnswer } from "./gather.ts";
+import { failureName, type StatusResult } from "./gather.ts";
 import { oneLine } from "./text.ts";
 
 export interface Advice {
@@ -59,13 +59,14 @@ const byReason: Readonly<Record<string, Remedy>> = {
 };
 
 /** Empty for a healthy node. */
-export function adviceFor(node: NodeAnswer): readonly Advice[] {
-  if (node.kind === "answered") {
-    return adviceForStatus(node.status).map((advice) => ({ node: node.id, ...advice }));
+export function adviceFor(node: StatusResult): readonly Advice[] {
+  if ("ok" in node) {
+    return adviceForStatus(node.ok).map((advice) => ({ node: node.id, ...advice }));
   }
-  const { id, how = "unreachable", because } = node;
+  const { id, failed } = node;
+  const how = failureName(failed);
   return how === "refused"
-    ? [{ node: id, name: "agent_refuses", sentence: oneLine(because) }]
+    ? [{ node: id, name: "agent_refuses", sentence: oneLine(failed.because) }]
     : [{ node: id, name: `agent_${how}`, ...unreachable[how] }];
 }
 

@@ -1,7 +1,8 @@
 /** The audit logs of all reachable members, merged by time. */
 import { type AuditEntry, type AuditQuery, newest } from "../../base/schemas/auth.ts";
-import { callAgent, type Cluster } from "./agents.ts";
+import type { Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface ClusterAudit {
   /** Oldest first. */
@@ -15,9 +16,9 @@ export async function askAudit(
   { deadlineMs, ...params }: AuditQuery & { readonly deadlineMs: number },
 ): Promise<ClusterAudit> {
   const replies = await Promise.all(nodes.map(async (node) => {
-    if (node.kind === "missing") return node;
-    const answer = await callAgent(cluster, node.id, { method: "audit.read", params, deadlineMs });
-    return answer.kind === "answered" ? answer.result : { id: node.id, because: answer.because };
+    if ("failed" in node) return { id: node.id, because: node.failed.because };
+    const answer = await callPeer(cluster, node.id, { method: "audit.read", params, deadlineMs });
+    return "ok" in answer ? answer.ok : { id: node.id, because: answer.failed.because };
   }));
   return {
     entries: newest(

@@ -1,6 +1,6 @@
 /** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
+import { type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { oneLine } from "./text.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 
@@ -132,9 +132,9 @@ function replicate(ids: readonly string[], { nodes, view }: Gathered): string | 
 }
 
 /** Why a member is not healthy under the leader that `view` names; null if it is. */
-export function unhealthy(node: NodeAnswer, view: NodeStatus): string | null {
-  if (node.kind === "missing") return `${node.id} is unreachable (${oneLine(node.because)})`;
-  const { id, status } = node;
+export function unhealthy(node: StatusResult, view: NodeStatus): string | null {
+  if ("failed" in node) return `${node.id} is unreachable (${oneLine(node.failed.because)})`;
+  const { id, ok: status } = node;
   const healthy: readonly NodeStatus["role"][] = ["LEADER", "FOLLOWER", "WITNESS"];
   const idle = status.role === "IDLE" && view.idle.includes(id);
   if (!healthy.includes(status.role) && !idle) return `${id} is ${status.role}: ${status.sentence}`;

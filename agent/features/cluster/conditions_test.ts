@@ -9,19 +9,21 @@ import {
   primaryIsWritable,
 } from "./conditions.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
-import type { Gathered, NodeAnswer } from "./gather.ts";
+import type { Gathered, StatusResult } from "./gather.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
 /** Three healthy nodes with these changes; null for an unreachable node. */
 function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> = {}): Gathered {
-  const nodes = guideNodes.map((id): NodeAnswer => {
+  const nodes = guideNodes.map((id): StatusResult => {
     const change = id in changes ? changes[id] : {};
-    if (change === null) return { kind: "missing", id, because: "no answer within 1.5 s" };
-    return { kind: "answered", id, status: statusOf(id, change) };
+    if (change === null) {
+      return { id, failed: { kind: "unreachable", because: "no answer within 1.5 s" } };
+    }
+    return { id, ok: statusOf(id, change) };
   });
-  const lead = nodes.find((node) => node.kind === "answered" && node.status.role === "LEADER");
-  const view = lead?.kind === "answered" ? lead.status : statusOf(first);
+  const lead = nodes.find((node) => "ok" in node && node.ok.role === "LEADER");
+  const view = lead !== undefined && "ok" in lead ? lead.ok : statusOf(first);
   return { nodes, view };
 }
 

@@ -3,7 +3,7 @@ import { plural } from "../../../lib/plural.ts";
 import type { Change } from "../history/changes.ts";
 import { type Advice, adviceFor, remedy } from "./advice.ts";
 import { lacksServers } from "./conditions.ts";
-import type { ClusterView, NodeAnswer } from "./gather.ts";
+import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
 import { type Loss, nextLosses, unavailableVoters } from "./next_loss.ts";
 import { describeChange, type Line, oneLine, type Section, sentenceOf, timeOf } from "./text.ts";
@@ -90,8 +90,7 @@ function lostQuorum(seen: ClusterView, { name }: Verdict): readonly Advice[] {
     return [{ node: seen.view.id, name: "servers_gone", ...remedy(what, fix) }];
   }
   if (name !== "majority_silent") return [];
-  const reachable = (id: string) =>
-    seen.nodes.some((node) => node.id === id && node.kind === "answered");
+  const reachable = (id: string) => seen.nodes.some((node) => node.id === id && "ok" in node);
   const best = nextLeader(seen).chances.find(({ id }) => reachable(id));
   if (best === undefined) return [];
   const what = "if the other members are permanently lost, see what a forced failover would cost";
@@ -168,11 +167,11 @@ export function lossLine({ node, then, successor, doubt }: Loss, unavailable: nu
 }
 
 /** One element of `nodes` in the JSON output. */
-export function nodeJson(node: NodeAnswer): Readonly<Record<string, unknown>> {
+export function nodeJson(node: StatusResult): Readonly<Record<string, unknown>> {
   const { id } = node;
-  if (node.kind === "missing") {
-    return { id, answered: false, how: node.how ?? "unreachable", sentence: sentenceOf(node) };
+  if ("failed" in node) {
+    return { id, answered: false, how: failureName(node.failed), sentence: sentenceOf(node) };
   }
-  const { role, reasons, unfit, troubles } = node.status;
+  const { role, reasons, unfit, troubles } = node.ok;
   return { id, answered: true, role, sentence: sentenceOf(node), reasons, unfit, troubles };
 }

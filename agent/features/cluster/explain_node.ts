@@ -1,6 +1,6 @@
 /** `xenon why NODE`: one node's state, whether it could be promoted, and what to do about it. */
 import { unhealthy } from "./conditions.ts";
-import type { ClusterView, NodeAnswer } from "./gather.ts";
+import type { ClusterView, StatusResult } from "./gather.ts";
 import { oneLine, sentenceOf } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
 import { adviceFor } from "./advice.ts";
@@ -14,7 +14,7 @@ interface NodeVerdict {
   readonly sentence: string;
 }
 
-export function explainNode(seen: ClusterView, node: NodeAnswer): Explained<NodeVerdict> {
+export function explainNode(seen: ClusterView, node: StatusResult): Explained<NodeVerdict> {
   const verdict = assessNode(seen, node);
   const advice = adviceFor(node);
   const losses = seen.view === null ? [] : nextLosses(seen);
@@ -39,10 +39,10 @@ export function explainNode(seen: ClusterView, node: NodeAnswer): Explained<Node
   };
 }
 
-function assessNode(seen: ClusterView, node: NodeAnswer): NodeVerdict {
+function assessNode(seen: ClusterView, node: StatusResult): NodeVerdict {
   const { id } = node;
-  if (node.kind === "missing" || seen.view === null) {
-    const because = node.kind === "missing" ? oneLine(node.because) : "";
+  if ("failed" in node || seen.view === null) {
+    const because = "failed" in node ? oneLine(node.failed.because) : "";
     return { name: "node_silent", sentence: `${id} is unreachable: ${because}` };
   }
   const { view } = seen;

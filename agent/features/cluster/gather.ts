@@ -3,23 +3,21 @@
  * delays the result by that deadline at most.
  */
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { callAgent, type Cluster, type KnownMembers } from "./agents.ts";
+import type { Cluster, KnownMembers } from "./agents.ts";
+import {
+  type CallFailure,
+  callPeer,
+  isUnreachable,
+  type NodeResult,
+} from "../../base/schemas/calls.ts";
 
-export type NodeAnswer =
-  | { readonly kind: "answered"; readonly id: string; readonly status: NodeStatus }
-  | MissingNode;
+export type StatusResult = NodeResult<NodeStatus>;
 
-export interface MissingNode {
-  readonly kind: "missing";
-  readonly id: string;
-  readonly because: string;
-  /** refused: the agent responded with an error. late: it timed out. gone: no agent runs there. */
-  readonly how?: "refused" | "late" | "gone";
-}
+export type MissingNode = Extract<StatusResult, { readonly failed: unknown }>;
 
 export interface Gathered {
   /** Every member, in the order of the member list. */
-  readonly nodes: readonly NodeAnswer[];
+  readonly nodes: readonly StatusResult[];
   /** The leader's status if it responded, otherwise the status that supplied the member list. */
   readonly view: NodeStatus;
 }
@@ -50,16 +48,16 @@ export async function gatherCluster(cluster: Cluster, deadlineMs: number): Promi
     return { nodes: all, view: newestOf([...nodes, ...all]) };
   }
   const [local] = nodes;
-  if (local?.kind === "answered") return { nodes: [local], view: local.status };
-  return { ...known, nodes: nodes.filter((node) => node.kind === "missing"), view: null };
+  if (local !== undefined && "ok" in local) return { nodes: [local], view: local.ok };
+  return { ...known, nodes: nodes.filter((node) => "failed" in node), view: null };
 }
 
-export function statusesOf(nodes: readonly NodeAnswer[]): readonly NodeStatus[] {
-  return nodes.flatMap((node) => node.kind === "answered" ? [node.status] : []);
+export function statusesOf(nodes: readonly StatusResult[]): readonly NodeStatus[] {
+  return nodes.flatMap((node) => "ok" in node ? [node.ok] : []);
 }
 
 /** A partitioned former leader may still report itself as the leader; the later term counts. */
-export function newestOf(nodes: readonly NodeAnswer[]): NodeStatus {
+export function newestOf(nodes: readonly StatusResult[]): NodeStatus {
   const statuses = statusesOf(nodes);
   const leaders = statuses.filter(({ role }) => role === "LEADER")
     .sort((left, right) => right.term - left.term);
@@ -72,11 +70,12 @@ export async function askStatus(
   cluster: Cluster,
   id: string,
   deadlineMs: number,
-): Promise<NodeAnswer> {
-  const answer = await callAgent(cluster, id, { method: "node.status", params: {}, deadlineMs });
-  if (answer.kind === "answered") return { kind: "answered", id, status: answer.result };
-  const missing = { kind: "missing", id, because: answer.because } as const;
-  if (answer.kind === "refused") return { ...missing, how: "refused" };
-  if (answer.late) return { ...missing, how: "late" };
-  return answer.gone ? { ...missing, how: "gone" } : missing;
+): Promise<StatusResult> {
+  return { id, ...await callPeer(cluster, id, { method: "node.status", params: {}, deadlineMs }) };
+}
+
+/** The released name of a failure in the JSON of `xenon why`, where "refused" is an error response. */
+export function failureName(failure: CallFailure): "refused" | "late" | "gone" | "unreachable" {
+  if (!isUnreachable(failure)) return "refused";
+  return failure.kind === "timeout" ? "late" : failure.kind === "refused" ? "gone" : "unreachable";
 }

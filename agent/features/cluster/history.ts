@@ -1,8 +1,9 @@
 /** The failover history, merged from all reachable members. */
 import { type Change, changesOf } from "../history/changes.ts";
 import { type Disturbance, joinParts, type Part } from "../../base/schemas/history.ts";
-import { callAgent, type Cluster } from "./agents.ts";
+import type { Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface ClusterHistory {
   readonly changes: readonly Change[];
@@ -18,11 +19,11 @@ export async function askHistory(
   { nodes, view }: ClusterView,
   deadlineMs: number,
 ): Promise<ClusterHistory> {
-  const answered = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
+  const answered = nodes.filter((node) => "ok" in node).map(({ id }) => id);
 
   const replies = await Promise.all(answered.map(async (id) => {
-    const answer = await callAgent(cluster, id, { method: "node.history", params: {}, deadlineMs });
-    return { id, history: answer.kind === "answered" ? answer.result : null };
+    const answer = await callPeer(cluster, id, { method: "node.history", params: {}, deadlineMs });
+    return { id, history: "ok" in answer ? answer.ok : null };
   }));
   const stored = await cluster.history?.() ?? [];
   const parts = [stored, ...replies.map((one) => one.history?.parts ?? [])].reduce<readonly Part[]>(

@@ -9,7 +9,7 @@ import { plural } from "../../../lib/plural.ts";
 import type { Position } from "../../../raft/types.ts";
 import { comparePreference, type Preference, PRIORITY_MAX } from "../../../raft/priority.ts";
 import { dataRefusal } from "../../../raft/vote.ts";
-import type { Gathered, NodeAnswer } from "./gather.ts";
+import type { Gathered, MissingNode, StatusResult } from "./gather.ts";
 import { oneLine } from "./text.ts";
 
 /** Why a node would not be elected. */
@@ -37,7 +37,7 @@ export interface Outlook {
   readonly needed: number;
 }
 
-type Answered = NodeAnswer & { readonly kind: "answered" };
+type Answered = Exclude<StatusResult, MissingNode>;
 
 /** A suffix with the node's zone and, unless it is the default, its priority. */
 export function describePolicy(
@@ -55,7 +55,7 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
   const { voters, witness, quorum } = view;
   const others = nodes.filter(({ id }) => voters.includes(id) && !lost.includes(id));
   // The vote of an uncertain voter needs those of all others, or the last leader as the candidate.
-  const voting = others.filter((node) => node.kind === "answered").filter(hasVote)
+  const voting = others.filter((node) => "ok" in node).filter(hasVote)
     .filter((node) => !lost.includes(view.id) || !isUncertain(node));
   const chances = others.filter(({ id }) => id !== witness).map((node) => ({
     node,
@@ -63,8 +63,8 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
   }));
   const zone = view.role === "LEADER" ? view.zone : "";
   const order = ({ node, hindrance }: typeof chances[number]) => {
-    if (node.kind === "missing") return [2, 0];
-    return [Number(hindrance !== null), Number(node.status.troubles.length > 0)];
+    if ("failed" in node) return [2, 0];
+    return [Number(hindrance !== null), Number(node.ok.troubles.length > 0)];
   };
   // Ties keep the order of the member list, as in a real election.
   chances.sort((one, other) => {
@@ -87,12 +87,12 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
 }
 
 /** A node cannot vote while its server is down, because its GTID set is unknown. */
-function hasVote({ id, status }: Answered): boolean {
+function hasVote({ id, ok: status }: Answered): boolean {
   if (status.unfit?.reasons[0]?.name === "disabled" || status.role === "IDLE") return false;
   return status.witness === id || status.role === "WITNESS" || status.mysql.state === "ALIVE";
 }
 
-function isUncertain({ status }: Answered): boolean {
+function isUncertain({ ok: status }: Answered): boolean {
   return status.unfit?.reasons.some(({ name }) => name === "transactions_uncertain") ?? false;
 }
 
@@ -101,9 +101,9 @@ interface Others {
   readonly view: NodeStatus;
 }
 
-function blockerOf(node: NodeAnswer, { voting, view }: Others): Blocker | null {
-  if (node.kind === "missing") return { name: "silent", sentence: "it is unreachable" };
-  const { unfit, role, mysql } = node.status;
+function blockerOf(node: StatusResult, { voting, view }: Others): Blocker | null {
+  if ("failed" in node) return { name: "silent", sentence: "it is unreachable" };
+  const { unfit, role, mysql } = node.ok;
   if (mysql.state !== "ALIVE") return { name: "server_unavailable", sentence: "its MySQL is down" };
   if (unfit !== null) {
     return { name: unfit.reasons[0]?.name ?? "server_unfit", sentence: oneLine(unfit.sentence) };
@@ -117,13 +117,16 @@ function blockerOf(node: NodeAnswer, { voting, view }: Others): Blocker | null {
   return missingTransactions(node, { voting, view });
 }
 
-function missingTransactions({ id, status }: Answered, { voting, view }: Others): Blocker | null {
+function missingTransactions(
+  { id, ok: status }: Answered,
+  { voting, view }: Others,
+): Blocker | null {
   const candidate = gtidPositions.union(heldBy(status), position(status.errant));
   const refusals = voting.flatMap((voter) => {
     if (voter.id === id) return [];
     // A diverged voter first passes on the transactions that only it has, then transfers the leadership.
-    if (voter.status.unfit?.reasons[0]?.name === "diverged") return [];
-    const promised = heldBy(voter.status);
+    if (voter.ok.unfit?.reasons[0]?.name === "diverged") return [];
+    const promised = heldBy(voter.ok);
     const refused = dataRefusal({ positions: gtidPositions }, view.cluster ?? "", {
       candidate,
       promised,
@@ -145,9 +148,9 @@ function heldBy({ mysql, errant }: NodeStatus): Position {
   return gtidPositions.subtract(all, position(errant));
 }
 
-function preferenceOf(node: NodeAnswer): Preference {
-  if (node.kind === "missing") return { unapplied: 0 };
-  const { priority, zone, mysql, suspect } = node.status;
+function preferenceOf(node: StatusResult): Preference {
+  if ("failed" in node) return { unapplied: 0 };
+  const { priority, zone, mysql, suspect } = node.ok;
   return { priority, zone, suspect: Boolean(suspect), unapplied: unapplied(mysql) };
 }
 

@@ -1,6 +1,6 @@
 /** Predicts, for each reachable voter, how its failure would affect writes. */
 import { isHeldName } from "../../../raft/held.ts";
-import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
+import { type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { primaryIsWritable } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 
@@ -54,9 +54,9 @@ export function unavailableVoters(gathered: Gathered): number {
 }
 
 /** A member that does not apply starts to acknowledge when too few others do. */
-function acknowledges(node: NodeAnswer, leader: string): boolean {
-  if (node.kind === "missing") return false;
-  const { role, mysql, unfit, leader: followed } = node.status;
+function acknowledges(node: StatusResult, leader: string): boolean {
+  if ("failed" in node) return false;
+  const { role, mysql, unfit, leader: followed } = node.ok;
   const spare = unfit?.reasons.some(({ name }) => isHeldName(name)) ?? false;
   return role === "FOLLOWER" && followed === leader && mysql.receiverRunning &&
     (mysql.semiSync.replica || spare);

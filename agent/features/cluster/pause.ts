@@ -3,12 +3,13 @@
  * from the leader.
  */
 import { formatDuration } from "../../../raft/reason_messages.ts";
-import { callAgent, type Cluster } from "./agents.ts";
+import type { Cluster } from "./agents.ts";
 import { primaryIsWritable } from "./conditions.ts";
 import { type ClusterView, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { Refusal } from "./refusal.ts";
 import { listed, timeOf } from "./text.ts";
 import { assessCluster, pauseOf } from "./verdict.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 /** A pause always ends, in case the operator forgets it. */
 export const pauseMsMax = 7 * 86_400_000;
@@ -95,8 +96,8 @@ async function refuseDuringRelease(cluster: Cluster, { nodes }: ClusterView): Pr
   const call = { method: "release.inspect", params: {}, deadlineMs: roundDeadlineMs } as const;
   const outside = statusesOf(nodes).filter((status) => status.cluster === null);
   await Promise.all(outside.map(async ({ id }) => {
-    const answer = await callAgent(cluster, id, call);
-    const released = answer.kind === "answered" ? answer.result.released : null;
+    const answer = await callPeer(cluster, id, call);
+    const released = "ok" in answer ? answer.ok.released : null;
     if (released?.finished !== false || released.plan.primary !== id) return;
     throw new Refusal(`Cannot resume failovers: the primary ${id} has left the cluster`, {
       next: "finish that with xenon cluster release; xenon cluster add adopts the servers again",
@@ -127,8 +128,8 @@ async function store(
   const params = { number: Math.max(last + 1, Math.floor(date)), forMs, reason };
   const answers = await Promise.all(reachable.map(async ({ id }) => {
     if (dryRun) return { id, because: null };
-    const answer = await callAgent(cluster, id, { method: "raft.pause", params, deadlineMs });
-    return { id, because: answer.kind === "answered" ? null : answer.because };
+    const answer = await callPeer(cluster, id, { method: "raft.pause", params, deadlineMs });
+    return { id, because: "ok" in answer ? null : answer.failed.because };
   }));
   const told = answers.filter(({ because }) => because === null).map(({ id }) => id);
   const silent = nodes.map(({ id }) => id).filter((id) => !told.includes(id));

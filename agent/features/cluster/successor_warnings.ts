@@ -1,8 +1,9 @@
 /** Checks the target of a switchover for problems that the leader cannot see: its health warnings and its host. */
-import { callAgent, type Cluster } from "./agents.ts";
-import { type NodeAnswer, statusesOf } from "./gather.ts";
+import type { Cluster } from "./agents.ts";
+import { statusesOf, type StatusResult } from "./gather.ts";
 import { Refusal } from "./refusal.ts";
 import { oneLine } from "./text.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface SuccessorWarning {
   /** The name of the health warning or doctor finding. */
@@ -20,11 +21,11 @@ const checkupMs = 5_000;
 export async function successorWarnings(
   cluster: Cluster,
   { id, behind }: { readonly id: string; readonly behind: boolean },
-  nodes: readonly NodeAnswer[],
+  nodes: readonly StatusResult[],
 ): Promise<readonly SuccessorWarning[]> {
   const call = { method: "node.checkup", params: {}, deadlineMs: checkupMs } as const;
-  const answer = await callAgent(cluster, id, call);
-  const findings = answer.kind === "answered" ? answer.result.findings : [];
+  const answer = await callPeer(cluster, id, call);
+  const findings = "ok" in answer ? answer.ok.findings : [];
   const errors = findings.filter(({ severity }) => severity === "error");
   const address = errors.find(({ name }) => name === "virtual_address");
   if (address !== undefined) {

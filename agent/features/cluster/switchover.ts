@@ -4,7 +4,7 @@
  */
 import { seconds } from "../history/changes.ts";
 import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
-import { callAgent, type Cluster } from "./agents.ts";
+import type { Cluster } from "./agents.ts";
 import { primaryIsWritable } from "./conditions.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs } from "./gather.ts";
 import { askHistory } from "./history.ts";
@@ -13,6 +13,7 @@ import { Refusal } from "./refusal.ts";
 import { type SuccessorWarning, successorWarnings } from "./successor_warnings.ts";
 import { type Line, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
+import { callPeer, isUnreachable } from "../../base/schemas/calls.ts";
 
 export interface Candidates extends Readonly<SuccessorsAnswer> {
   readonly leader: string;
@@ -47,10 +48,10 @@ export async function askCandidates(cluster: Cluster, seen: ClusterView): Promis
   }
   const { id: leader, term } = seen.view;
   const call = { method: "raft.successors", params: {}, deadlineMs: candidatesMs } as const;
-  const answer = await callAgent(cluster, leader, call);
-  if (answer.kind === "answered") return { leader, term, ...answer.result };
-  throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.because}`, {
-    next: answer.kind === "silent"
+  const answer = await callPeer(cluster, leader, call);
+  if ("ok" in answer) return { leader, term, ...answer.ok };
+  throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.failed.because}`, {
+    next: isUnreachable(answer.failed)
       ? "run xenon why, then try again"
       : "upgrade its agent, or run xenon raft trytoleader on the node to promote",
   });
@@ -125,15 +126,15 @@ export async function runSwitchover(
   { deadlineMs, timing }: { readonly deadlineMs: number; readonly timing: Timing },
 ): Promise<{ readonly sentence: string; readonly downtimeMs: number | null }> {
   const { leader, to } = plan;
-  const answer = await callAgent(cluster, to, {
+  const answer = await callPeer(cluster, to, {
     method: "raft.tryToLeader",
     params: {},
     deadlineMs,
   });
-  if (answer.kind !== "answered") {
+  if ("failed" in answer) {
     const { sentence } = assessCluster(await gatherCluster(cluster, roundDeadlineMs));
     throw new Refusal(
-      `Switchover from ${leader} to ${to} failed: ${answer.because}. Now: ${sentence}`,
+      `Switchover from ${leader} to ${to} failed: ${answer.failed.because}. Now: ${sentence}`,
       {
         next: "run xenon why, then try again",
       },

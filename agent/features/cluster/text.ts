@@ -1,6 +1,6 @@
 /** Text helpers for the cluster view, shared by the commands and the HTTP API. */
 import { type Change, seconds } from "../history/changes.ts";
-import type { NodeAnswer } from "./gather.ts";
+import type { StatusResult } from "./gather.ts";
 
 export interface Line {
   /** The node or time that the line is about; empty for the whole cluster. */
@@ -29,9 +29,9 @@ export function timeOf(iso: string): string {
 }
 
 /** A node's status message, or why there is none. */
-export function sentenceOf(node: NodeAnswer): string {
-  if (node.kind === "missing") return `no status: ${oneLine(node.because)}`;
-  return oneLine(node.status.sentence) || "no status message";
+export function sentenceOf(node: StatusResult): string {
+  if ("failed" in node) return `no status: ${oneLine(node.failed.because)}`;
+  return oneLine(node.ok.sentence) || "no status message";
 }
 
 /** The write downtime of a failover; empty if it is unknown. */

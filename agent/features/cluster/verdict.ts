@@ -2,7 +2,7 @@
 import { isNeverWritable } from "../../../raft/priority.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { hasLostQuorum, lacksServers, primaryIsWritable, readLockOf } from "./conditions.ts";
-import { type ClusterView, type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
+import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { nextLeader } from "./next_leader.ts";
 import { listed, oneLine, timeOf } from "./text.ts";
 
@@ -43,7 +43,7 @@ export function assessCluster(seen: ClusterView): Verdict {
   return { name, sentence: `${parts.filter((part) => part !== "").join(". ")}.` };
 }
 
-function describePause(nodes: readonly NodeAnswer[]): string {
+function describePause(nodes: readonly StatusResult[]): string {
   const pause = pauseOf(nodes);
   if (pause === null) return "";
   const reason = pause.reason === "" ? "" : ` (${oneLine(pause.reason)})`;
@@ -60,7 +60,7 @@ function describeSchedule(view: NodeStatus | null): string {
 }
 
 /** The pause according to the newest record among the members; null if there is none. */
-export function pauseOf(nodes: readonly NodeAnswer[]): NonNullable<NodeStatus["pause"]> | null {
+export function pauseOf(nodes: readonly StatusResult[]): NonNullable<NodeStatus["pause"]> | null {
   const known = statusesOf(nodes).flatMap(({ pause }) => pause ?? []);
   const [last] = known.toSorted((one, other) => other.number - one.number);
   return last !== undefined && last.leftMs > 0 ? last : null;
@@ -111,8 +111,8 @@ function assessWrites(seen: ClusterView): Verdict {
 function withoutLeader(gathered: Gathered): Verdict {
   const { nodes, view: { voters, quorum } } = gathered;
   // Followers forget a leader whose heartbeats stop, so this one may be unreachable only from here.
-  const followed = nodes.find(({ kind, id }) =>
-    kind === "missing" && statusesOf(nodes).some(({ leader }) => leader === id)
+  const followed = nodes.filter((node) => "failed" in node).find(({ id }) =>
+    statusesOf(nodes).some(({ leader }) => leader === id)
   );
   if (followed !== undefined) {
     const sentence =
@@ -120,7 +120,7 @@ function withoutLeader(gathered: Gathered): Verdict {
       "so it may or may not be writable. Check its agent and the network";
     return { name: "leader_silent", sentence };
   }
-  const missing = nodes.filter(({ kind, id }) => kind === "missing" && voters.includes(id))
+  const missing = nodes.filter((node) => "failed" in node && voters.includes(node.id))
     .map(({ id }) => id);
   const reachable = voters.length - missing.length;
   const count = `${reachable}/${voters.length} voters reachable`;
@@ -144,7 +144,7 @@ function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): str
     return "the last primary may still accept writes";
   }
   const hidden = nodes.filter((node) =>
-    node.kind === "missing" && node.how !== "gone" && voters.includes(node.id)
+    "failed" in node && node.failed.kind !== "refused" && voters.includes(node.id)
   );
   return hidden.length >= quorum.q ? "writes are down as seen from here" : "writes are down";
 }

@@ -18,10 +18,9 @@ function seen(
   const quorum = { n: voters.length, q, k: voters.length - q };
   return {
     nodes: voters.map((id) =>
-      silent.includes(id) ? { kind: "missing", id, because: "no answer" } : {
-        kind: "answered",
+      silent.includes(id) ? { id, failed: { kind: "unreachable", because: "no answer" } } : {
         id,
-        status: statusOf(id, { leader: led, ...id === teller ? changes : {} }),
+        ok: statusOf(id, { leader: led, ...id === teller ? changes : {} }),
       }
     ),
     view: statusOf(teller, { voters, quorum, ...changes }),
@@ -90,21 +89,21 @@ Deno.test("verdictOf() names only as many nodes to bring back as the quorum need
 
 Deno.test("verdictOf() reports that writes are down only if that is certain", () => {
   const closed = { ...statusOf(first).mysql, receiverRunning: false };
-  const lost = (how: "gone" | "late", mysql = closed): Gathered => {
+  const lost = (kind: "refused" | "timeout", mysql = closed): Gathered => {
     const { view } = seen([leader, second]);
     const nodes = guideNodes.map((id) =>
       id === first
-        ? { kind: "answered", id, status: statusOf(id, { leader: "", mysql }) } as const
-        : { kind: "missing", id, because: "no answer", how } as const
+        ? { id, ok: statusOf(id, { leader: "", mysql }) } as const
+        : { id, failed: { kind, because: "no answer" } } as const
     );
     return { nodes, view };
   };
-  assert.match(verdictOf(lost("gone")), /^No quorum: writes are down\. 1\/3/);
+  assert.match(verdictOf(lost("refused")), /^No quorum: writes are down\. 1\/3/);
   // They may have a quorum and a primary on the other side of a partition.
-  assert.match(verdictOf(lost("late")), /^No quorum: writes are down as seen from here\. 1\/3/);
+  assert.match(verdictOf(lost("timeout")), /^No quorum: writes are down as seen from here\. 1\/3/);
   const receiving = { ...closed, receiverRunning: true };
   assert.match(
-    verdictOf(lost("gone", receiving)),
+    verdictOf(lost("refused", receiving)),
     /^No quorum: the last primary may still accept writes/,
   );
 });
@@ -117,8 +116,8 @@ Deno.test("verdictOf() predicts the next primary if there is a quorum, or names 
   const asked = (changes: Partial<NodeStatus>): Gathered => ({
     nodes: guideNodes.map((id) =>
       id === leader
-        ? { kind: "missing", id, because: "no answer", how: "gone" }
-        : { kind: "answered", id, status: stopped(id, changes) }
+        ? { id, failed: { kind: "refused", because: "no answer" } }
+        : { id, ok: stopped(id, changes) }
     ),
     view: stopped(first),
   });

@@ -21,10 +21,10 @@ function clusterIn(zones: string): Gathered {
     const zone = zones.charAt(index).replace("-", "");
     const role = id === witness && { role: "WITNESS" as const };
     const status = statusOf(index === 0 ? leader : follower, { ...common, ...role, id, zone });
-    return { kind: "answered" as const, id, status };
+    return { id, ok: status };
   });
   assert.ok(nodes[0]);
-  return { nodes, view: nodes[0].status };
+  return { nodes, view: nodes[0].ok };
 }
 
 Deno.test("the loss of each zone is predicted, for writes and for data", () => {

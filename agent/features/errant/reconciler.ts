@@ -13,11 +13,11 @@ import type { Position } from "../../../raft/types.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { batchOf, ErrantCalls } from "./calls.ts";
 import { lookUp } from "./lookup.ts";
-import * as record from "../../base/schemas/errant_record.ts";
 import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
 import { atMost } from "../../../lib/clock.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../../base/context.ts";
+import * as record from "../../base/schemas/errant_record.ts";
 
 export interface ErrantReconcilerOptions
   extends TrackerOptions, Pick<Context, "config" | "clock" | "peers"> {

@@ -16,7 +16,7 @@ import { abbreviate, BaselineCache, restore } from "../../transport/rpc/heartbea
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Params, Report } from "../../base/schemas/methods.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Context } from "../../base/context.ts";
 
@@ -170,7 +170,7 @@ export class Exchanges {
       deadlineMs: mayLeadMs,
     });
     // An older agent lacks this method, and Raft itself handles an unreachable candidate.
-    if ("ok" in answer || answer.failed.name !== "refused") return;
+    if ("ok" in answer || !isError(answer.failed, "refused")) return;
     throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.because}`);
   }
 }

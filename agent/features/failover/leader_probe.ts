@@ -3,7 +3,7 @@
  * the agent is down, so the election can start before the timer expires.
  */
 import type { NodeId } from "../../../raft/types.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../../base/context.ts";
 
 /** The probe interval. Only one probe runs at a time. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { State } from "../../../raft/state.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { LeaderProbe } from "./leader_probe.ts";
 import { fakeConfig } from "../../../tests/fakes/context.ts";
 

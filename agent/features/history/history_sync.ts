@@ -4,9 +4,9 @@
  */
 import type { State } from "../../../raft/state.ts";
 import type { Membership } from "../../../raft/types.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
+import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import type { Part } from "../../base/schemas/history.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 
 /**
  * The first round comes before the new primary can count as hung, so that its cooldown is known. By

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { State } from "../../../raft/state.ts";
-import type { PeerAnswer } from "../../base/ports.ts";
 import { HistorySync } from "./history_sync.ts";
 import type { Part } from "../../base/schemas/history.ts";
+import type { CallResult } from "../../base/schemas/calls.ts";
 
 const won = {
   kind: "won",
@@ -31,10 +31,10 @@ Deno.test("the other members' history is fetched after each change, and then per
   const clock = new FakeClock();
   const asked: string[] = [];
   const taken: Part[] = [];
-  const answers: Record<string, PeerAnswer> = {
+  const answers: Record<string, CallResult> = {
     b: { ok: { parts: [won, { kind: "of a later version" }] } },
     // An agent of an earlier version.
-    old: { failed: { kind: "rpc", because: "Node old knows no method" } },
+    old: { failed: { kind: "rpc", name: "refused", because: "Node old knows no method" } },
   };
   const rounds = new HistorySync({
     self: "a",

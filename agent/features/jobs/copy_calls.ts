@@ -18,10 +18,9 @@ import { messageOf } from "../../../lib/message_of.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { noLeaderError } from "../operations/no_leader.ts";
-import type { Peers } from "../../base/ports.ts";
+import { callPeer, isError, type Peers } from "../../base/schemas/calls.ts";
 import type { Secret } from "../../base/config/secret.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Input } from "../../base/schemas/methods.ts";
 import { ownedOf } from "../../../mysql/facts/poll.ts";
@@ -159,7 +158,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
         deadlineMs: callMs,
       });
       if ("ok" in answer) return answer.ok;
-      if (answer.failed.name === "methodNotFound") return null;
+      if (isError(answer.failed, "methodNotFound")) return null;
       throw new Error(`Cannot list the tables of ${donor}: ${answer.failed.because}`);
     },
     position: async (leader) => {

@@ -4,9 +4,8 @@ import type { Host, LocalNode, Survey } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import type { CopyCalls } from "./copy_calls.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
-import type { Peers } from "../../base/ports.ts";
+import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 
 /** Operations on the local server and its files. */
 export type RebuildTools = Pick<

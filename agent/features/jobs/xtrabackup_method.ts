@@ -14,9 +14,10 @@ import { sshTargetProblem } from "../../../backup/xtrabackup/ssh.ts";
 import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { formatEndpoint } from "../../base/config/endpoint.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
+import { callPeer, type CallResult, type Peers } from "../../base/schemas/calls.ts";
 import type { Destination, Sent } from "../../base/schemas/sender.ts";
-import { callPeer, type PeerResult } from "../../transport/rpc/call_peer.ts";
+import type { Result } from "../../base/schemas/methods.ts";
 
 /** The host operations that the recipient uses. */
 export interface ReceiverTools {
@@ -165,7 +166,7 @@ async function follow(
 }
 
 /** Null if the donor is unreachable, which may be temporary. */
-function readProgress(answer: PeerResult<"backup.sent">, donor: string): Sent | null {
+function readProgress(answer: CallResult<Result<"backup.sent">>, donor: string): Sent | null {
   if ("ok" in answer) return answer.ok;
   const { kind, because } = answer.failed;
   if (kind === "rpc" || kind === "decode") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { CopyControl, CopyRequest } from "../../../backup/copy_method.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { Sender, type SenderTools } from "./sender.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 import { createXtrabackupMethod, type ReceiverTools } from "./xtrabackup_method.ts";
@@ -81,7 +81,7 @@ function open(stage: Stage) {
         return { ok: await run(params, context) };
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
-        return { failed: { kind: "rpc", because: error.message } };
+        return { failed: { kind: "rpc", name: "refused", because: error.message } };
       }
     },
   };

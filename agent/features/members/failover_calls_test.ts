@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import * as v from "valibot";
 import type { InventoryReply, Message } from "../../../raft/message.ts";
 import type { Config, Membership, NodeId, Position } from "../../../raft/types.ts";
-import type { PeerAnswer } from "../../base/ports.ts";
+import type { CallResult } from "../../base/schemas/calls.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import { FailoverCalls } from "./failover_calls.ts";
@@ -18,10 +18,10 @@ const membership = {
   members: [a, b, c, d, e].map((id) => ({ id, member: `member-${id}`, kind: "voter" })),
 } as unknown as Membership;
 
-const silent: PeerAnswer = { failed: { kind: "timeout", because: "no answer" } };
+const silent: CallResult = { failed: { kind: "timeout", because: "no answer" } };
 const outdated = {
   failed: { kind: "rpc", name: "invalidParams", because: 'Cannot read the message as "kind" ...' },
-} as PeerAnswer;
+} as CallResult;
 
 function survey(changes: Partial<InventoryReply> = {}): InventoryReply {
   return {
@@ -46,9 +46,9 @@ class Named {
   /** The nodes that were sent the new list, in order. */
   readonly stored: string[] = [];
   stood = 0;
-  readonly #peers: Readonly<Record<string, PeerAnswer | InventoryReply>>;
+  readonly #peers: Readonly<Record<string, CallResult | InventoryReply>>;
 
-  constructor(peers: Readonly<Record<string, PeerAnswer | InventoryReply>>) {
+  constructor(peers: Readonly<Record<string, CallResult | InventoryReply>>) {
     this.#peers = peers;
   }
 
@@ -71,7 +71,7 @@ class Named {
     return await found(params, context);
   }
 
-  #peer(to: string, params: unknown): PeerAnswer {
+  #peer(to: string, params: unknown): CallResult {
     const decoded = decodeEnvelope(params);
     assert.ok(decoded.kind === "decoded");
     const { message, ...envelope } = decoded.envelope;
@@ -115,7 +115,7 @@ Deno.test("nothing is stored if the operator confirmed other evictions", async (
 });
 
 Deno.test("an agent that answers with an error is not evicted", async () => {
-  const busy = { failed: { kind: "rpc", name: "busy", because: "too many calls" } } as PeerAnswer;
+  const busy = { failed: { kind: "rpc", name: "busy", because: "too many calls" } } as CallResult;
   const named = new Named({ [d]: busy });
   await assert.rejects(
     named.call("cluster.survey"),

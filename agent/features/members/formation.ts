@@ -15,7 +15,7 @@ import { checkJoin } from "./join.ts";
 import { type AddResult, fetchNodeInfos, type FormationOptions } from "./add_request.ts";
 import { isMember, type NodeInfo } from "../status/node_info.ts";
 import { wait } from "../../../lib/clock.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer, isError, reasonsOf } from "../../base/schemas/calls.ts";
 
 /** Attempts while another bootstrap involves some of the same nodes. */
 const turnsMax = 5;
@@ -158,9 +158,9 @@ async function joinThrough(
   const answer = await callPeer(options.peers, member.id, { method, params, deadlineMs: joinMs });
   const where = `${member.id} belongs to cluster ${member.cluster}`;
   if ("failed" in answer) {
-    const { because, reasons = [because] } = answer.failed;
-    if (answer.failed.name === "busy") return { kind: "pending", because: [because] };
-    const [first = because, ...others] = reasons;
+    const { because } = answer.failed;
+    if (isError(answer.failed, "busy")) return { kind: "pending", because: [because] };
+    const [first = because, ...others] = reasonsOf(answer.failed);
     return {
       kind: "refused",
       because: [`${where}, which ${options.self} cannot join: ${first}`, ...others],

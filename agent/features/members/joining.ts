@@ -6,7 +6,7 @@ import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts"
 import { readTopology, runStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "../adoption/topology_text.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 /** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
 export async function readJoiners(

@@ -26,7 +26,7 @@ import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Params, Report, Returned } from "../../base/schemas/methods.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 
 export interface MembershipOptions
@@ -250,8 +250,8 @@ export class MembershipCalls {
       deadlineMs: 2 * deadlineMs,
     });
     if ("failed" in answer) {
-      const { kind, because, name } = answer.failed;
-      return { because, lost: leaderUnreachable.has(kind) || name === "busy" };
+      const { kind, because } = answer.failed;
+      return { because, lost: leaderUnreachable.has(kind) || isError(answer.failed, "busy") };
     }
     return answer.ok;
   }

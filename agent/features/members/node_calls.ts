@@ -1,12 +1,12 @@
 /** How the agent that runs `cluster add` reads and instructs the nodes, its own included. */
 import type { Position } from "../../../raft/types.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
+import { callPeer, isError, type Peers } from "../../base/schemas/calls.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { wait } from "../../../lib/clock.ts";
 import { collectTopology, type Topology } from "../adoption/topology.ts";
 import type { NodeReplication } from "../../base/schemas/replication.ts";
 import type { AdoptionStep } from "../../base/schemas/adoption.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 import type { Result } from "../../base/schemas/methods.ts";
 
 export interface Caller {
@@ -37,7 +37,7 @@ async function readNode({ peers }: Caller, id: string): Promise<NodeReplication>
     deadlineMs: readMs,
   });
   if ("ok" in answer) return answer.ok;
-  const error = answer.failed.name !== "methodNotFound"
+  const error = !isError(answer.failed, "methodNotFound")
     ? answer.failed.because
     : "its agent is too old: upgrade it";
   return { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
@@ -55,8 +55,8 @@ export async function runStep(
     deadlineMs: stepMs,
   });
   if ("ok" in answer) return answer.ok;
-  const { name, because } = answer.failed;
-  throw new (name === "busy" ? NotCaughtUp : Error)(`${id}: ${because}`);
+  const { because } = answer.failed;
+  throw new (isError(answer.failed, "busy") ? NotCaughtUp : Error)(`${id}: ${because}`);
 }
 
 /**

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { wait } from "../../../lib/clock.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import { fakeReplication, uuidOf } from "../../../tests/fakes/replication.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { untilCaughtUp } from "./node_calls.ts";
 
 /** The outcome after 10 s, with one commit per millisecond and reads that take 700 ms. */

@@ -6,8 +6,7 @@ import { messageOf } from "../../../lib/message_of.ts";
 import { checkConnectivity, type ProbedNode } from "../checks/logins.ts";
 import { findConflicts } from "../checks/members.ts";
 import { describe } from "../../base/schemas/checks.ts";
-import type { Peers } from "../../base/ports.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer, isError, type Peers } from "../../base/schemas/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../base/schemas/methods.ts";
 import { loginProbeMs, type PreflightCalls } from "./preflight_calls.ts";
 import type { Traits } from "../../base/schemas/traits.ts";
@@ -97,7 +96,7 @@ async function ask<M extends MethodName, Own>(
     if (id === self) return await own();
     const answer = await callPeer(peers, id, call);
     if ("ok" in answer) return answer.ok;
-    if (answer.failed.name !== "methodNotFound") errors.push([id, answer.failed.because]);
+    if (!isError(answer.failed, "methodNotFound")) errors.push([id, answer.failed.because]);
   } catch (error) {
     errors.push([id, messageOf(error)]);
   }

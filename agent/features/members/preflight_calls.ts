@@ -4,11 +4,11 @@
  */
 import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
-import type { Clock, Peers, TemporaryAccountsPort } from "../../base/ports.ts";
+import type { Clock, TemporaryAccountsPort } from "../../base/ports.ts";
+import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import type { Probe } from "../checks/logins.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 
 export interface PreflightCallsOptions {
   readonly self: string;

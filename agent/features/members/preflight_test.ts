@@ -1,15 +1,15 @@
 /** The preflight, with in-memory agents and a table of login results. */
 import assert from "node:assert/strict";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
-import type { PeerAnswer } from "../../base/ports.ts";
 import type { Traits } from "../../base/schemas/traits.ts";
 import { examine, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls } from "./preflight_calls.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
+import type { CallResult } from "../../base/schemas/calls.ts";
 
 const ids = ["10.0.0.1:8801", "10.0.0.2:8801", "10.0.0.3:8801"] as const;
 const [first, second, third] = ids;
-const unknownMethod: PeerAnswer = {
+const unknownMethod: CallResult = {
   failed: { kind: "rpc", name: "methodNotFound", because: "unknown" },
 };
 
@@ -47,11 +47,11 @@ class Hosts {
     if (this.old.has(id) || serve === undefined && method !== "node.ping") return unknownMethod;
     const context = { from: null, cluster: null, remote: "", signal: new AbortController().signal };
     try {
-      return { ok: await serve?.(params, context) } as PeerAnswer;
+      return { ok: await serve?.(params, context) } as CallResult;
     } catch (error) {
       // Other errors appear only in the remote log.
       const because = error instanceof RpcError ? error.message : `Node ${id} has a fault`;
-      return { failed: { kind: "rpc", because } } as const;
+      return { failed: { kind: "rpc", name: "refused", because } } as const;
     }
   };
 

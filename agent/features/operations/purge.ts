@@ -22,7 +22,7 @@ import {
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Membership } from "../../../raft/types.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../../base/context.ts";
 
 type PurgeContext = Pick<

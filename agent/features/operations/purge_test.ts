@@ -5,9 +5,10 @@ import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import type { BinaryLog } from "../../../mysql/plans/plan_purge.ts";
 import type { Membership, NodeId } from "../../../raft/types.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
-import type { Administration, PeerAnswer } from "../../base/ports.ts";
+import type { Administration } from "../../base/ports.ts";
 import { BinlogPurger } from "./purge.ts";
 import { fakeConfig, fakeStore, memberState } from "../../../tests/fakes/context.ts";
+import type { CallResult } from "../../base/schemas/calls.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 const intervalMs = 300_000;
@@ -49,7 +50,7 @@ class World {
     store: fakeStore(),
   });
 
-  #answer(id: string): PeerAnswer {
+  #answer(id: string): CallResult {
     const last = this.executed[id] ?? null;
     if (last === null) return { failed: { kind: "timeout", because: "no answer" } };
     return { ok: statusOf(id, { executed: `${uuid}:1-${last}`, backup: this.backup }) };

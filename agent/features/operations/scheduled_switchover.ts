@@ -7,7 +7,7 @@ import { successorsOf } from "../../../raft/transfer.ts";
 import { formatDuration, reasonMessage } from "../../../raft/reason_messages.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { ScheduledSwitchover } from "../../base/state/store.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { describeSchedule, isoOf, shownOrder } from "../status/notes.ts";

@@ -13,7 +13,7 @@ import { messageOf } from "../../../lib/message_of.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Report } from "../../base/schemas/methods.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Context } from "../../base/context.ts";
 

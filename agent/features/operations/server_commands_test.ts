@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { wait } from "../../../lib/clock.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
-import type { Administration, Database, PeerAnswer, Peers, Server } from "../../base/ports.ts";
+import type { Administration, Database, Server } from "../../base/ports.ts";
+import type { CallResult, Peers } from "../../base/schemas/calls.ts";
 import {
   type Leadership,
   ServerCommands,
@@ -27,7 +28,7 @@ class World {
   answers = true;
   leads = false;
   candidate: { readonly id: string } | { readonly because: string } = { id: "other" };
-  takeover: PeerAnswer = { ok: { sentences: [] } };
+  takeover: CallResult = { ok: { sentences: [] } };
   closes: Awaited<ReturnType<Database["fence"]>> = { kind: "closed" };
   fenced: () => void = () => {};
   starts: () => unknown = () => {
@@ -193,9 +194,9 @@ Deno.test("a leader switches over before its server is touched", async () => {
 });
 
 Deno.test("a leader without a successor refuses a shutdown unless it is forced", async () => {
-  const failures: readonly (readonly [World["candidate"], PeerAnswer])[] = [
+  const failures: readonly (readonly [World["candidate"], CallResult])[] = [
     [{ because: "b does not answer" }, { ok: { sentences: [] } }],
-    [{ id: "b" }, { failed: { kind: "rpc", because: "my applier stopped" } }],
+    [{ id: "b" }, { failed: { kind: "rpc", name: "refused", because: "my applier stopped" } }],
   ];
   for (const [candidate, takeover] of failures) {
     const world = new World();

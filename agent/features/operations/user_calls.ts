@@ -7,7 +7,7 @@ import { noLeaderError } from "./no_leader.ts";
 import { type RpcContext, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { MethodCall, MethodName, Report, Result } from "../../base/schemas/methods.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../../base/context.ts";
 
 export interface UserCallsOptions extends Pick<Context, "log" | "peers" | "administration"> {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { AccountRequest } from "../../../mysql/accounts/users.ts";
-import type { Administration, PeerAnswer, Peers } from "../../base/ports.ts";
+import type { Administration } from "../../base/ports.ts";
+import type { CallResult, Peers } from "../../base/schemas/calls.ts";
 import { UserCalls } from "./user_calls.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 
@@ -20,7 +21,7 @@ interface Scene {
   readonly leader: string;
   readonly open?: boolean;
   readonly member?: boolean;
-  readonly answer?: PeerAnswer;
+  readonly answer?: CallResult;
   readonly server?: (wish: AccountRequest) => Promise<void>;
 }
 
@@ -92,7 +93,10 @@ const refusals: readonly (readonly [string, Scene, RegExp])[] = [
   ],
   [
     "the leader refuses",
-    { leader: "c", answer: { failed: { kind: "rpc", because: "it exists already" } } },
+    {
+      leader: "c",
+      answer: { failed: { kind: "rpc", name: "refused", because: "it exists already" } },
+    },
     /^RpcError: it exists already/,
   ],
   [

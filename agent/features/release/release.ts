@@ -28,7 +28,7 @@ import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../../base/state/store.ts";
 import { probeServer, runStep } from "./steps.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { AgentContext, Context, RunningNode } from "../../base/context.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 

@@ -21,7 +21,7 @@ import { position } from "../../base/schemas/positions.ts";
 import { readerName } from "../../base/schemas/readers.ts";
 import { readersWarning } from "../../base/schemas/rewind.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../../base/context.ts";
 
 /** The binary log of a stopped server. */

@@ -3,10 +3,10 @@ import { ackers, counted, memberOf, quorum } from "../../../raft/quorum.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
 import type { State } from "../../../raft/state.ts";
 import type { Config, NodeId } from "../../../raft/types.ts";
-import type { Clock, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
+import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import { leaderOf } from "./snapshot.ts";
 import { wait } from "../../../lib/clock.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 
 export interface DisabledOptions {
   readonly protocol: Config;

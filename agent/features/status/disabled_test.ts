@@ -5,7 +5,7 @@ import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
-import type { Peers } from "../../base/ports.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { freshMemory } from "../../base/state/store.ts";
 import { snapshot, type SnapshotContext } from "./snapshot.ts";
 import { disabledMessages } from "./disabled.ts";

@@ -6,9 +6,8 @@ import { serverStateMessage } from "../../../raft/reason_messages.ts";
 import type { Config, Durable, ServerView } from "../../../raft/types.ts";
 import { type ConfigTraits, serverTraits, type Traits } from "../../base/schemas/traits.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
-import type { Peers } from "../../base/ports.ts";
+import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import { heldOf } from "../watch/view.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
 
 /** The state of the local MySQL. */
 interface LocalServer {

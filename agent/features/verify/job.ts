@@ -7,7 +7,7 @@ import { messageOf } from "../../../lib/message_of.ts";
 import { plural } from "../../../lib/plural.ts";
 import { compareTable, type Comparison } from "../../../mysql/verify/compare_table.ts";
 import { compareNames, type TableName } from "../../../mysql/verify/table.ts";
-import { callAgent, type Cluster } from "../cluster/agents.ts";
+import type { Cluster } from "../cluster/agents.ts";
 import { type ClusterView, gatherCluster } from "../cluster/gather.ts";
 import type { JobTask } from "../jobs/jobs.ts";
 import type { Json } from "../../base/schemas/envelope.ts";
@@ -25,6 +25,7 @@ import {
 import { BadSelection, TableList } from "./table_list.ts";
 import type { Checkpoint, VerifySummary } from "../../base/schemas/verify.ts";
 import type { Context } from "../../base/context.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface VerifyOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
@@ -99,7 +100,7 @@ export class VerifyJob {
       const nodeOf = (id: string) => seen.nodes.find((node) => node.id === id);
       const own = nodeOf(cluster.local);
       // Jobs run one at a time, so this one would delay a rebuild.
-      if (own?.kind === "answered" && own.status.role === "INVALID") {
+      if (own !== undefined && "ok" in own && own.ok.role === "INVALID") {
         throw new Error('This node has diverged: run "xenon cluster verify" when it has rejoined');
       }
       const [primary, late] = [primaryOf(seen), clock.now() >= endsAt];
@@ -190,8 +191,8 @@ export class VerifyJob {
   /** A lock on a former primary blocks no writes, so what it showed proves nothing. */
   async #confirmPrimary(): Promise<void> {
     const call = { method: "node.status", params: {}, deadlineMs: callMs } as const;
-    const answer = await callAgent(this.#options.cluster, this.#checkpoint.report.primary, call);
-    const { role, term } = answer.kind === "answered" ? answer.result : { role: "", term: 0 };
+    const answer = await callPeer(this.#options.cluster, this.#checkpoint.report.primary, call);
+    const { role, term } = "ok" in answer ? answer.ok : { role: "", term: 0 };
     if (role !== "LEADER" || term !== this.#term) throw new Error("the primary has changed");
   }
 
@@ -261,9 +262,11 @@ export class VerifyJob {
       if (summary === null && verdict === "unknown") return;
       const params = { serverUuid, suspectSince, verdict, summary };
       const call = { method: "verify.record", params, deadlineMs: callMs } as const;
-      const answer = await callAgent(this.#options.cluster, id, call);
-      if (answer.kind === "answered" || verdict === "unknown") return;
-      this.#task.report(`Cannot store the result on ${id}, so verify it again: ${answer.because}`);
+      const answer = await callPeer(this.#options.cluster, id, call);
+      if ("ok" in answer || verdict === "unknown") return;
+      this.#task.report(
+        `Cannot store the result on ${id}, so verify it again: ${answer.failed.because}`,
+      );
     }));
   }
 }

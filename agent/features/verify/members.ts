@@ -1,5 +1,5 @@
 /** Which members a verification can compare, at its start and after an interruption. Pure. */
-import type { ClusterView, NodeAnswer } from "../cluster/gather.ts";
+import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { isCompared, type Member } from "./report.ts";
 import type { Checkpoint, VerifyRequest } from "../../base/schemas/verify.ts";
@@ -10,10 +10,10 @@ export function primaryOf({ view }: ClusterView): NodeStatus | null {
 }
 
 /** Why a member cannot be compared now, or null. */
-export function obstacleOf(node: NodeAnswer | undefined): string | null {
+export function obstacleOf(node: StatusResult | undefined): string | null {
   if (node === undefined) return "it has left the cluster";
-  if (node.kind !== "answered") return "its agent does not respond";
-  const { role, mysql, unfit, suspect } = node.status;
+  if ("failed" in node) return "its agent does not respond";
+  const { role, mysql, unfit, suspect } = node.ok;
   if (suspect === undefined) return "its agent must be upgraded first";
   if (mysql.state !== "ALIVE") return "its MySQL server does not respond";
   if (role === "LEADER") return null;
@@ -31,7 +31,7 @@ export function firstCheckpoint(
   if (primary === null) throw new Error('Cannot verify without a primary: run "xenon why"');
   const members = seen.nodes.filter(({ id }) => id !== primary.witness).map((node): Member => {
     const { id } = node;
-    const status = node.kind === "answered" ? node.status : null;
+    const status = "ok" in node ? node.ok : null;
     return {
       id,
       serverUuid: status?.mysql.serverUuid ?? "",
@@ -60,8 +60,8 @@ export function canContinue({ report, current }: Checkpoint, seen: ClusterView):
   const compared = report.members.filter(isCompared);
   const rebuilt = compared.some(({ id, serverUuid }) =>
     seen.nodes.some((node) =>
-      node.id === id && node.kind === "answered" &&
-      !["", serverUuid].includes(node.status.mysql.serverUuid)
+      node.id === id && "ok" in node &&
+      !["", serverUuid].includes(node.ok.mysql.serverUuid)
     )
   );
   const primary = primaryOf(seen)?.id;

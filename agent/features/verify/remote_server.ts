@@ -1,8 +1,9 @@
 /** A member's server, read through the methods of `session_calls.ts`. */
 import type { Replica } from "../../../mysql/verify/compare_table.ts";
 import type { Operation, Operations, RequestOf } from "../../../mysql/verify/compared_server.ts";
-import { callAgent, type Cluster } from "../cluster/agents.ts";
+import type { Cluster } from "../cluster/agents.ts";
 import type { Input } from "../../base/schemas/methods.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 const callMs = 15_000;
 const closeMs = 3_000;
@@ -19,9 +20,9 @@ export function remoteServer(
     const params = { ...request, session, call: ++calls } as Input<typeof method>;
     while (!closed) {
       signal?.throwIfAborted();
-      const answer = await callAgent(cluster, id, { method, params, deadlineMs: callMs });
-      if (answer.kind !== "answered") throw new Error(`${id}: ${answer.because}`);
-      if (answer.result !== null) return answer.result.value as ReturnType<Operations[Name]>;
+      const answer = await callPeer(cluster, id, { method, params, deadlineMs: callMs });
+      if ("failed" in answer) throw new Error(`${id}: ${answer.failed.because}`);
+      if (answer.ok !== null) return answer.ok.value as ReturnType<Operations[Name]>;
     }
     throw new Error(`The comparison of ${id} has ended`);
   };
@@ -40,7 +41,7 @@ export function remoteServer(
     async [Symbol.asyncDispose]() {
       closed = true;
       const params = { session };
-      await callAgent(cluster, id, { method: "verify.close", params, deadlineMs: closeMs });
+      await callPeer(cluster, id, { method: "verify.close", params, deadlineMs: closeMs });
     },
   };
 }

@@ -1,6 +1,6 @@
 /** Connects the virtual IP to the node: its lease follows the leadership. */
 import { VipLease } from "./lease.ts";
-import { callPeer } from "../../transport/rpc/call_peer.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { confirmedAt, noVirtualIp, type VirtualIp } from "./vip.ts";

@@ -2,7 +2,8 @@
 import { Secret } from "../../base/config/secret.ts";
 import { otherSecretsIn } from "../../base/credentials/secret_ring.ts";
 import { decodeNodeStatus, type NodeStatus } from "../../base/schemas/status.ts";
-import { type CallFailure, createPeers } from "./peers.ts";
+import type { CallFailure } from "../../base/schemas/calls.ts";
+import { createPeers } from "./peers.ts";
 
 const usualMs = 1_500;
 

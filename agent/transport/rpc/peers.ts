@@ -25,7 +25,6 @@ import {
   encodeCall,
   RPC_ANSWER_BYTES_MAX,
   RPC_CALL_BYTES_MAX,
-  type RpcErrorName,
 } from "../../base/schemas/rpc.ts";
 import {
   type Answer,
@@ -38,42 +37,16 @@ import {
 import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
 import { after } from "../../../lib/real_clock.ts";
 import { messageOf } from "../../../lib/message_of.ts";
+import type {
+  CallDeadline,
+  CallFailure,
+  CallResult,
+  Peers,
+  RpcRequest,
+} from "../../base/schemas/calls.ts";
 
-export type CallFailure =
-  /** The host refused the connection, so the agent is not running. */
-  | { readonly kind: "refused"; readonly because: string }
-  | { readonly kind: "timeout"; readonly because: string }
-  /** There is no route, or the connection broke. */
-  | { readonly kind: "unreachable"; readonly because: string }
-  /** Authentication failed: the secrets differ, or a certificate or address is not accepted. */
-  | { readonly kind: "denied"; readonly because: string }
-  /** The method returned an error. */
-  | {
-    readonly kind: "rpc";
-    readonly name: RpcErrorName;
-    readonly because: string;
-    readonly reasons?: readonly string[];
-  }
-  | { readonly kind: "decode"; readonly because: string }
-  | { readonly kind: "canceled"; readonly because: string };
-
-export type CallResult = { readonly ok: unknown } | { readonly failed: CallFailure };
-
-export interface RpcQuestion {
-  readonly method: string;
-  readonly params: unknown;
-  /** The params contain a password, and are encrypted if there is a secret. */
-  readonly confidential?: boolean;
-}
-
-export interface CallOptions {
-  readonly deadlineMs: number;
-  readonly signal?: AbortSignal;
-}
-
-export interface Peers {
-  /** Calls a method at `endpoint` (`host:port`). Never rejects. */
-  call(endpoint: string, question: RpcQuestion, options: CallOptions): Promise<CallResult>;
+export interface PeerConnections extends Peers {
+  /** Closes the idle connections. */
   close(): void;
 }
 
@@ -121,7 +94,7 @@ interface Received {
   readonly proven: boolean;
 }
 
-export function createPeers(options: PeersOptions): Peers {
+export function createPeers(options: PeersOptions): PeerConnections {
   const http = options.transport === undefined ? createHttpTransport(options) : null;
   const caller: Caller = {
     options,
@@ -131,8 +104,8 @@ export function createPeers(options: PeersOptions): Peers {
     nextId: 1,
   };
   return {
-    call: (endpoint, question, callOptions) =>
-      callWithin(caller, { endpoint, ...question }, callOptions),
+    call: (endpoint, request, callOptions) =>
+      callWithin(caller, { endpoint, ...request }, callOptions),
     close: () => http?.close(),
   };
 }
@@ -144,10 +117,10 @@ function fail(): never {
 /** The deadline holds even if the transport ignores its signal. */
 async function callWithin(
   caller: Caller,
-  question: RpcQuestion & { readonly endpoint: string },
-  { deadlineMs, signal }: CallOptions,
+  request: RpcRequest & { readonly endpoint: string },
+  { deadlineMs, signal }: CallDeadline,
 ): Promise<CallResult> {
-  const { endpoint } = question;
+  const { endpoint } = request;
   if (signal?.aborted === true) return canceled(endpoint);
   const end = Promise.withResolvers<CallResult>();
   const stop = new AbortController();
@@ -161,7 +134,7 @@ async function callWithin(
   const because = `Node ${endpoint} did not answer within ${Math.round(deadlineMs)} ms`;
   const cancelTimer = after(deadlineMs, () => abandon(failed("timeout", because)));
   try {
-    const result = await Promise.race([ask(caller, question, stop.signal), end.promise]);
+    const result = await Promise.race([ask(caller, request, stop.signal), end.promise]);
     // Closes the connection of an answer that was not read to its end.
     if ("failed" in result && result.failed.kind === "decode") stop.abort();
     return result;
@@ -173,21 +146,21 @@ async function callWithin(
 
 async function ask(
   caller: Caller,
-  question: RpcQuestion & { readonly endpoint: string },
+  request: RpcRequest & { readonly endpoint: string },
   signal: AbortSignal,
 ): Promise<CallResult> {
-  const { endpoint, method } = question;
+  const { endpoint, method } = request;
   const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
   if (url === null) {
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
   const { self, clusterId, secret, user } = caller.options;
-  if (question.confidential === true && secret === null && leavesHost(endpoint, self)) {
+  if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
     const because = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", because);
   }
   const id = caller.nextId++;
-  const sent = sendable(question, secret);
+  const sent = sendable(request, secret);
   const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null };
   const body = new TextEncoder().encode(
     encodeCall({ ...call, ...user === undefined ? {} : { user } }),
@@ -212,7 +185,7 @@ function leavesHost(endpoint: string, self: string | null): boolean {
 
 /** Without a secret nothing is encrypted; such a call stays on this host. */
 function sendable(
-  { method, params, confidential }: RpcQuestion,
+  { method, params, confidential }: RpcRequest,
   secret: Secret | null,
 ): { readonly params: unknown; readonly sealed: boolean } {
   if (confidential !== true || secret === null) return { params, sealed: false };

@@ -1,7 +1,7 @@
 /** Sends Raft messages to other nodes and posts their replies as events. */
 import type { Message } from "../../../raft/message.ts";
 import type { Millis, NodeId } from "../../../raft/types.ts";
-import type { PeerAnswer } from "../../base/ports.ts";
+import { type CallFailure, type CallResult, isError } from "../../base/schemas/calls.ts";
 import { abbreviate, BaselineCache, digestIn, offer, restore } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import type { Context } from "../../base/context.ts";
@@ -19,7 +19,6 @@ const unreachable = new Set(["refused", "timeout", "unreachable", "canceled"]);
 /** RPC errors of a peer that is temporarily busy. */
 const transient = new Set(["refused", "timeout", "busy"]);
 
-type Failure = Extract<PeerAnswer, { readonly failed: unknown }>["failed"];
 type UnreadableAnswer = { readonly kind: "answer"; readonly because: string };
 
 export class RaftSender {
@@ -56,7 +55,7 @@ export class RaftSender {
     post({ kind: "received", at: clock.now(), envelope: decoded.envelope, request: null });
   }
 
-  async #exchange(to: NodeId, message: Message): Promise<PeerAnswer> {
+  async #exchange(to: NodeId, message: Message): Promise<CallResult> {
     const { peers, protocol, store } = this.#options;
     const { membership, member } = store.current.durable;
     const cluster = membership?.cluster ?? null;
@@ -71,7 +70,7 @@ export class RaftSender {
       ? await call(abbreviate(envelope, baseline))
       : null;
     // A follower that has restarted no longer has the baseline.
-    if (answer === null || ("failed" in answer && answer.failed.name === "invalidParams")) {
+    if (answer === null || ("failed" in answer && isError(answer.failed, "invalidParams"))) {
       this.#confirmed.delete(to);
       answer = await call(offer(envelope, baseline));
     }
@@ -81,7 +80,7 @@ export class RaftSender {
   }
 
   /** Logs each kind of failure once, until the same kind of message gets through again. */
-  #report(to: NodeId, { kind }: Message, failure: Failure | UnreadableAnswer): void {
+  #report(to: NodeId, { kind }: Message, failure: CallFailure | UnreadableAnswer): void {
     const key = `${to} ${kind}`;
     const failed = "name" in failure ? `${failure.kind} ${String(failure.name)}` : failure.kind;
     if (this.#reported.get(key) === failed) return;
@@ -98,7 +97,7 @@ export class RaftSender {
   }
 }
 
-function isExpected(failure: Failure): boolean {
+function isExpected(failure: CallFailure): boolean {
   if (unreachable.has(failure.kind)) return true;
   return failure.kind === "rpc" && "name" in failure && transient.has(String(failure.name));
 }

@@ -3,9 +3,9 @@ import type { Event } from "../../../raft/event.ts";
 import type { Message } from "../../../raft/message.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { settle } from "../../../tests/fakes/clock.ts";
-import type { PeerAnswer } from "../../base/ports.ts";
 import { RaftSender, type RaftSenderOptions } from "./raft_sender.ts";
 import { encodeEnvelope } from "../../base/schemas/raft.ts";
+import type { CallResult } from "../../base/schemas/calls.ts";
 
 const b = "b:8801" as NodeId;
 const resign: Message = { kind: "resign", term: 1 };
@@ -15,7 +15,7 @@ const timeout = { failed: { kind: "timeout", because: "it is silent" } } as cons
 class Fixture {
   readonly logged: string[] = [];
   readonly posted: Event[] = [];
-  answer: PeerAnswer = timeout;
+  answer: CallResult = timeout;
   /** The time that the peer takes to answer. */
   answerMs = 0;
   readonly #sender = new RaftSender({
@@ -30,7 +30,7 @@ class Fixture {
     post: (event: Event) => void this.posted.push(event),
   } as unknown as RaftSenderOptions);
 
-  async send(message: Message, answer: PeerAnswer): Promise<void> {
+  async send(message: Message, answer: CallResult): Promise<void> {
     this.answer = answer;
     void this.#sender.send(b, message);
     await settle();

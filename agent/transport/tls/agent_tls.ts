@@ -7,9 +7,9 @@
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { Log } from "../../base/ports.ts";
-import { callPeer } from "../rpc/call_peer.ts";
+import { type CallFailure, callPeer } from "../../base/schemas/calls.ts";
 import type { Result } from "../../base/schemas/methods.ts";
-import type { CallFailure, Peers } from "../rpc/peers.ts";
+import type { PeerConnections } from "../rpc/peers.ts";
 import { checkTls, loadTls, readTls, type TlsFiles, type TlsTexts } from "./files.ts";
 
 export interface AgentTlsOptions {
@@ -18,7 +18,7 @@ export interface AgentTlsOptions {
   readonly log: Log;
   readonly members: () => readonly string[];
   /** A client that uses these files. It is closed after use. */
-  readonly connect: (files: TlsFiles | null) => Peers;
+  readonly connect: (files: TlsFiles | null) => PeerConnections;
 }
 
 interface Probe {

@@ -9,7 +9,7 @@ import { replaceInPlace } from "../../../lib/atomic_file.ts";
 import type { ClientTls } from "../http/transport.ts";
 import { readExactly } from "../../base/host/files.ts";
 import type { Params } from "../../base/schemas/methods.ts";
-import { createPeers, type Peers, type PeersOptions } from "../rpc/peers.ts";
+import { createPeers, type PeerConnections, type PeersOptions } from "../rpc/peers.ts";
 import type { SecretRing } from "../../base/credentials/secret_ring.ts";
 import { SecretRotation } from "../rpc/secret_rotation.ts";
 import { refusing, serve } from "../rpc/serve.ts";
@@ -85,7 +85,9 @@ export class Security implements Disposable {
   }
 
   /** A client that follows changes of the secret and the certificates. */
-  createPeers(options: Pick<PeersOptions, "clusterId" | "nowMs"> & { tls?: ClientTls }): Peers {
+  createPeers(
+    options: Pick<PeersOptions, "clusterId" | "nowMs"> & { tls?: ClientTls },
+  ): PeerConnections {
     const rotation = this.#rotation;
     return createPeers({
       self: this.#options.config.server.id,
