@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import * as tls from "node:tls";
 import { createApiClient } from "../agent/features/api/client.ts";
-import { tlsAcceptor } from "../agent/transport/http/tls_acceptor.ts";
+import { tlsAcceptor } from "../agent/transport/http/server.ts";
 import { createPeers } from "../agent/transport/rpc/peers.ts";
 import { checkTls, type TlsTexts } from "../agent/transport/tls/files.ts";
 import { createWebhookPost } from "../agent/features/webhooks/post.ts";

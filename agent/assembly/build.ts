@@ -14,15 +14,15 @@ import { type DatabaseOptions, databaseSettings } from "../features/server/datab
 import { openHistory } from "./history.ts";
 import { donorMethods, openJobs } from "../features/jobs/service.ts";
 import { openRepository } from "../features/backup/local_log.ts";
-import { openVerification } from "../features/verify/verification.ts";
-import type { AgentContext } from "../base/context.ts";
-import type { ConfigTraits } from "../base/schemas/traits.ts";
+import { openVerification } from "../features/verify/service.ts";
+import type { AgentContext } from "../features/context.ts";
+import type { ConfigTraits } from "../base/schemas/cluster.ts";
 import type { JobView } from "../base/ports.ts";
 import { openVip } from "../features/vip/service.ts";
 import { Release } from "../features/release/release.ts";
 import { jobMethods } from "../features/jobs/job_calls.ts";
 import { rewoundMethods } from "../features/rewind/stopped_server.ts";
-import { checkupMethods } from "../features/doctor/checkup.ts";
+import { checkupMethods } from "../features/doctor/host_facts.ts";
 import { protocolConfig } from "../base/config/running_config.ts";
 
 export interface BuildOptions

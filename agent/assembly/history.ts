@@ -14,7 +14,7 @@ import type { RpcMethods } from "../base/schemas/rpc.ts";
 import { serve } from "../transport/rpc/serve.ts";
 import { createWebhookPost } from "../features/webhooks/post.ts";
 import { Webhooks } from "../features/webhooks/webhooks.ts";
-import type { AgentContext } from "../base/context.ts";
+import type { AgentContext } from "../features/context.ts";
 
 export interface OpenHistory {
   readonly historyRecorder: HistoryRecorder;

@@ -4,13 +4,12 @@ import { Node } from "./node.ts";
 import { limitReporter } from "../transport/http/limits.ts";
 import { type Listener, serveHttp } from "../transport/http/server.ts";
 import type { Logger } from "../features/log/logger.ts";
-import { createHandler } from "../transport/rpc/handler.ts";
-import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
+import { createHandler, type Endpoints } from "../transport/rpc/handler.ts";
 import type { ShownNode } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import type { OpenApi } from "../features/api/service.ts";
-import type { Context } from "../base/context.ts";
+import type { Context } from "../features/context.ts";
 import type { Security } from "../transport/tls/security.ts";
 
 /** Time limit for writing the log before the process kills itself. */

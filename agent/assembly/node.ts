@@ -22,9 +22,9 @@ import {
 import type { NodeStatus } from "../base/schemas/status.ts";
 import { type LeaderEnd, settingsForget, withSettings } from "../features/watch/view.ts";
 import { NodeParts } from "./parts.ts";
-import type { RunningNode } from "../base/context.ts";
+import type { RunningNode } from "../features/context.ts";
 import type { Services } from "./build.ts";
-import { shownSettings } from "../base/config/config_effective.ts";
+import { shownSettings } from "../base/config/running_config.ts";
 
 export class Node implements RunningNode {
   readonly #services: Services;

@@ -18,8 +18,7 @@ import {
 } from "../features/members/membership_messages.ts";
 import { localNodeInfo, type NodeInfo } from "../features/status/node_info.ts";
 import { Operations } from "../features/operations/operations.ts";
-import { mandateOf, publishVariables } from "../features/publish/mandate.ts";
-import { Publisher } from "../features/publish/publisher.ts";
+import { mandateOf, Publisher, publishVariables } from "../features/publish/publisher.ts";
 import { Rewind } from "../features/rewind/rewind.ts";
 import { Exchanges } from "../features/failover/exchanges.ts";
 import { Counters } from "../features/status/counters.ts";
@@ -38,10 +37,10 @@ import { hookFacts } from "../features/failover/leader_hooks.ts";
 import { LeaderProbe } from "../features/failover/leader_probe.ts";
 import { Loop } from "../features/failover/loop.ts";
 import { Reconciler } from "../features/failover/reconciler.ts";
-import type { Context } from "../base/context.ts";
+import type { Context } from "../features/context.ts";
 import type { Services } from "./build.ts";
 import { offlineBinlog } from "../features/rewind/stopped_server.ts";
-import { readApplierSettings } from "../features/server/applier_settings.ts";
+import { readApplierSettings } from "../features/server/variables.ts";
 import { runPublishCommand } from "../features/publish/command.ts";
 
 /** Calls from the parts to the node that owns them. */

@@ -1,10 +1,9 @@
 /** Handles SIGHUP, SIGTERM and SIGINT while the node runs. */
 import { Node } from "./node.ts";
 import type { Logger } from "../features/log/logger.ts";
-import { type ServiceManager, type StopPlan } from "../base/host/service_manager.ts";
+import { reportTo, type ServiceManager, type StopPlan } from "../base/host/service_manager.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { Reload } from "../features/reload/reload.ts";
-import { reportTo } from "../base/host/systemd_notify.ts";
 
 /** How long a stopping leader waits for its successor. */
 const leaveMsMax = 15_000;

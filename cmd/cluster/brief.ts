@@ -8,7 +8,7 @@ import { secondsBehind } from "./node_tables.ts";
 import { verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 import { zoneLines } from "../../agent/features/cluster/zones.ts";
-import { verificationLines } from "../../agent/features/verify/report.ts";
+import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;

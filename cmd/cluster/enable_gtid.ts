@@ -6,8 +6,8 @@ import {
   collectTopology,
   type Topology,
   type TopologyServer,
-} from "../../agent/features/adoption/topology.ts";
-import { channelSummary } from "../../agent/features/adoption/topology_text.ts";
+} from "../../agent/features/cluster/topology.ts";
+import { channelSummary } from "../../agent/features/cluster/topology_text.ts";
 import type { ChangeReport } from "../../agent/base/schemas/release.ts";
 import { plural } from "../../lib/plural.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";

@@ -18,7 +18,7 @@ import type { Cluster } from "../ports.ts";
 import { askObserved, withObserved } from "./observed.ts";
 import { pauseOf, verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { zoneLines, zoneLosses } from "../../agent/features/cluster/zones.ts";
-import { verificationLines } from "../../agent/features/verify/report.ts";
+import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
 
 /** `cluster status`: the table, the quorum, and one status message per node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {

@@ -1,5 +1,5 @@
 /** `xenon cluster log`: recent log lines of all agents, merged by timestamp. */
-import type { LogPage } from "../../agent/features/log/log_ring.ts";
+import type { LogPage } from "../../agent/base/schemas/node.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
 import type { Cluster, World } from "../ports.ts";

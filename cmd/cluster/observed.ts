@@ -1,6 +1,6 @@
 /** Shows the existing replication of a server whose agent is not in a cluster. */
-import { topologyOf } from "../../agent/features/adoption/topology.ts";
-import { topologyLines } from "../../agent/features/adoption/topology_text.ts";
+import { topologyOf } from "../../agent/features/cluster/topology.ts";
+import { topologyLines } from "../../agent/features/cluster/topology_text.ts";
 import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { callTyped } from "../calls/typed_call.ts";

@@ -1,11 +1,11 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
 import type { Gathered } from "../../agent/features/cluster/gather.ts";
-import { primaryOf } from "../../agent/features/verify/members.ts";
+import { primaryOf } from "../../agent/features/cluster/verify_members.ts";
 import {
   describeSummary,
   differenceLabels,
   summarize,
-} from "../../agent/features/verify/report.ts";
+} from "../../agent/features/cluster/verify_report.ts";
 import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
 import { gather } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";

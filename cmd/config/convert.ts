@@ -1,6 +1,5 @@
 /** Converts a radondb/xenon JSON configuration to TOML, and lists every difference. */
-import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
-import { nearestName } from "../../agent/base/config/config_names.ts";
+import { describeConfigMessage, nearestName, parseConfig } from "../../agent/base/config/config.ts";
 import {
   findSetting,
   keyNames,

@@ -1,5 +1,5 @@
 /** `config show --all`: the settings that differ between the agents of a cluster. */
-import type { EffectiveSetting } from "../../agent/base/config/config_effective.ts";
+import type { EffectiveSetting } from "../../agent/base/config/running_config.ts";
 import { displayName } from "../../agent/base/config/config_schema.ts";
 import { gather } from "../calls/gather.ts";
 import type { Facts } from "../output/facts.ts";

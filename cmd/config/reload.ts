@@ -3,8 +3,8 @@ import {
   describeChange,
   describeEffect,
   describeWaiting,
-} from "../../agent/base/config/config_change.ts";
-import { countProblems, describeFinding } from "../../agent/base/config/config_findings.ts";
+} from "../../agent/base/config/running_config.ts";
+import { countProblems, describeFinding } from "../../agent/base/config/config.ts";
 import type { Reloaded } from "../../agent/base/schemas/node.ts";
 import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";

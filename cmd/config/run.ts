@@ -1,12 +1,13 @@
 /** Runs `xenon config ...`. */
 import { displayName } from "../../agent/base/config/config_schema.ts";
-import { describeConfigMessage, readConfigText } from "../../agent/base/config/config.ts";
 import {
   countProblems,
+  describeConfigMessage,
   describeFinding,
   findingsOf,
-} from "../../agent/base/config/config_findings.ts";
-import { effectiveSettings } from "../../agent/base/config/config_effective.ts";
+  readConfigText,
+} from "../../agent/base/config/config.ts";
+import { effectiveSettings } from "../../agent/base/config/running_config.ts";
 import { hasReplacementCharacters } from "../../agent/base/config/file_text.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { convertConfig } from "./convert.ts";

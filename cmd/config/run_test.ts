@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readConfigText } from "../../agent/base/config/config.ts";
-import { effectiveSettings } from "../../agent/base/config/config_effective.ts";
+import { effectiveSettings } from "../../agent/base/config/running_config.ts";
 import { exitCodes } from "../exit.ts";
 import {
   createFakeCluster,

@@ -4,7 +4,7 @@
  */
 import { displayName } from "../../agent/base/config/config_schema.ts";
 import { readWanted } from "../../agent/base/config/config_edit.ts";
-import { describeChange, describeWaiting } from "../../agent/base/config/config_change.ts";
+import { describeChange, describeWaiting } from "../../agent/base/config/running_config.ts";
 import type { SettingAnswer } from "../../agent/base/schemas/node.ts";
 import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";

@@ -1,8 +1,12 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
-import { backupCheckNames } from "../../agent/features/backup/warnings.ts";
+import {
+  backupCheckNames,
+  type Checkup,
+  type Finding,
+  lastChoices,
+  passed,
+} from "../../agent/base/schemas/checks.ts";
 import { compareCheckups, isTiming, type Member } from "../../agent/features/checks/members.ts";
-import { type Finding, lastChoices, passed } from "../../agent/base/schemas/checks.ts";
-import type { Checkup } from "../../agent/base/schemas/checkup.ts";
 import { repositoryLines } from "../backup/status_line.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";

@@ -1,5 +1,5 @@
 /** `xenon doctor` on a host outside a cluster, whose server may be in production. */
-import { topologyOf } from "../../agent/features/adoption/topology.ts";
+import { topologyOf } from "../../agent/features/cluster/topology.ts";
 import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { Finding } from "../../agent/base/schemas/checks.ts";
 import { askLocal } from "../calls/gather.ts";

@@ -2,8 +2,11 @@
  * Runs `xenon doctor`: checks this host (with or without an agent), applies `--fix`, and checks the
  * cluster.
  */
-import { describeConfigMessage, readConfigText } from "../../agent/base/config/config.ts";
-import { findingsOf } from "../../agent/base/config/config_findings.ts";
+import {
+  describeConfigMessage,
+  findingsOf,
+  readConfigText,
+} from "../../agent/base/config/config.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
 import { checkHost, checkupOf } from "../../agent/features/checks/host.ts";
 import { type Finding, passed } from "../../agent/base/schemas/checks.ts";

@@ -2,8 +2,8 @@
 import { minus } from "../../agent/base/schemas/errant_record.ts";
 import type * as wire from "../../agent/base/schemas/errant.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { remoteServer } from "../../agent/features/verify/remote_server.ts";
-import { differenceLabels } from "../../agent/features/verify/report.ts";
+import { remoteServer } from "../../agent/features/cluster/remote_server.ts";
+import { differenceLabels } from "../../agent/features/cluster/verify_report.ts";
 import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";

@@ -1,7 +1,7 @@
 /**
  * Finds errant transactions on servers that are not in a cluster yet. Nothing is stored or changed.
  */
-import { collectTopology } from "../../agent/features/adoption/topology.ts";
+import { collectTopology } from "../../agent/features/cluster/topology.ts";
 import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { Cluster } from "../ports.ts";
 import { ask, askReport } from "./ask.ts";

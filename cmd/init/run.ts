@@ -10,7 +10,7 @@ import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
 import { planTls } from "../tls/setup.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/timing.ts";
+import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/config_shape.ts";
 
 export async function runInit(command: InitCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;

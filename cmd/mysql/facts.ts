@@ -3,7 +3,7 @@ import type { Facts } from "../output/facts.ts";
 import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
 import type { Cluster } from "../ports.ts";
-import { readersWarning } from "../../agent/base/schemas/rewind.ts";
+import { readersWarning } from "../../agent/base/schemas/node.ts";
 import { requestLocal } from "../calls/ask.ts";
 
 /** The local server's state, with radondb/xenon's keys plus the node's status message. */

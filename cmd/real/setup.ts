@@ -1,7 +1,7 @@
 /** What `xenon init` needs from this host: prompts, IP addresses, MySQL probes and randomness. */
 import { describe } from "../../agent/base/schemas/checks.ts";
 import { loopbackOnly } from "../../agent/features/checks/remedies.ts";
-import { hostAddresses } from "../../agent/features/vip/addresses.ts";
+import { hostAddresses } from "../../agent/features/vip/kernel_address.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import { messageOf } from "../../lib/message_of.ts";

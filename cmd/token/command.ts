@@ -1,7 +1,11 @@
 /** Command definitions of `xenon token`. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { tokenPattern } from "../../agent/features/auth/token_records.ts";
-import { tokenNamePattern, type TokenRole, tokenRoles } from "../../agent/base/schemas/auth.ts";
+import {
+  tokenNamePattern,
+  tokenPattern,
+  type TokenRole,
+  tokenRoles,
+} from "../../agent/base/schemas/auth.ts";
 import {
   commonOf,
   examples,

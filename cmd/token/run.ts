@@ -1,6 +1,5 @@
 /** Runs `xenon token`. A new token is generated here, and only its hash is sent to the agents. */
-import { hashToken, tokenPrefix } from "../../agent/features/auth/token_records.ts";
-import type { TokenInfo } from "../../agent/base/schemas/auth.ts";
+import { hashToken, type TokenInfo, tokenPrefix } from "../../agent/base/schemas/auth.ts";
 import { listed, timeOf } from "../../agent/features/cluster/text.ts";
 import { requestLocal } from "../calls/ask.ts";
 import { changeDeadlineMs, openCluster } from "../calls/open.ts";

@@ -2,9 +2,8 @@
  * Changes one key in the text of a configuration, and preserves comments, order and line endings.
  * The result is parsed again, and returned only if no other key changed. Pure.
  */
-import { readConfigText } from "./config.ts";
+import { nearestName, readConfigText } from "./config.ts";
 import type { Value } from "./config_key.ts";
-import { nearestName } from "./config_names.ts";
 import { findPlaces } from "./config_places.ts";
 import { displayName, findSetting, settings } from "./config_schema.ts";
 import { normalizeToml, readValue } from "./config_typing.ts";

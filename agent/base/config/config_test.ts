@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { inspect } from "node:util";
-import { type ConfigResult, describeConfigMessage, parseConfig } from "./config.ts";
+import { type ConfigResult, describeConfigMessage, nearestName, parseConfig } from "./config.ts";
 import { settings } from "./config_schema.ts";
 import type { Config } from "./config_shape.ts";
 
@@ -356,3 +356,17 @@ function vipText(line: string, electionMs = 1000): string {
   const address = '[vip]\naddress = "10.0.0.9"\ninterface = "eth0"';
   return `${address}\n${line}\n[raft]\nelection-timeout = ${electionMs}\n`;
 }
+
+Deno.test("nearestName() corrects typos, and suggests nothing for unrelated words", () => {
+  const known = ["heartbeat-timeout", "election-timeout", "admit-defeat-hearbeat-count", "port"];
+  const cases: readonly (readonly [string, string | null])[] = [
+    ["heartbeat_timeout", "heartbeat-timeout"],
+    ["heartbeet-timout", "heartbeat-timeout"],
+    ["admit-defeat-heartbeat-count", "admit-defeat-hearbeat-count"],
+    ["PORT", "port"],
+    ["prot", "port"],
+    ["something-else", null],
+    ["", null],
+  ];
+  for (const [word, name] of cases) assert.equal(nearestName(word, known), name, word);
+});

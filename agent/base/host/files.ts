@@ -4,6 +4,7 @@
  */
 import { messageOf } from "../../../lib/message_of.ts";
 import { writeAtomically } from "../../../lib/atomic_file.ts";
+import { run, succeeded } from "../../../lib/process.ts";
 
 /** A slower disk is treated as failed, because the agent cannot persist votes with it. */
 const DISK_MS_MAX = 10_000;
@@ -110,4 +111,14 @@ export async function readExactly(path: string): Promise<string> {
     const because = error instanceof TypeError ? "it is not UTF-8; convert it" : messageOf(error);
     throw new Error(`Cannot read ${path}: ${because}`);
   }
+}
+
+const testMs = 10_000;
+
+/**
+ * Asks the kernel. The runtime's `access` compares only mode bits, so it denies root a file owned
+ * by mysql.
+ */
+export async function isWritable(path: string): Promise<boolean> {
+  return succeeded(await run(["test", "-w", path], { deadlineMs: testMs }));
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { findServiceManager, stopPlanOf } from "./service_manager.ts";
+import { findServiceManager, reportTo, stopPlanOf } from "./service_manager.ts";
 
 /** A Unix datagram socket like systemd's. Deno has none, and every Debian host has perl. */
 const listener = `use IO::Socket::UNIX; use Socket; $| = 1;
@@ -64,4 +64,27 @@ Deno.test("systemd's jobs show whether the agent restarts and whether MySQL keep
   assert.deepEqual(plan("xenon.service restart"), [true, true]);
   assert.deepEqual(plan("xenon.service stop", "cron.service restart"), [false, true]);
   assert.deepEqual(plan("xenon.service restart", "mysql.service restart"), [true, false]);
+});
+
+const log = { write: () => {} };
+
+Deno.test("the agent reports readiness, status and stopping to systemd", async () => {
+  const heard: string[] = [];
+  const { promise: again, resolve } = Promise.withResolvers<void>();
+  const tell = (word: string) => {
+    heard.push(word);
+    if (heard.filter((one) => one === "WATCHDOG=1").length === 3) resolve();
+    return true;
+  };
+  {
+    const sentence = () => "Leading\nterm 4";
+    using reports = reportTo({ tell, patienceMs: 40 }, { sentence, log });
+    await again;
+    reports.stopping();
+  }
+  assert.deepEqual(heard.filter((word) => word !== "WATCHDOG=1"), [
+    "READY=1",
+    "STATUS=Leading term 4",
+    "STOPPING=1",
+  ]);
 });

@@ -1,6 +1,10 @@
-/** `adoption.step`: what the agent that runs `cluster add` asks of each node. Every step can be repeated. */
+/**
+ * What the agent that runs `cluster add` asks of each node, and what the node records. Every step
+ * can be repeated.
+ */
 import * as v from "valibot";
 import { count, id, membersMax } from "./membership.ts";
+import { gtidSteps } from "../../../mysql/plans/plan_gtid_mode.ts";
 
 const step = <Name extends string, Entries extends v.ObjectEntries>(name: Name, entries: Entries) =>
   v.object({ step: v.literal(name), ...entries });
@@ -35,3 +39,42 @@ export const stepResultSchema = v.object({
   /** Step "replica": it had no source before the adoption, so nothing shows yet that it has the primary's data. */
   unverified: v.optional(v.boolean(), false),
 });
+
+// What an unfinished adoption changed on this server. It is in the state file, so that the next agent can undo it.
+
+export const journalSchema = v.object({
+  /** The primary's settings before the adoption; null if they are unchanged. */
+  semiSync: v.nullable(v.object({
+    enabled: v.boolean(),
+    waitForCount: v.number(),
+    timeoutMs: v.number(),
+    waitNoReplica: v.boolean(),
+    waitPoint: v.string(),
+  })),
+  /** The replication threads may be stopped, for a change of the source. */
+  restarting: v.boolean(),
+  /** The server had no source before the adoption. */
+  unverified: v.boolean(),
+});
+
+export type AdoptionJournal = v.InferOutput<typeof journalSchema>;
+
+export const emptyJournal: AdoptionJournal = {
+  semiSync: null,
+  restarting: false,
+  unverified: false,
+};
+
+// What `xenon cluster add --enable-gtid` and the agents exchange.
+
+export const violationsSchema = v.object({
+  /** Null if the server keeps no record that the agent can read. */
+  violations: v.nullable(
+    v.array(v.object({ kind: v.string(), count: v.number(), lastSeen: v.string() })),
+  ),
+});
+
+/** The transactions without a GTID that are in progress. */
+export const anonymousSchema = v.object({ count: v.number() });
+
+export const gtidStepSchema = v.object({ step: v.picklist(gtidSteps), dryRun: v.boolean() });

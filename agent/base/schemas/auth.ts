@@ -1,5 +1,6 @@
 /** Schemas of access tokens and audit entries, as they are stored and sent. Times are ISO 8601 in UTC. */
 import * as v from "valibot";
+import { createHash } from "node:crypto";
 
 export const tokenRoles = ["viewer", "operator"] as const;
 export type TokenRole = typeof tokenRoles[number];
@@ -107,4 +108,15 @@ export const auditPageSchema = v.object({
 /** The last `limit` entries, oldest first. */
 export function newest(entries: readonly AuditEntry[], limit: number): readonly AuditEntry[] {
   return entries.toSorted((left, right) => left.at.localeCompare(right.at)).slice(-limit);
+}
+
+/** The prefix lets secret scanners recognize a token. */
+export const tokenPrefix = "xenon_";
+
+/** The prefix, then 256 random bits. */
+export const tokenPattern = /^xenon_[0-9a-f]{64}$/;
+
+/** A token has 256 random bits, so it needs neither a salt nor a slow hash. */
+export function hashToken(token: string): string {
+  return createHash("sha256").update(token).digest("hex");
 }

@@ -1,8 +1,10 @@
 /**
  * The registry of checks, and the one result type that doctor, status, `cluster add` and init share.
- * The other files of this directory evaluate the checks, by subject. Scripts depend on the names,
+ * agent/features/checks/ evaluates the checks, by subject. Scripts depend on the names,
  * so a name never changes its meaning.
  */
+import * as v from "valibot";
+import { destinationSchema } from "./sender.ts";
 
 /**
  * error: the host cannot be a member, or the next failover would fail. warning: a likely cause of
@@ -147,3 +149,52 @@ export function toJson({ name, sentence, ...rest }: Finding<string>) {
   const { severity = usual, about = "", fix = null, restart = false } = rest;
   return { severity, name, about, sentence, fix, restart };
 }
+
+// The results of `node.checkup` (the host checks) and `cluster.examine` (the preflight).
+
+const textMax = 4_000;
+const findingsMax = 256;
+const text = v.pipe(v.string(), v.maxLength(textMax));
+
+export const checkupSchema = v.object({
+  /** The host's clock, in milliseconds since 1970. */
+  date: v.number(),
+  findings: v.pipe(
+    v.array(v.object({
+      severity: v.picklist(severities),
+      /** A newer agent may report names that this one does not know. */
+      name: text,
+      about: text,
+      sentence: text,
+      fix: v.nullable(text),
+      restart: v.optional(v.boolean(), false),
+    })),
+    v.maxLength(findingsMax),
+  ),
+  /** See `comparedVariables`. */
+  variables: v.record(v.string(), text),
+  /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
+  destination: v.nullable(destinationSchema),
+});
+
+export type Checkup = Readonly<v.InferOutput<typeof checkupSchema>>;
+
+export const proofSchema = v.object({
+  unlike: v.array(v.object({ name: text, setting: text, sentence: text })),
+  unreached: v.array(text),
+});
+
+export const backupCheckNames = [
+  "repository_unusable",
+  "repository_damaged",
+  "repository_shared",
+  "repository_key_missing",
+  "repository_maintenance_failed",
+  "repository_no_conditional_writes",
+  "archive_lagging",
+  "archive_gap",
+  "archive_new_history",
+  "backup_overdue",
+  "backup_partial",
+  "restore_drill_failed",
+] as const satisfies readonly CheckName[];

@@ -8,12 +8,11 @@ import * as v from "valibot";
 import { offerSchema } from "../../../backup/clone/offer.ts";
 import { settingsSchema as fixedSettingsSchema } from "../../../backup/fixed_settings.ts";
 import { inventorySchema } from "../../../backup/inventory.ts";
-import * as gtid from "./gtid_mode.ts";
+import * as adoption from "./adoption.ts";
 import * as release from "./release.ts";
 import { nodeReplicationSchema } from "./replication.ts";
-import { stepResultSchema, stepSchema } from "./adoption.ts";
 import * as backup from "./backup.ts";
-import { checkupSchema, proofSchema } from "./checkup.ts";
+import { checkupSchema, proofSchema } from "./checks.ts";
 import * as errant from "./errant.ts";
 import * as auth from "./auth.ts";
 import { nodeStatusSchema } from "./status.ts";
@@ -169,10 +168,10 @@ export const methods = {
   ),
   "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
 
-  "adoption.step": admin(stepSchema, stepResultSchema),
-  "gtid.violations": read(none, gtid.violationsSchema),
-  "gtid.anonymous": read(none, gtid.anonymousSchema),
-  "gtid.step": admin(gtid.gtidStepSchema, release.changeReportSchema),
+  "adoption.step": admin(adoption.stepSchema, adoption.stepResultSchema),
+  "gtid.violations": read(none, adoption.violationsSchema),
+  "gtid.anonymous": read(none, adoption.anonymousSchema),
+  "gtid.step": admin(adoption.gtidStepSchema, release.changeReportSchema),
   "release.inspect": read(none, release.inspectionSchema),
   "release.probe": internal(release.probeParamsSchema, release.probeSchema),
   "release.detach": admin(release.planParamsSchema, none),

@@ -1,7 +1,44 @@
-/** Parameters and results of the RPC methods for one agent's configuration, log and history. */
+/** Parameters and results of the RPC methods for one agent's configuration, log, history and rewinds. */
 import * as v from "valibot";
 import { disturbancesSchema, readParts } from "./history.ts";
-import { rewindSchema } from "./rewind.ts";
+
+// Records of the rewinds on this host. See rewind.ts.
+
+/** One rewind. */
+export interface RewindRecord {
+  /** Local time in ISO format. */
+  readonly at: string;
+  readonly gtids: string;
+  readonly transactions: number;
+  /** A binary log with exactly these transactions, readable by `mysqlbinlog`. */
+  readonly file: string;
+  /** Replicas and readers outside the cluster that were connected shortly before. */
+  readonly readers?: readonly string[];
+}
+
+export function readersWarning(readers: readonly string[]): string {
+  return `these readers outside the cluster may hold the rewound transactions: ${
+    readers.join(", ")
+  }`;
+}
+
+export const rewindSchema = v.object({
+  at: v.string(),
+  gtids: v.string(),
+  transactions: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  file: v.string(),
+  readers: v.exactOptional(v.array(v.string())),
+});
+
+/** Null if the text is not a valid record. */
+export function readRewindRecord(text: string): RewindRecord | null {
+  try {
+    const result = v.safeParse(rewindSchema, JSON.parse(text));
+    return result.success ? result.output : null;
+  } catch {
+    return null;
+  }
+}
 
 const listMax = 1_000;
 const text = v.pipe(v.string(), v.maxLength(10_000));
@@ -120,3 +157,20 @@ export const connectionsParams = v.object({
     v.maxLength(connectionsMax),
   ),
 });
+
+export interface KeptLine {
+  /** ISO 8601 in UTC by this host's clock, as at the start of the line. */
+  readonly time: string;
+  readonly line: string;
+}
+
+/** The answer to `node.log`. */
+export interface LogPage {
+  readonly lines: readonly KeptLine[];
+  /** The node's clock at the time of the reply. */
+  readonly now: string;
+  /**
+   * If requested lines were dropped, the time from which the result is complete; otherwise null.
+   */
+  readonly forgotBefore: string | null;
+}

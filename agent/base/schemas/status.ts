@@ -5,9 +5,26 @@
 import * as v from "valibot";
 import { repositorySummarySchema } from "./backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
-import { publishSchema } from "./publish.ts";
 import { readerSchema } from "./readers.ts";
 import { summarySchema, suspicionSchema } from "./verify.ts";
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+// The state of `[publish] command` in the leader's status.
+
+export const publishSchema = v.object({
+  /** "failing" if the last attempt failed, even after an earlier success. */
+  state: v.picklist(["pending", "published", "failing"]),
+  term: count,
+  /** Why the last attempt failed. */
+  error: v.nullable(v.pipe(v.string(), v.maxLength(1_000))),
+  /** From the election to the first success. */
+  tookMs: v.nullable(count),
+  /** Failed attempts since the agent started. */
+  failures: count,
+});
+
+export type PublishStatus = Readonly<v.InferOutput<typeof publishSchema>>;
 
 /** The Raft roles as `cluster status` shows them. */
 export const roles = [
@@ -30,7 +47,6 @@ const nameLengthMax = 300;
 const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
 const name = v.pipe(v.string(), v.maxLength(nameLengthMax));
 const names = v.pipe(v.array(name), v.maxLength(membersMax), v.readonly());
-const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const seconds = v.pipe(v.number(), v.finite(), v.minValue(0));
 
 const troublesMax = 64;

@@ -3,7 +3,7 @@
  * file means a new node. A damaged file stops the agent and is never replaced.
  */
 import * as v from "valibot";
-import { type AdoptionJournal, journalSchema } from "../schemas/adoption_journal.ts";
+import { type AdoptionJournal, journalSchema } from "../schemas/adoption.ts";
 import { decodeState, encodeState } from "./codec.ts";
 import type { Json } from "../schemas/envelope.ts";
 import type { VariableChange } from "../../../mysql/plans/plan_applier.ts";

@@ -6,7 +6,7 @@ import { findManagers, type RunningProcess } from "./other_managers.ts";
 import type { NodeReplication, VipState } from "../../base/schemas/replication.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import { formatEndpoint } from "../../base/config/endpoint.ts";
-import { hostAddresses } from "../vip/addresses.ts";
+import { hostAddresses } from "../vip/kernel_address.ts";
 import { connectAsAgent } from "../server/database.ts";
 
 const queryMs = 5_000;

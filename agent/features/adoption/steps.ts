@@ -15,11 +15,14 @@ import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
-import { type AdoptionJournal, emptyJournal } from "../../base/schemas/adoption_journal.ts";
-import type { AdoptionStep } from "../../base/schemas/adoption.ts";
+import {
+  type AdoptionJournal,
+  type AdoptionStep,
+  emptyJournal,
+} from "../../base/schemas/adoption.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Returned } from "../../base/schemas/methods.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface AdoptingServer {
   readonly primary: Pick<AdoptingPrimary, keyof AdoptingPrimary>;

@@ -4,7 +4,7 @@ import { clusterAdvice } from "../cluster/explain_cluster.ts";
 import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import { assessCluster, pauseOf } from "../cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "./schemas.ts";
-import { describeSummary, lastVerification } from "../verify/report.ts";
+import { describeSummary, lastVerification } from "../cluster/verify_report.ts";
 
 /** What the document needs besides the status records. */
 export interface DocumentFacts {

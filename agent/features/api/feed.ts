@@ -17,7 +17,7 @@ import {
 } from "../cluster/gather.ts";
 import { clusterDocument, fingerprintOf } from "./document.ts";
 import type { ClusterDocument, Job } from "./schemas.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface FeedOptions extends Pick<Context, "clock" | "date"> {

@@ -13,7 +13,7 @@ import {
 } from "../../base/schemas/calls.ts";
 import { createSlots } from "../../transport/rpc/slots.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface MembersOptions extends Pick<Context, "clock" | "peers"> {
   readonly self: string;

@@ -12,13 +12,13 @@ import { type TokenMembership, Tokens } from "../auth/tokens.ts";
 import { createDashboard } from "../dashboard/route.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
 import type { Route } from "../../transport/http/route.ts";
-import type { CallerHooks } from "../../transport/rpc/callers.ts";
+import type { CallerHooks } from "../../transport/rpc/authentication.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { type DashboardParts, openDashboard } from "../dashboard/service.ts";
 import { openAuditFile } from "../auth/audit_file.ts";
 import { readVariables } from "../server/variables.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 
 export interface ApiParts

@@ -12,7 +12,7 @@ import {
   type AuditQuery,
   newest,
 } from "../../base/schemas/auth.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** A size-limited file with one rotated predecessor. */
 export interface AuditFile {

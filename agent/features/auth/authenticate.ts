@@ -1,8 +1,8 @@
 /** Decides who sent a request to the HTTP API. */
 import type { HttpRequest } from "../../transport/http/route.ts";
-import { stateOf, tokenPattern } from "./token_records.ts";
+import { stateOf } from "./token_records.ts";
+import { tokenPattern, type TokenRole } from "../../base/schemas/auth.ts";
 import type { Tokens } from "./tokens.ts";
-import type { TokenRole } from "../../base/schemas/auth.ts";
 
 export interface Principal {
   readonly name: string;

@@ -2,24 +2,18 @@
  * The cluster's list of access tokens. Members exchange whole lists and merge them. A merge can only shorten a
  * token's life, so the order of merges does not matter and a stale member cannot undo a revocation.
  */
-import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { isRecord, parseJson } from "../../base/schemas/json.ts";
-import { type TokenInfo, type TokenRecord, tokenRecordsSchema } from "../../base/schemas/auth.ts";
+import {
+  hashToken,
+  type TokenInfo,
+  type TokenRecord,
+  tokenRecordsSchema,
+} from "../../base/schemas/auth.ts";
 
 const FORMAT_VERSION = 1;
 /** A record is dropped this long after its original expiry; until then a member's clock may be behind. */
 const keptMs = 30 * 86_400_000;
-
-/** The prefix lets secret scanners recognize a token. */
-export const tokenPrefix = "xenon_";
-/** The prefix, then 256 random bits. */
-export const tokenPattern = /^xenon_[0-9a-f]{64}$/;
-
-/** A token has 256 random bits, so it needs neither a salt nor a slow hash. */
-export function hashToken(token: string): string {
-  return createHash("sha256").update(token).digest("hex");
-}
 
 export function stateOf({ revokedAt, expiresAt }: TokenRecord, date: number): TokenInfo["state"] {
   if (revokedAt !== null) return "revoked";

@@ -15,14 +15,13 @@ import {
   decodeTokens,
   digestOf,
   encodeTokens,
-  hashToken,
   infoOf,
   mergeTokens,
   stateOf,
   type StoredTokens,
 } from "./token_records.ts";
-import { type TokenRecord, tokensMax } from "../../base/schemas/auth.ts";
-import type { Context } from "../../base/context.ts";
+import { hashToken, type TokenRecord, tokensMax } from "../../base/schemas/auth.ts";
+import type { Context } from "../context.ts";
 
 export interface TokenMembership {
   readonly cluster: string;

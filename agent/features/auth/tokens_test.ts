@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import { createAuthenticate } from "./authenticate.ts";
-import { hashToken } from "./token_records.ts";
+import { hashToken } from "../../base/schemas/auth.ts";
 import { type TokenMembership, Tokens } from "./tokens.ts";
 
 const token = `xenon_${"a".repeat(64)}`;

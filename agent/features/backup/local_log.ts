@@ -8,7 +8,7 @@ import { leaderPosition } from "./position.ts";
 import { repositoryJobs } from "./repository_jobs.ts";
 import { BackupService } from "./service.ts";
 import { backupOptions } from "../jobs/local_backups.ts";
-import type { AgentContext } from "../../base/context.ts";
+import type { AgentContext } from "../context.ts";
 import { rebuildOptions } from "../jobs/service.ts";
 
 const queryMs = 5_000;

@@ -31,7 +31,7 @@ import {
   jobParamsSchema,
 } from "../../base/schemas/backup.ts";
 import { type CallOptions, runInWorker } from "./worker_process.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface RepositoryJobOptions extends Pick<Context, "clock" | "config"> {
   readonly mysqld: string;

@@ -3,7 +3,7 @@ import type { LocalLog } from "../../../backup/archive/archiver.ts";
 import type { DonorCandidate } from "../../../backup/donor.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { LeaderPosition } from "./leader_archive.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface ServiceOptions extends Pick<Context, "clock" | "log" | "peers" | "config"> {
   /** The agent that this node follows or is; empty if there is none. */

@@ -2,23 +2,8 @@
 import { describeReason } from "../../../backup/archive/choose_history.ts";
 import { listed } from "../../../backup/inventory_checks.ts";
 import { formatTime } from "../../../backup/recovery/target.ts";
-import type { CheckName, Finding } from "../../base/schemas/checks.ts";
+import { backupCheckNames, type Finding } from "../../base/schemas/checks.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
-
-export const backupCheckNames = [
-  "repository_unusable",
-  "repository_damaged",
-  "repository_shared",
-  "repository_key_missing",
-  "repository_maintenance_failed",
-  "repository_no_conditional_writes",
-  "archive_lagging",
-  "archive_gap",
-  "archive_new_history",
-  "backup_overdue",
-  "backup_partial",
-  "restore_drill_failed",
-] as const satisfies readonly CheckName[];
 
 type BackupWarningName = typeof backupCheckNames[number];
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ServerTraits, Traits } from "../../base/schemas/traits.ts";
+import type { ServerTraits, Traits } from "../../base/schemas/cluster.ts";
 import { findConflicts } from "./members.ts";
 import { describe } from "../../base/schemas/checks.ts";
 

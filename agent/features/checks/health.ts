@@ -12,7 +12,7 @@ import { describe, type Finding, lastChoices } from "../../base/schemas/checks.t
 import { diskFull } from "./remedies.ts";
 import { ReplicationChecks } from "./replication.ts";
 import { checkServer } from "./server.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
   readonly server: Pick<Server, "scarceDataDirectory">;

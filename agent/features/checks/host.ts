@@ -9,6 +9,7 @@ import { isOn, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
 import {
   type CheckName,
+  type Checkup,
   type Finding,
   passed,
   type Result,
@@ -19,9 +20,8 @@ import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkTiming } from "./timing.ts";
 import { checkVariables } from "./variables.ts";
-import { nearestName } from "../../base/config/config_names.ts";
+import { nearestName } from "../../base/config/config.ts";
 import { comparedVariables } from "./variable_differences.ts";
-import type { Checkup } from "../../base/schemas/checkup.ts";
 
 /** A check returns null if it does not apply. */
 type Checks<Facts> = Partial<

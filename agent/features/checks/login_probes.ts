@@ -9,7 +9,7 @@ import { callPeer } from "../../base/schemas/calls.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { checkLogins, isUnconfirmed, type LoginTarget, type Outcome, record } from "./logins.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export type LoginProbesOptions = Pick<
   Context,

@@ -14,7 +14,7 @@ import { purgedOnPrimary } from "./data.ts";
 import { Durations } from "./durations.ts";
 import { checkAcknowledgers, checkUpgrade, ownConflicts } from "./members.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface MemberProbesOptions
   extends Pick<Context, "protocol" | "clock" | "peers" | "state"> {

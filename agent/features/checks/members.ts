@@ -5,11 +5,10 @@
 import type { Acknowledger } from "../../../mysql/replication/acknowledgers.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
-import type { Traits } from "../../base/schemas/traits.ts";
+import type { Traits } from "../../base/schemas/cluster.ts";
 import type { Durations } from "./durations.ts";
-import { describe, type Finding, passed } from "../../base/schemas/checks.ts";
+import { type Checkup, describe, type Finding, passed } from "../../base/schemas/checks.ts";
 import { remedies } from "./remedies.ts";
-import type { Checkup } from "../../base/schemas/checkup.ts";
 import { compareVariables } from "./variable_differences.ts";
 
 /** A finding about a pair of nodes. */

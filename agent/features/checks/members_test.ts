@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Traits } from "../../base/schemas/traits.ts";
+import type { Traits } from "../../base/schemas/cluster.ts";
 import { Durations } from "./durations.ts";
 import { checkUpgrade, ownConflicts } from "./members.ts";
 import { describe } from "../../base/schemas/checks.ts";

@@ -7,7 +7,7 @@ import { ReadLockCheck } from "./read_lock.ts";
 import type { Administration } from "../../base/ports.ts";
 import { acceptsWrites } from "../../../raft/state.ts";
 import { answering } from "../../../raft/describe.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 interface Options
   extends

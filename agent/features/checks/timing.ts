@@ -1,6 +1,5 @@
 /** Explains what the configured timeouts mean for short disturbances and for lost hosts. Pure. */
-import type { Config } from "../../base/config/config_shape.ts";
-import { standardTiming } from "../../base/config/timing.ts";
+import { type Config, standardTiming } from "../../base/config/config_shape.ts";
 import { passed, type Result } from "../../base/schemas/checks.ts";
 
 /** Network interruptions and virtual machine migrations are usually shorter. */

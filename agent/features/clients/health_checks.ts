@@ -12,7 +12,7 @@ import { callPeer } from "../../base/schemas/calls.ts";
 import { type ShownNode, whyNoPrimary, whyNoReplica } from "../status/endpoints.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import type { Traffic } from "./traffic.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface HealthCheckOptions extends Pick<Context, "clock" | "peers"> {
   readonly node: ShownNode;

@@ -6,7 +6,7 @@ import type { Result } from "../../base/schemas/methods.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { sampleEveryMs, Samples } from "../status/samples.ts";
 import type { Security } from "../../transport/tls/security.ts";
-import type { Context, RunningNode } from "../../base/context.ts";
+import type { Context, RunningNode } from "../context.ts";
 
 export interface DashboardParts extends Pick<Context, "config" | "clock"> {
   readonly security: Pick<Security, "secret" | "otherSecrets">;

@@ -8,17 +8,22 @@ import { type Config, workDirectoryOf } from "../../base/config/config_shape.ts"
 import { type Endpoint, formatEndpoint, isLoopback } from "../../base/config/endpoint.ts";
 import type { HostFacts, LoginFacts, RebuildToolFacts, UnitFacts } from "../checks/host_facts.ts";
 import { listensLocally } from "../checks/remedies.ts";
-import { hostAddresses } from "../vip/addresses.ts";
+import { hostAddresses } from "../vip/kernel_address.ts";
 import { blockingProfile } from "../../base/host/apparmor.ts";
 import { missingHelpers, whyFailed } from "../vip/announcer.ts";
 import { createHttpTransport } from "../../transport/http/transport.ts";
-import { isWritable } from "../../base/host/writable.ts";
+import { isWritable } from "../../base/host/files.ts";
 import { readBody } from "../../transport/http/body.ts";
-import { RPC_ANSWER_BYTES_MAX } from "../../base/schemas/rpc.ts";
+import { RPC_ANSWER_BYTES_MAX, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { decodeNodeStatus } from "../../base/schemas/status.ts";
 import { checkRewind } from "./rewind_check.ts";
 import { ownStart, readServerLocation } from "../server/server.ts";
 import { readServerSettings } from "./server_facts.ts";
+import type { Checkup } from "../../base/schemas/checks.ts";
+import { checkupOf } from "../checks/host.ts";
+import { gtidModeMethods } from "../adoption/gtid_mode.ts";
+import { readNodeReplication } from "../adoption/replication.ts";
+import { serve } from "../../transport/rpc/serve.ts";
 
 const programMs = 5_000;
 const reachMs = 2_000;
@@ -205,4 +210,22 @@ async function isUnwritable(path: string): Promise<boolean> {
 
 function parentOf(path: string): string {
   return path.replace(/\/[^/]*\/?$/, "") || "/";
+}
+
+// RPC methods that need only the configuration, and log in to MySQL for each call.
+
+/** Concurrent calls to `node.checkup` share one result, because each check costs a login. */
+export function checkupMethods(config: Config): RpcMethods {
+  let running: Promise<Checkup> | null = null;
+  const check = () => readHostFacts(config).then((facts) => checkupOf(facts, Date.now()));
+  return {
+    ...gtidModeMethods(config),
+    ...serve({
+      "node.replication": () => readNodeReplication(config),
+      "node.checkup": async () => {
+        running ??= check().finally(() => running = null);
+        return await running;
+      },
+    }),
+  };
 }

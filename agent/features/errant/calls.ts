@@ -12,7 +12,7 @@ import type { ErrantTracker } from "./tracker.ts";
 import * as wire from "../../base/schemas/errant.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface ErrantCallsOptions extends Pick<Context, "config" | "state" | "log" | "clock"> {
   readonly administration: { readonly errant: ErrantServer };

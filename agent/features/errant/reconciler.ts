@@ -16,7 +16,7 @@ import { lookUp } from "./lookup.ts";
 import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
 import { atMost } from "../../../lib/clock.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 import * as record from "../../base/schemas/errant_record.ts";
 
 export interface ErrantReconcilerOptions

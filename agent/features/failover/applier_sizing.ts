@@ -15,7 +15,7 @@ import {
 import type { Version } from "../../../mysql/version.ts";
 import type { Administration, Clock } from "../../base/ports.ts";
 import type { Store } from "../../base/state/store.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface ApplierSizingOptions extends Pick<Context, "config" | "log" | "state"> {
   readonly clock: Pick<Clock, "now">;

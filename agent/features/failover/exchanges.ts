@@ -6,19 +6,19 @@ import { transferCandidate } from "../../../raft/transfer.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import { LeaderChecks, type LeaderChecksOptions } from "./leader_checks.ts";
+import { LeaderChecks, type LeaderChecksOptions } from "./leader_hooks.ts";
 import type { Health } from "../checks/health.ts";
 import type { Counters } from "../status/counters.ts";
 import { AutoEnable } from "../operations/auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
 import { disabledMessages } from "../status/disabled.ts";
-import { abbreviate, BaselineCache, restore } from "../../transport/rpc/heartbeat_delta.ts";
+import { abbreviate, BaselineCache, restore } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Params, Report } from "../../base/schemas/methods.ts";
 import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 type ExchangesContext = Pick<
   Context,

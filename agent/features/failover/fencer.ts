@@ -2,7 +2,7 @@
 import type { Database, Server } from "../../base/ports.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface FencerOptions extends Pick<Context, "config" | "clock" | "log"> {
   readonly database: Pick<Database, "fence" | "poll">;

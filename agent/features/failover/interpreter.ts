@@ -10,15 +10,13 @@ import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import { sameRun } from "../../../raft/restart.ts";
 import type { Position, Replica } from "../../../raft/types.ts";
-import { drainAndDemote } from "../clients/demotion.ts";
-import type { Traffic } from "../clients/traffic.ts";
-import { type LeaderChecks, Vetoed } from "./leader_checks.ts";
-import { hookFacts, LeaderHooks } from "./leader_hooks.ts";
+import { drainAndDemote, type Traffic } from "../clients/traffic.ts";
+import { hookFacts, type LeaderChecks, LeaderHooks, Vetoed } from "./leader_hooks.ts";
 import type { HistoryRecorder, ServerIdentity } from "../../base/ports.ts";
 import type { LeaderScope } from "../../../mysql/database_types.ts";
 import { position } from "../../base/schemas/positions.ts";
 import type { OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
-import { RaftSender } from "../../transport/rpc/raft_sender.ts";
+import { RaftSender } from "./raft_sender.ts";
 import { Fencer } from "./fencer.ts";
 import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip/vip.ts";
 import { incarnationOf } from "../watch/view.ts";
@@ -26,7 +24,7 @@ import type { Watch } from "../watch/watch.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { atMost, wait } from "../../../lib/clock.ts";
 import type { ErrantTracker } from "../errant/tracker.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 type InterpreterContext = Pick<
   Context,

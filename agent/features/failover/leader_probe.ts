@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "../../../raft/types.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** The probe interval. Only one probe runs at a time. */
 const probeEveryMs = 50;

@@ -8,7 +8,7 @@ import type { Event } from "../../../raft/event.ts";
 import type { State } from "../../../raft/state.ts";
 import { nextDeadline, start, step } from "../../../raft/step.ts";
 import type { Durable } from "../../../raft/types.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /**
  * The queue grows this long only if the disk stalls. New events are then dropped if that is safe.

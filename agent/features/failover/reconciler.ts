@@ -19,7 +19,7 @@ import { HeldReplica } from "./held_replica.ts";
 import type { Interpreter } from "./interpreter.ts";
 import { SourceMonitor } from "./source_monitor.ts";
 import type { ErrantReconciler } from "../errant/reconciler.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** The interval between no-op commits, and the timeout of each. */
 const noopCommitMs = 2_000;

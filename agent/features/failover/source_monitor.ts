@@ -8,7 +8,7 @@ import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import type { Clock, TakesConnections } from "../../base/ports.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface SourceMonitorOptions extends Pick<Context, "log" | "takesConnections"> {
   readonly protocol: Pick<Config, "heartbeatMs">;

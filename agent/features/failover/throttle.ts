@@ -13,7 +13,7 @@ import { inTransitMax } from "../../../raft/priority.ts";
 import { acceptsWrites, type Leader, type State } from "../../../raft/state.ts";
 import type { Clock, Database } from "../../base/ports.ts";
 import { type Backlog, openingMs } from "../status/downtime.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface ThrottleOptions extends Pick<Context, "config" | "log" | "state"> {
   readonly clock: Pick<Clock, "now">;

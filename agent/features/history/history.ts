@@ -14,7 +14,7 @@ import {
   type Part,
   readParts,
 } from "../../base/schemas/history.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** Raise it when older agents must not write the file. Files of this version must stay readable. */
 const historyVersion = 1;

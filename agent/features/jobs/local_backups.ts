@@ -19,7 +19,7 @@ import { startOnce } from "../../../backup/start_once.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import type { ServerLocation } from "../../base/ports.ts";
-import type { AgentContext } from "../../base/context.ts";
+import type { AgentContext } from "../context.ts";
 
 /** Enough memory to start a prepared backup, without burdening the production server. */
 const checkMemoryBytes = 128 * 1024 ** 2;

@@ -25,7 +25,7 @@ import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
 import { backupKinds, createXtrabackup } from "./local_backups.ts";
 import { localTime } from "../server/server.ts";
 import { waitUnless } from "../../../lib/clock.ts";
-import type { AgentContext, RunningNode } from "../../base/context.ts";
+import type { AgentContext, RunningNode } from "../context.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 
 /** The data directory of the distribution packages, and the configuration's default. */

@@ -4,23 +4,7 @@
  */
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-
-export interface KeptLine {
-  /** ISO 8601 in UTC by this host's clock, as at the start of the line. */
-  readonly time: string;
-  readonly line: string;
-}
-
-/** The answer to `node.log`. */
-export interface LogPage {
-  readonly lines: readonly KeptLine[];
-  /** The node's clock at the time of the reply. */
-  readonly now: string;
-  /**
-   * If requested lines were dropped, the time from which the result is complete; otherwise null.
-   */
-  readonly forgotBefore: string | null;
-}
+import type { KeptLine, LogPage } from "../../base/schemas/node.ts";
 
 const linesMax = 4000;
 const charactersMax = 1 << 20;

@@ -10,7 +10,7 @@ import {
   type NodeReply,
   type NodeUnreachable,
 } from "../status/node_info.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** An agent that has just started is polled for up to five seconds. */
 const startingEveryMs = 100;

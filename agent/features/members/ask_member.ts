@@ -1,7 +1,7 @@
 /** Sends a Raft message for an operator's command, to another member or to this node. */
 import type { Envelope, Message } from "../../../raft/message.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface AskOptions extends Pick<Context, "peers" | "self"> {
   /** Delivers a message to this node. */

@@ -1,5 +1,5 @@
 /** The configuration fingerprint that other nodes compare with their own. */
-import type { ConfigTraits } from "../../base/schemas/traits.ts";
+import type { ConfigTraits } from "../../base/schemas/cluster.ts";
 import type { FoundConfig } from "../../base/config/config.ts";
 import { decodeFileText } from "../../base/config/file_text.ts";
 import type { RunningConfig } from "../../base/config/running_config.ts";

@@ -23,7 +23,7 @@ import { askMember, type MemberReply } from "./ask_member.ts";
 import type { FailoverSurvey } from "../../base/schemas/cluster.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface FailoverOptions extends Pick<Context, "protocol" | "log" | "peers"> {
   readonly store: Pick<Store, "current">;

@@ -6,7 +6,6 @@ import {
   type FormationOptions,
   type Joiner,
 } from "./add_request.ts";
-import { readJoiners, withCurrentSet } from "./joining.ts";
 import {
   extraOver,
   lacksPurged,
@@ -17,6 +16,12 @@ import {
   superIdleNodes,
 } from "./blockers.ts";
 import { isMember, leaveFirst, type NodeInfo, type NodeUnreachable } from "../status/node_info.ts";
+import { gtidPositions } from "../../base/schemas/positions.ts";
+import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
+import { readTopology, runStep } from "./node_calls.ts";
+import { cannotCatchUp } from "./start_plan.ts";
+import { topologyLines } from "../cluster/topology_text.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
 
 interface JoinRequest {
   readonly nodes: readonly NodeInfo[];
@@ -119,4 +124,57 @@ function dataBlockers(leader: NodeInfo, node: NodeInfo, joiners: readonly Joiner
     ...extra === "" || joiner?.isReplica ? [] : [errant],
     ...joiner === undefined ? lacksPurged(leader, node) : [joiner.obstacle ?? []].flat(),
   ];
+}
+
+// Prepares servers that join a running cluster: replicas that were set up by hand, and empty hosts.
+
+/** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
+async function readJoiners(
+  options: FormationOptions,
+  leader: NodeInfo,
+  strangers: readonly NodeInfo[],
+): Promise<{ readonly joiners: readonly Joiner[]; readonly report: readonly string[] }> {
+  const ids = strangers.filter((node) => node.cluster === null && node.priority !== undefined)
+    .map(({ id }) => id);
+  if (ids.length === 0) return { joiners: [], report: [] };
+  const present = await Promise.all(leader.members.map(async (id) => {
+    const answer = await callPeer(options.peers, id, {
+      method: "node.ping",
+      params: {},
+      deadlineMs: options.deadlineMs,
+    });
+    return "ok" in answer ? [id] : [];
+  }));
+  const topology = await readTopology(options, [...new Set([...present.flat(), ...ids])]);
+  const primary = topology.servers.find(({ id }) => id === leader.id);
+  const joiners = primary === undefined
+    ? []
+    : topology.servers.filter(({ id }) => ids.includes(id)).map((node) => {
+      const extra = extraTransactions(node, primary);
+      const isAhead = gtidPositions.ofOrigin(extra, primary.server.serverUuid) !== "";
+      return {
+        id: node.id,
+        extra,
+        isReplica: descendsFrom(topology, node, primary) && !isAhead,
+        standalone: node.sources.length === 0,
+        obstacle: cannotCatchUp(node, primary),
+      };
+    });
+  return { joiners, report: topologyLines(topology) };
+}
+
+/** The leader's node info is slightly old, and a replica may already have newer commits. */
+async function withCurrentSet(
+  options: FormationOptions,
+  leader: NodeInfo,
+): Promise<NodeInfo> {
+  if (leader.priority === undefined) return leader;
+  const { servers: [primary] } = await readTopology(options, [leader.id]);
+  return primary === undefined ? leader : { ...leader, held: heldSetOf(primary) };
+}
+
+/** Sets super_read_only without ending a session, and records the errant transactions. */
+export async function prepareJoiner(options: FormationOptions, joiner: Joiner): Promise<void> {
+  await runStep(options, joiner.id, { step: "replica", source: null, acknowledge: false });
+  await runStep(options, joiner.id, { step: "errant", gtids: joiner.extra });
 }

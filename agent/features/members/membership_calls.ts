@@ -10,19 +10,17 @@ import {
   type FormationOptions,
   type Joiner,
 } from "./add_request.ts";
-import { prepareJoiner } from "./joining.ts";
+import { joinIdle, prepareJoiner } from "./join.ts";
 import { NotCaughtUp, verifyTables } from "./node_calls.ts";
 import { errantWarning } from "./plan_text.ts";
 import type { Clock } from "../../base/ports.ts";
-import { noLeaderError } from "../operations/no_leader.ts";
+import { noLeaderError, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import { addMembers } from "./formation.ts";
-import { joinIdle } from "./join.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
-import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Params, Report, Returned } from "../../base/schemas/methods.ts";

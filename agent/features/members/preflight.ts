@@ -9,7 +9,7 @@ import { describe } from "../../base/schemas/checks.ts";
 import { callPeer, isError, type Peers } from "../../base/schemas/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../base/schemas/methods.ts";
 import { loginProbeMs, type PreflightCalls } from "./preflight_calls.ts";
-import type { Traits } from "../../base/schemas/traits.ts";
+import type { Traits } from "../../base/schemas/cluster.ts";
 
 export interface PreflightParts {
   readonly self: string;

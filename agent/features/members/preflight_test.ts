@@ -1,7 +1,7 @@
 /** The preflight, with in-memory agents and a table of login results. */
 import assert from "node:assert/strict";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
-import type { Traits } from "../../base/schemas/traits.ts";
+import type { Traits } from "../../base/schemas/cluster.ts";
 import { examine, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls } from "./preflight_calls.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";

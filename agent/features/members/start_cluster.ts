@@ -7,7 +7,7 @@ import { adopt } from "./adopt.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { changeLines, warningLines } from "./plan_text.ts";
 import { planStart, type StartOptions, type StartPlan } from "./start_plan.ts";
-import { topologyLines } from "../adoption/topology_text.ts";
+import { topologyLines } from "../cluster/topology_text.ts";
 
 export type PlannedStart =
   /** The topology, as lines for a terminal. */

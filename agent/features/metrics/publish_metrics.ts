@@ -1,5 +1,5 @@
 /** The metrics of `[publish] command`. Only a leader that has such a command reports them. */
-import type { PublishStatus } from "../../base/schemas/publish.ts";
+import type { PublishStatus } from "../../base/schemas/status.ts";
 import { counter, gauge, type Metric } from "../../transport/http/exposition.ts";
 
 export function publishMetrics(publish: PublishStatus | undefined): readonly Metric[] {

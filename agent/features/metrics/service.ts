@@ -11,7 +11,7 @@ import { nodeMetrics } from "./node_metrics.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Certificates } from "../checks/server.ts";
 import type { VirtualIp } from "../vip/vip.ts";
-import type { RunningNode } from "../../base/context.ts";
+import type { RunningNode } from "../context.ts";
 import type { Change } from "../history/changes.ts";
 
 export interface MetricSources {

@@ -1,6 +1,6 @@
 /** Re-enables a node when `raft disable --for` expires, even after an agent restart. */
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface AutoEnableOptions extends Pick<Context, "clock" | "date" | "log" | "store"> {
   readonly enable: () => Promise<OperatorAnswer>;

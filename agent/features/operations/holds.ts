@@ -12,7 +12,7 @@ import type { Watch } from "../watch/watch.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { threadStatement } from "../../../mysql/plans/statements.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 const pollMs = 3_000;
 

@@ -23,7 +23,7 @@ import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Membership } from "../../../raft/types.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 type PurgeContext = Pick<
   Context,

@@ -11,7 +11,7 @@ import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { describeSchedule, isoOf, shownOrder } from "../status/notes.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export type SwitchoverSchedulerOptions = Pick<
   Context,

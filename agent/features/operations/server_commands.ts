@@ -15,7 +15,7 @@ import { wait } from "../../../lib/clock.ts";
 import type { Report } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** The node's leadership, as these commands need it. */
 export interface Leadership {

@@ -10,7 +10,7 @@ import {
   type WatchedServer,
 } from "./server_commands.ts";
 import type { WorkPage } from "./server_work.ts";
-import { switchMethods } from "./switches.ts";
+import { switchMethods } from "./operations.ts";
 import { UnitStop } from "./unit_stop.ts";
 import { Store } from "../../base/state/store.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";

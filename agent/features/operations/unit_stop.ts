@@ -5,7 +5,7 @@
  */
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Clock, Server, ServerIdentity } from "../../base/ports.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface UnitStopOptions extends Pick<Context, "log" | "store"> {
   readonly clock: Pick<Clock, "after">;

@@ -3,12 +3,16 @@
  * executes and replicates them. Passwords are encrypted in transit and never appear in messages.
  */
 import { type AccountRequest, shownAccount } from "../../../mysql/accounts/users.ts";
-import { noLeaderError } from "./no_leader.ts";
-import { type RpcContext, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
+import {
+  noLeaderError,
+  type RpcContext,
+  RpcError,
+  type RpcMethods,
+} from "../../base/schemas/rpc.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { MethodCall, MethodName, Report, Result } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface UserCallsOptions extends Pick<Context, "log" | "peers" | "administration"> {
   readonly self: string;

@@ -3,8 +3,7 @@ import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import { mandateOf } from "./mandate.ts";
-import { type Mandate, Publisher, type PublishRun } from "./publisher.ts";
+import { type Mandate, mandateOf, Publisher, type PublishRun } from "./publisher.ts";
 import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 class Leader {

@@ -29,7 +29,7 @@ import { freshMemory } from "../../base/state/store.ts";
 import { probeServer, runStep } from "./steps.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import type { AgentContext, Context, RunningNode } from "../../base/context.ts";
+import type { AgentContext, Context, RunningNode } from "../context.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 
 export interface ReleaseParts extends AgentContext, Pick<Context, "jobs"> {

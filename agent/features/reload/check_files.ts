@@ -1,6 +1,11 @@
 /** Checks the files that a configuration refers to, as the agent does at startup. */
-import { type FileFindings, type FoundConfig, parseConfig } from "../../base/config/config.ts";
-import { checkCommandSyntax } from "../hooks/command_syntax.ts";
+import {
+  type FileFindings,
+  type FoundConfig,
+  nearestName,
+  parseConfig,
+} from "../../base/config/config.ts";
+import { checkCommandSyntax } from "../hooks/runner.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../../base/host/own_address.ts";
 import {
   checkConfigMode,
@@ -13,12 +18,11 @@ import type { Config } from "../../base/config/config_shape.ts";
 import { ownStart, readServerLocation } from "../server/server.ts";
 import { whyNoPassword } from "../../../mysql/accounts/replication_account.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import { nearestName } from "../../base/config/config_names.ts";
 import type { Secret } from "../../base/config/secret.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { Sysvars } from "../../../mysql/sql/sysvars.ts";
-import { keyOf } from "../webhooks/signature.ts";
+import { keyOf } from "../webhooks/post.ts";
 import { loadTls } from "../../transport/tls/files.ts";
 import { placeOf, transportOf } from "../server/database.ts";
 import { readCaFile } from "../../../lib/trust_store.ts";

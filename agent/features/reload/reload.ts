@@ -1,7 +1,11 @@
 /** Reloads the configuration of a running agent, on SIGHUP or an operator's request. */
 import {
+  type ConfigFinding,
+  countProblems,
+  describeFinding,
   type DetailedConfig,
   type FileFindings,
+  findingsOf,
   type FoundConfig,
   readConfigText,
 } from "../../base/config/config.ts";
@@ -9,17 +13,11 @@ import {
   describeChange,
   describeWaiting,
   effectOf,
+  type RunningConfig,
   type SettingChange,
-} from "../../base/config/config_change.ts";
-import {
-  type ConfigFinding,
-  countProblems,
-  describeFinding,
-  findingsOf,
-} from "../../base/config/config_findings.ts";
+} from "../../base/config/running_config.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import { decodeFileText } from "../../base/config/file_text.ts";
-import type { RunningConfig } from "../../base/config/running_config.ts";
 import { type Logger, openLogFile } from "../log/logger.ts";
 import { type LoadedSecrets, loadSecrets } from "../../base/credentials/secrets.ts";
 import type { Reloaded } from "../../base/schemas/node.ts";

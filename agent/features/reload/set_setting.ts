@@ -2,10 +2,15 @@
  * Writes one setting to this host's configuration file when an operator sets it for the cluster.
  * The new text must pass all startup checks before the file is changed.
  */
-import { type FileFindings, type FoundConfig, readConfigText } from "../../base/config/config.ts";
+import {
+  countProblems,
+  type FileFindings,
+  findingsOf,
+  type FoundConfig,
+  readConfigText,
+} from "../../base/config/config.ts";
 import { editSetting, readWanted } from "../../base/config/config_edit.ts";
-import { effectOf } from "../../base/config/config_change.ts";
-import { countProblems, findingsOf } from "../../base/config/config_findings.ts";
+import { effectOf } from "../../base/config/running_config.ts";
 import type { Logger } from "../log/logger.ts";
 import { replaceInPlace } from "../../../lib/atomic_file.ts";
 import type { SettingAnswer } from "../../base/schemas/node.ts";

@@ -8,8 +8,8 @@ import type { ServerDirectories } from "../../../mysql/server/server_variables.t
 import { has } from "../../../mysql/capabilities.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import type { OfflineBinlog } from "./rewind.ts";
-import { readRewindRecord, type RewindRecord } from "../../base/schemas/rewind.ts";
-import { isWritable } from "../../base/host/writable.ts";
+import { readRewindRecord, type RewindRecord } from "../../base/schemas/node.ts";
+import { isWritable } from "../../base/host/files.ts";
 import { basename } from "node:path";
 import { openLog } from "../../../mysql/binary_log/files.ts";
 import { readTail, summarizeLog } from "../../../mysql/binary_log/tail.ts";

@@ -19,10 +19,10 @@ import type { Config, Position } from "../../../raft/types.ts";
 import type { Clock } from "../../base/ports.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { readerName } from "../../base/schemas/readers.ts";
-import { readersWarning } from "../../base/schemas/rewind.ts";
+import { readersWarning } from "../../base/schemas/node.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** The binary log of a stopped server. */
 export interface OfflineBinlog {

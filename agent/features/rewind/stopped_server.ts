@@ -16,7 +16,7 @@ import { serve } from "../../transport/rpc/serve.ts";
 import { localTime } from "../server/server.ts";
 import type { ServerLocation } from "../../base/ports.ts";
 import type { OfflineBinlog } from "./rewind.ts";
-import type { AgentContext } from "../../base/context.ts";
+import type { AgentContext } from "../context.ts";
 
 /** The server is stopped, so the binary log is located from the option files alone. */
 export function offlineBinlog(

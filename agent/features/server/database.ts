@@ -9,7 +9,7 @@ import type { Transport } from "../../../mysql/client/transport.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import { plainMode } from "../../../mysql/client/sessions.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 const loginMs = 15_000;
 const queryMs = 5_000;

@@ -1,7 +1,13 @@
-/** The MySQL variables that should be equal on all members, for the node details of the API. */
-import { text } from "../../../mysql/sql/rows.ts";
+/**
+ * Reads MySQL variables: those that should be equal on all members, for the node details of the
+ * API, and those of the applier.
+ */
+import { integer, rowsOf, text } from "../../../mysql/sql/rows.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { ServerSession } from "./server_changes.ts";
+import { readFiles, ServerSession } from "./server_changes.ts";
+import { applierQueries, type ApplierSettings } from "../../../mysql/plans/plan_applier.ts";
+import type { Version } from "../../../mysql/version.ts";
+import type { Context } from "../context.ts";
 
 /** A fixed list, because other variables may contain passwords. Those that a version lacks are left out. */
 const names = [
@@ -23,4 +29,28 @@ export async function readVariables(config: Config): Promise<Record<string, stri
   })`;
   const rows = await ServerSession.use(config, ({ query }) => query(sql));
   return Object.fromEntries(rows.map((row) => [text(row, "Variable_name"), text(row, "Value")]));
+}
+
+/** Reads the applier's variables, and which of them an operator has set anywhere. */
+export async function readApplierSettings(
+  { config, query }: Pick<Context, "config" | "query">,
+  version: Version,
+): Promise<ApplierSettings> {
+  const queries = applierQueries(version);
+  const rows = async (sql: string | null) => sql === null ? [] : rowsOf(await query(sql));
+  // The files may have been edited since the server started.
+  const { written } = await readFiles(config, version);
+  const { leaderSysvars, followerSysvars } = config.mysql;
+  const temporary = await rows(queries.temporaryTables);
+  const values = await rows(queries.values);
+  return {
+    values: Object.fromEntries(values.map((row) => [text(row, "name"), text(row, "value")])),
+    explicit: new Set([
+      // An option can also be turned off by a prefix.
+      ...[...written.keys()].map((name) => name.replace(/^(skip|disable)_(?=\w+_order$)/, "")),
+      ...[...leaderSysvars.settings, ...followerSysvars.settings].map(({ name }) => name),
+      ...(await rows(queries.explicit)).map((row) => text(row, "name")),
+    ]),
+    hasTemporaryTables: temporary.some((row) => integer(row, "Value") > 0),
+  };
 }

@@ -5,8 +5,8 @@
 import { expositionType } from "../../transport/http/exposition.ts";
 import { redactStatus } from "./redact.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import type { EndpointReply, Endpoints } from "../../transport/rpc/open_endpoints.ts";
-import type { RunningNode } from "../../base/context.ts";
+import type { EndpointReply, Endpoints } from "../../transport/rpc/handler.ts";
+import type { RunningNode } from "../context.ts";
 
 export type ShownNode = Pick<RunningNode, "status" | "leader" | "isWritable">;
 

@@ -4,7 +4,7 @@ import { needRestart, whyIneligible } from "../../../mysql/eligibility.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
 import { serverStateMessage } from "../../../raft/reason_messages.ts";
 import type { Config, Durable, ServerView } from "../../../raft/types.ts";
-import { type ConfigTraits, serverTraits, type Traits } from "../../base/schemas/traits.ts";
+import { type ConfigTraits, serverTraits, type Traits } from "../../base/schemas/cluster.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
 import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import { heldOf } from "../watch/view.ts";

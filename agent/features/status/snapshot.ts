@@ -15,11 +15,10 @@ import type { PredictedDowntime } from "./downtime.ts";
 import { failureTolerance } from "./tolerance.ts";
 import type { JobView } from "../../base/ports.ts";
 import { shownOrder } from "./notes.ts";
-import type { PublishStatus } from "../../base/schemas/publish.ts";
+import type { NodeStatus, PublishStatus, Role } from "../../base/schemas/status.ts";
 import type { NodeMemory } from "../../base/state/store.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Cooldown } from "../watch/cooldown.ts";
-import type { NodeStatus, Role } from "../../base/schemas/status.ts";
 
 export interface SnapshotContext {
   readonly config: Config;

@@ -11,8 +11,8 @@ import type { Cluster } from "../cluster/agents.ts";
 import { type ClusterView, gatherCluster } from "../cluster/gather.ts";
 import type { JobTask } from "../jobs/jobs.ts";
 import type { Json } from "../../base/schemas/envelope.ts";
-import { canContinue, firstCheckpoint, obstacleOf, primaryOf } from "./members.ts";
-import { remoteServer } from "./remote_server.ts";
+import { canContinue, firstCheckpoint, obstacleOf, primaryOf } from "../cluster/verify_members.ts";
+import { remoteServer } from "../cluster/remote_server.ts";
 import {
   describeSummary,
   differenceLabels,
@@ -21,10 +21,10 @@ import {
   type TableChunk,
   verdictOf,
   withChunk,
-} from "./report.ts";
+} from "../cluster/verify_report.ts";
 import { BadSelection, TableList } from "./table_list.ts";
 import type { Checkpoint, VerifySummary } from "../../base/schemas/verify.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 
 export interface VerifyOptions extends Pick<Context, "clock" | "date"> {

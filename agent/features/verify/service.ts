@@ -10,8 +10,13 @@ import type { Log } from "../../base/ports.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { callMs, VerifyJob, type VerifyOptions } from "./job.ts";
-import { firstCheckpoint } from "./members.ts";
+import { firstCheckpoint } from "../cluster/verify_members.ts";
 import { type Checkpoint, checkpointSchema, requestSchema } from "../../base/schemas/verify.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import { ComparisonSession } from "../../../mysql/verify/comparison_session.ts";
+import { createCluster } from "../cluster/agents.ts";
+import { SessionCalls } from "./session_calls.ts";
+import type { AgentContext } from "../context.ts";
 
 export interface VerifyServiceOptions extends Omit<VerifyOptions, "maxLagMs"> {
   readonly config: Pick<Config, "verify">;
@@ -22,7 +27,7 @@ export interface VerifyServiceOptions extends Omit<VerifyOptions, "maxLagMs"> {
 
 const scheduleEveryMs = 5_000;
 
-export class VerifyService {
+class VerifyService {
   readonly kind: JobKind = { accept: decodeRequest, run: (task) => this.#run(task) };
   readonly #options: VerifyServiceOptions;
 
@@ -73,4 +78,27 @@ function decodeRequest(request: unknown) {
   const decoded = v.safeParse(requestSchema, request);
   if (decoded.success) return decoded.output;
   throw new RpcError("invalidParams", `Invalid verify request: ${v.summarize(decoded.issues)}`);
+}
+
+// Connects `xenon cluster verify` to the node, its server and its jobs.
+
+const connectMs = 10_000;
+
+export function openVerification(
+  context: AgentContext,
+  jobs: () => Jobs,
+  resources: AsyncDisposableStack,
+) {
+  const { self, clock, peers, endpoint, node } = context;
+  // These are not the agent's own sessions, so a fence or a promotion kills them like any client.
+  const connect = () => Connection.connect({ ...endpoint, connectMs, programName: "xenon-verify" });
+  const sessions = resources.use(new SessionCalls(clock, () => ComparisonSession.open(connect)));
+  const service = new VerifyService({
+    ...context,
+    jobs,
+    cluster: createCluster(peers, self),
+    isPrimary: () => node()?.isWritable() ?? false,
+  });
+  resources.use(service.startSchedule());
+  return { kind: service.kind, methods: { ...sessions.methods(), ...service.methods() } };
 }

@@ -8,7 +8,7 @@ import type { Finding } from "../../base/schemas/checks.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { MemberResult, Suspicion } from "../../base/schemas/verify.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store">;
 

@@ -6,7 +6,7 @@ import { describeResult, type ProcessResult, type run, succeeded } from "../../.
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import { nextAnnouncementMs } from "./vip.ts";
 import { announceCommands, type Command, fixFor, helperCommands } from "./vip_commands.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface VipAnnouncerOptions extends Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;

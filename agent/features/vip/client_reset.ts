@@ -18,7 +18,7 @@ import {
 import type { Command, ListedAddress } from "./vip_commands.ts";
 import { wait } from "../../../lib/clock.ts";
 import { whyFailed } from "./announcer.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface ClientResetOptions extends Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;

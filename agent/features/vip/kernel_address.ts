@@ -1,5 +1,5 @@
 /** Adds, removes and lists the virtual IP with ip(8). Every command has a deadline. */
-import { describeResult, type ProcessResult, type run, succeeded } from "../../../lib/process.ts";
+import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import {
   addCommand,
@@ -105,4 +105,15 @@ export class KernelAddress {
       ...(signal === undefined ? {} : { signal }),
     });
   }
+}
+
+const ipMs = 5_000;
+
+/** The addresses of all interfaces. Rejects, naming the fix, if ip(8) fails. */
+export async function hostAddresses(): Promise<readonly ListedAddress[]> {
+  const result = await run(["ip", "-json", "addr", "show"], { deadlineMs: ipMs });
+  if (!succeeded(result)) {
+    throw new Error(`Cannot list the addresses of this host: ${whyFailed(result)}`);
+  }
+  return readAddresses(result.stdoutTail).filter(({ address }) => address !== "undefined");
 }

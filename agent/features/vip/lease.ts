@@ -33,7 +33,7 @@ import {
   whyNotFree,
 } from "./conflict_probe.ts";
 import { messageOf } from "../../../lib/message_of.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export interface VipLeaseOptions
   extends Pick<ClientTrackerOptions, "share" | "tickle">, Pick<Context, "clock" | "log"> {

@@ -6,7 +6,7 @@ import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { confirmedAt, noVirtualIp, type VirtualIp } from "./vip.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { keepsLeading, mayResume } from "../../../raft/resume.ts";
-import type { AgentContext } from "../../base/context.ts";
+import type { AgentContext } from "../context.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 
 /** Removes a stale virtual IP now, and releases it when the agent stops. */

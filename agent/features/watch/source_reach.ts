@@ -5,7 +5,7 @@
  */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { type LeaderEnd, reaches } from "./view.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export type SourceReachOptions = Pick<Context, "clock" | "takesConnections">;
 

@@ -40,7 +40,7 @@ import {
 } from "./view.ts";
 import type { Cooldown } from "./cooldown.ts";
 import { isManaged } from "../../../raft/state.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** A longer interval between two process checks means that the agent itself did not run. */
 const suspendedMs = 500;

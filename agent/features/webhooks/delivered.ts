@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { messageOf } from "../../../lib/message_of.ts";
 import { parseJson } from "../../base/schemas/json.ts";
 import type { WebhookEvent } from "./webhook_event.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** The history cannot produce more events than this. */
 const idsMax = 400;

@@ -1,9 +1,8 @@
 /** Posts to a local server that refuses, hangs, redirects, fails or accepts. */
 import assert from "node:assert/strict";
 import { Secret } from "../../base/config/secret.ts";
-import { signedHeaders } from "./signature.ts";
+import { createWebhookPost, keyOf, signedHeaders } from "./post.ts";
 import type { WebhookEvent } from "./webhook_event.ts";
-import { createWebhookPost } from "./post.ts";
 
 const event = {
   id: "c-7",
@@ -74,4 +73,28 @@ Deno.test("a post is signed with the current secret and uses the URL's login", a
   assert.equal(new TextDecoder().decode(bytes), "me:50%ü@%");
   await server.shutdown();
   await Deno.remove(secretFile);
+});
+
+Deno.test("the signature matches that of openssl", () => {
+  const post = { id: "c-7", timestamp: 1785513513, body: '{"id":"c-7"}' };
+  const stamp = { "webhook-id": "c-7", "webhook-timestamp": "1785513513" };
+  assert.deepEqual(signedHeaders(new Secret("0123456789abcdef0123456789abcdef"), post), {
+    ...stamp,
+    "webhook-signature": "v1,k3GGe3wBD9CbGT+lM1KNpDK4Nnis6IfjebCI2IXYUqc=",
+  });
+  assert.deepEqual(signedHeaders(null, post), stamp);
+});
+
+Deno.test("a whsec_ secret is base64-decoded, as in the Standard Webhooks libraries", () => {
+  const post = { id: "c-7", timestamp: 1785513513, body: '{"id":"c-7"}' };
+  const secret = new Secret("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSwMfKQ9r8GKYo=");
+  // Made by standardwebhooks 1.4.2 of npm.
+  const expected = "v1,Dknm8xlLSpS6WVWHU2XwRSTP1Tz6LR4KI6+kqAKhodU=";
+  assert.equal(signedHeaders(secret, post)["webhook-signature"], expected);
+  for (const wrong of ["whsec_", "whsec_s3cret!", "whsec_s3cre"]) {
+    assert.throws(() => keyOf(new Secret(wrong)), (error: Error) => {
+      return /is not base64; create one with echo/.test(error.message) &&
+        !error.message.includes("s3cre");
+    });
+  }
 });

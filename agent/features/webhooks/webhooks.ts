@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { Part } from "../../base/schemas/history.ts";
 import { DeliveredEvents } from "./delivered.ts";
 import { plannedEvents, type WebhookEvent } from "./webhook_event.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 /** Returns null on success, otherwise the reason, which contains no secret. */
 export type Post = (

@@ -6,14 +6,27 @@ import { once } from "node:events";
 import * as http from "node:http";
 import * as net from "node:net";
 import { type Endpoint, formatEndpoint, unmapped } from "../../base/config/endpoint.ts";
-import { headerReader } from "./body.ts";
-import { Connection } from "./connection.ts";
-import { AnonymousConnections } from "./eviction.ts";
-import { CLIENT_CONNECTIONS_MAX, HEADER_BYTES_MAX, type OnLimit } from "./limits.ts";
-import { createRequest } from "./request.ts";
-import { BODY_BYTES_MAX, type Handler, type HttpReply } from "./route.ts";
+import { headerReader, type Message, readBody } from "./body.ts";
+import { Connection, type Secured } from "./connection.ts";
+import {
+  AnonymousConnections,
+  CLIENT_CONNECTIONS_MAX,
+  exceededJsonLimit,
+  HEADER_BYTES_MAX,
+  type OnLimit,
+  READ_MS_MAX,
+} from "./limits.ts";
+import {
+  BODY_BYTES_MAX,
+  type Handler,
+  HttpError,
+  type HttpReply,
+  type HttpRequest,
+} from "./route.ts";
 import { Scheduler } from "./scheduler.ts";
-import { type ServerCredentials, tlsAcceptor } from "./tls_acceptor.ts";
+import type { Socket } from "node:net";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import { peerProblem } from "../../../lib/certificate_chain.ts";
 
 const expiryCheckMs = 1_000;
 
@@ -220,4 +233,117 @@ function listenError(endpoint: Endpoint, cause: Error & { readonly code?: string
   };
   const because = reasons[cause.code ?? ""] ?? cause.message;
   return new Error(`Cannot listen on ${formatEndpoint(endpoint)}: ${because}`, { cause });
+}
+
+// The server's side of TLS handshakes, with the certificates that are current at that moment.
+
+/** PEM texts. A reload replaces the whole object. */
+export interface ServerCredentials {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** The result returns null while TLS is off. Its promise stays pending if the handshake fails. */
+export function tlsAcceptor(
+  credentials: () => ServerCredentials | null,
+): (socket: Socket) => Promise<Secured> | null {
+  const waiting = new Map<string, (socket: TLSSocket) => void>();
+  let loaded: { readonly from: ServerCredentials; readonly server: Server } | null = null;
+  function serverFor(from: ServerCredentials): Server {
+    if (loaded?.from === from) return loaded.server;
+    // Health checks and browsers send no certificate, so handlers decide whether one is required.
+    const { ca, cert, key } = from;
+    const options = { ca, cert, key, requestCert: true, rejectUnauthorized: false };
+    const server = createServer({ ...options, minVersion: "TLSv1.2", allowHalfOpen: true })
+      .on("secureConnection", (socket) => waiting.get(keyOf(socket))?.(socket))
+      .on("tlsClientError", (_error, socket) => socket.destroy());
+    loaded = { from, server };
+    return server;
+  }
+  return (plain) => {
+    const used = credentials();
+    if (used === null) return null;
+    const key = keyOf(plain);
+    plain.once("close", () => waiting.delete(key));
+    return new Promise((resolve) => {
+      waiting.set(key, async (socket) => {
+        waiting.delete(key);
+        // Nothing else listens for errors during the verification.
+        socket.on("error", () => socket.destroy());
+        const isCurrent = () => credentials()?.ca === used.ca;
+        resolve({ socket, peerName: await verifiedName(socket, used), isCurrent });
+      });
+      serverFor(used).emit("connection", plain);
+    });
+  };
+}
+
+function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}
+
+async function verifiedName(socket: TLSSocket, { ca }: ServerCredentials): Promise<string | null> {
+  if (!socket.authorized) return null;
+  const peer = socket.getPeerCertificate(true);
+  if (await peerProblem(peer, { ca }) !== null) return null;
+  return String(peer.subject?.CN ?? peer.subjectaltname ?? "unnamed");
+}
+
+// Builds the request that handlers see, and enforces the limits on its body.
+
+export interface RequestParts extends Message, Omit<HttpRequest, "bytes" | "json" | "signal"> {
+  /** Called only if a handler uses the signal; few do. */
+  readonly signal: () => AbortSignal;
+  /** Calls `then` after `ms`, unless the returned function is called first. */
+  readonly after: (ms: number, then: () => void) => () => void;
+  readonly onLimit: (limit: string) => void;
+}
+
+export function createRequest(parts: RequestParts): HttpRequest {
+  const { method, url, headers, remote, encrypted, peerName, authenticated } = parts;
+  return {
+    method,
+    url,
+    headers,
+    remote,
+    encrypted,
+    peerName,
+    authenticated,
+    get signal() {
+      return parts.signal();
+    },
+    bytes: (bytesMax = BODY_BYTES_MAX) => readBytes(parts, bytesMax),
+    json: (bytesMax = BODY_BYTES_MAX) => readJson(parts, bytesMax),
+  };
+}
+
+async function readBytes(parts: RequestParts, bytesMax: number): Promise<Uint8Array> {
+  const timeout = new AbortController();
+  const cancel = parts.after(READ_MS_MAX, () => timeout.abort());
+  const body = await readBody(parts, { bytesMax, signal: timeout.signal });
+  cancel();
+  if (body.kind === "read") return body.bytes;
+  if (body.kind === "tooLarge") {
+    parts.onLimit("the request body is too large");
+    throw new HttpError(413, `The request body is larger than ${bytesMax} bytes`);
+  }
+  if (timeout.signal.aborted) parts.onLimit(`the request body took over ${READ_MS_MAX} ms`);
+  throw new HttpError(408, `The request body did not arrive: ${body.because}`);
+}
+
+async function readJson(parts: RequestParts, bytesMax: number): Promise<unknown> {
+  const text = new TextDecoder().decode(await readBytes(parts, bytesMax));
+  if (text === "") return undefined;
+  const limit = exceededJsonLimit(text);
+  if (limit !== null) {
+    parts.onLimit(limit);
+    throw new HttpError(400, limit);
+  }
+  try {
+    return JSON.parse(text);
+  } catch {
+    // The parser's message would quote the body, which may contain a password.
+    throw new HttpError(400, "The request body is not valid JSON");
+  }
 }

@@ -16,11 +16,14 @@ import { refusing, serve } from "../rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { AgentTls } from "./agent_tls.ts";
-import type { Context } from "../../base/context.ts";
+import type { Clock, Log } from "../../base/ports.ts";
 
 const refreshMs = 10_000;
 
-export interface SecurityOptions extends Pick<Context, "clock" | "log" | "config"> {
+export interface SecurityOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly log: Log;
   /** The configuration file. */
   readonly path: string;
   readonly loaded: LoadedSecrets;

@@ -1,7 +1,8 @@
 /** Which members a verification can compare, at its start and after an interruption. Pure. */
-import type { ClusterView, StatusResult } from "../cluster/gather.ts";
+import type { ClusterView } from "./gather.ts";
+import type { StatusResult } from "../cluster/gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { isCompared, type Member } from "./report.ts";
+import { isCompared, type Member } from "./verify_report.ts";
 import type { Checkpoint, VerifyRequest } from "../../base/schemas/verify.ts";
 
 /** Null unless the leader has finished its promotion. */

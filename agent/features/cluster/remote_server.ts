@@ -1,7 +1,7 @@
 /** A member's server, read through the methods of `session_calls.ts`. */
 import type { Replica } from "../../../mysql/verify/compare_table.ts";
 import type { Operation, Operations, RequestOf } from "../../../mysql/verify/compared_server.ts";
-import type { Cluster } from "../cluster/agents.ts";
+import type { Cluster } from "./agents.ts";
 import type { Input } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 

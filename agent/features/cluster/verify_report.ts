@@ -9,7 +9,7 @@ import type {
   VerifyReport,
   VerifySummary,
 } from "../../base/schemas/verify.ts";
-import { type ClusterView, statusesOf } from "../cluster/gather.ts";
+import { type ClusterView, statusesOf } from "./gather.ts";
 
 export type Member = VerifyReport["members"][number];
 type Found = NonNullable<Checkpoint["current"]>["differences"][number];

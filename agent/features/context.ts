@@ -9,8 +9,8 @@ import type { Row } from "../../mysql/sql/rows.ts";
 import type { Event } from "../../raft/event.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config as ProtocolConfig, Durable, NodeId } from "../../raft/types.ts";
-import type { Config } from "./config/config_shape.ts";
-import type { LoadedSecrets } from "./credentials/secrets.ts";
+import type { Config } from "../base/config/config_shape.ts";
+import type { LoadedSecrets } from "../base/credentials/secrets.ts";
 import type {
   Administration,
   Clock,
@@ -23,11 +23,11 @@ import type {
   Server,
   ServerLocation,
   TakesConnections,
-} from "./ports.ts";
-import type { Peers } from "./schemas/calls.ts";
-import type { Finding } from "./schemas/checks.ts";
-import type { NodeStatus } from "./schemas/status.ts";
-import type { Store } from "./state/store.ts";
+} from "../base/ports.ts";
+import type { Peers } from "../base/schemas/calls.ts";
+import type { Finding } from "../base/schemas/checks.ts";
+import type { NodeStatus } from "../base/schemas/status.ts";
+import type { Store } from "../base/state/store.ts";
 
 /** The part of the context that exists before the node does. */
 export interface AgentContext {

@@ -4,7 +4,7 @@ import type { Millis, NodeId } from "../../../raft/types.ts";
 import { type CallFailure, type CallResult, isError } from "../../base/schemas/calls.ts";
 import { abbreviate, BaselineCache, digestIn, offer, restore } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
-import type { Context } from "../../base/context.ts";
+import type { Context } from "../context.ts";
 
 export type RaftSenderOptions = Pick<
   Context,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Member, summarize, type TableChunk, verdictOf, withChunk } from "./report.ts";
+import { type Member, summarize, type TableChunk, verdictOf, withChunk } from "./verify_report.ts";
 import type { Checkpoint, VerifyReport } from "../../base/schemas/verify.ts";
 
 /** The first member is the primary. */
