@@ -6,7 +6,7 @@ import type { State } from "../raft/state.ts";
 import { start, step } from "../raft/step.ts";
 import { freshDurable, type NodeId } from "../raft/types.ts";
 import { addMembers } from "../agent/features/members/formation.ts";
-import type { AddResult, FormationOptions } from "../agent/features/members/add_request.ts";
+import type { AddOptions, AddResult } from "../agent/features/members/add_request.ts";
 import type { NodeInfo } from "../agent/features/status/node_info.ts";
 import { decodeEnvelope, encodeEnvelope } from "../agent/base/schemas/raft.ts";
 
@@ -56,12 +56,12 @@ class Nodes {
     this.hears(to, { cluster: null, from: sender, member: from, to: receiver, message });
   }
 
-  #options(self: string): FormationOptions {
+  #options(self: string): AddOptions {
     return {
       self: self as NodeId,
       leader: () => "",
-      introduce: () => this.#introduce(self),
-      own: (envelope) => Promise.resolve(this.hears(self, envelope)),
+      nodeInfo: () => this.#introduce(self),
+      deliverLocally: (envelope) => Promise.resolve(this.hears(self, envelope)),
       peers: {
         call: async (id, { method, params }) => {
           await Promise.resolve();
@@ -82,7 +82,7 @@ class Nodes {
           };
         },
       },
-      prove: () => Promise.resolve([]),
+      checkNodes: () => Promise.resolve([]),
       newUuid: () => `uuid-${++this.#uuids}`,
       clock: { after: (ms, call) => this.#later(ms, call) },
       deadlineMs: 1_000,

@@ -18,6 +18,66 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
+ * The directories of agent/ by layer, lowest first. A file may import only from its own directory
+ * and from earlier ones. "." stands for the files directly in a layer.
+ */
+export const agentDirectories: readonly string[] = Object.entries({
+  base: "schemas config . host state credentials",
+  transport: "http rpc tls",
+  features: `. log server hooks vip watch history webhooks publish status clients rewind errant
+    adoption checks cluster operations failover members jobs release backup verify doctor metrics
+    reload auth dashboard api`,
+  assembly: ".",
+}).flatMap(([layer, names]) =>
+  names.split(/\s+/).map((name) => name === "." ? `agent/${layer}/` : `agent/${layer}/${name}/`)
+);
+
+/** What cmd/ may import from agent/. An entry that ends in a slash is a whole directory. */
+export const agentForCommands = {
+  /** For every command: the data formats, and the cluster as a client sees it. */
+  shared: [
+    "agent/base/config/",
+    "agent/base/schemas/",
+    "agent/features/cluster/",
+    "agent/features/history/changes.ts",
+  ],
+  /** For the commands that do part of their work without an agent, by path prefix. */
+  local: {
+    "cmd/agent": ["agent/assembly/run.ts"],
+    "cmd/backup": ["agent/features/backup/overview.ts"],
+    "cmd/cluster/readdress": ["agent/features/members/readdress.ts"],
+    "cmd/cluster/release": ["agent/features/release/release_guard.ts"],
+    "cmd/doctor": ["agent/features/checks/"],
+    "cmd/init": ["agent/features/vip/vip_commands.ts"],
+    "cmd/restore": [
+      "agent/features/backup/worker_tasks.ts",
+      "agent/features/jobs/job_meter.ts",
+      "agent/features/server/server.ts",
+    ],
+    "cmd/secret": ["agent/base/credentials/secret_ring.ts", "agent/features/jobs/copy_calls.ts"],
+  },
+  /** For cmd/ports.ts and its adapters in cmd/real/: access to this host and to the agents. */
+  adapters: [
+    "agent/assembly/run.ts",
+    "agent/base/",
+    "agent/features/adoption/replication.ts",
+    "agent/features/api/client.ts",
+    "agent/features/api/schemas.ts",
+    "agent/features/backup/worker_main.ts",
+    "agent/features/checks/",
+    "agent/features/doctor/",
+    "agent/features/history/history.ts",
+    "agent/features/members/readdress.ts",
+    "agent/features/reload/check_files.ts",
+    "agent/features/server/",
+    "agent/features/vip/kernel_address.ts",
+    "agent/features/vip/vip_commands.ts",
+    "agent/transport/rpc/peers.ts",
+    "agent/transport/tls/",
+  ],
+};
+
+/**
  * Files that may use the clock, random numbers, timers, the disk, the network or processes. An entry
  * that ends in a slash is a whole directory. Every other file is pure.
  */

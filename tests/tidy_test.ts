@@ -1,7 +1,14 @@
 /** Enforces the project rules: import direction, sizes, purity, unfinished work, host names. */
 import assert from "node:assert/strict";
 import plugin from "./lint_plugin.ts";
-import { allowedImports, impureFiles, isPure, listFiles } from "./tidy_lists.ts";
+import {
+  agentDirectories,
+  agentForCommands,
+  allowedImports,
+  impureFiles,
+  isPure,
+  listFiles,
+} from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const fileLinesMax = 500;
@@ -45,6 +52,8 @@ const leftovers = new RegExp(
 
 const files = listFiles(root);
 const sources = files.filter(isSource);
+const productSources = sources.filter((path) => !/^tests\/|_test\.ts$/.test(path));
+const agentSources = productSources.filter((path) => path.startsWith("agent/"));
 const texts = new Map(files.filter(isText).map((path) => [path, read(path)]));
 
 Deno.test("every import points to a lower layer", () => {
@@ -52,6 +61,47 @@ Deno.test("every import points to a lower layer", () => {
     sources.flatMap((path) =>
       importsOf(path).map((target) => importProblem(path, target)).filter((reason) => reason !== "")
     ),
+  );
+});
+
+Deno.test("imports in agent/, also of types, point to the same or an earlier directory", () => {
+  const parent = (path: string) => path.replace(/[^/]*$/, "");
+  assert.deepEqual(new Set(agentSources.map(parent)), new Set(agentDirectories));
+  const rank = (path: string) => agentDirectories.indexOf(parent(path));
+  refuseAny(
+    agentSources.flatMap((path) =>
+      agentImportsOf(path).filter((target) => rank(target) > rank(path))
+        .map((target) => `${path} imports ${target}, which is later in agentDirectories`)
+    ),
+  );
+});
+
+Deno.test("the files of agent/ form no import cycle", () => {
+  const checked = new Set<string>();
+  function visit(path: string, importers: readonly string[]): void {
+    if (checked.has(path)) return;
+    const chain = [...importers, path];
+    assert.ok(!importers.includes(path), chain.slice(chain.indexOf(path)).join(" imports "));
+    for (const target of agentImportsOf(path)) visit(target, chain);
+    checked.add(path);
+  }
+  for (const path of agentSources) visit(path, []);
+});
+
+Deno.test("cmd/ imports only the named part of agent/", () => {
+  const { shared, local, adapters } = agentForCommands;
+  refuseAny(
+    productSources.filter((path) => path.startsWith("cmd/")).flatMap((path) => {
+      const allowed = [
+        ...shared,
+        ...Object.entries(local).flatMap(([prefix, paths]) => path.startsWith(prefix) ? paths : []),
+        ...path.startsWith("cmd/real/") || path === "cmd/ports.ts" ? adapters : [],
+      ];
+      return agentImportsOf(path).filter((target) =>
+        !allowed.some((entry) => target.startsWith(entry))
+      )
+        .map((target) => `${path} imports ${target}, which is not in agentForCommands`);
+    }),
   );
 });
 
@@ -66,7 +116,7 @@ Deno.test("a pure file imports only pure files and libraries that compute", () =
 
 Deno.test("only tests import test code", () => {
   refuseAny(
-    sources.filter((path) => !/^tests\/|_test\.ts$/.test(path)).flatMap((path) =>
+    productSources.flatMap((path) =>
       importsOf(path).filter((target) => target.startsWith("tests/"))
         .map((target) => `${path} imports ${target}, which only tests may`)
     ),
@@ -180,6 +230,13 @@ function importsOf(path: string): readonly string[] {
     const target = match[1] ?? match[2] ?? match[3] ?? "";
     return target.startsWith(".") ? new URL(target, `file:///${path}`).pathname.slice(1) : target;
   });
+}
+
+/** The files of agent/ that a file imports, at run time or for their types. */
+function agentImportsOf(path: string): readonly string[] {
+  return [...(texts.get(path) ?? "").matchAll(/\b(?:from |import\(?\s*)"(\.[^"]+)"/g)]
+    .map(([, target = ""]) => new URL(target, `file:///${path}`).pathname.slice(1))
+    .filter((target) => target.startsWith("agent/"));
 }
 
 function withoutComments(text: string): string {

@@ -44,7 +44,10 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const verification = openVerification(context, () => jobRunner, resources);
   const jobRunner: Jobs = await openJobs(context, { ...kinds, verify: verification.kind });
   const sender = resources.use(await createSender(context));
-  const jobs = (): JobView => ({ ...jobRunner.view, ...sender.busy ? { word: "BACKUPING" } : {} });
+  const jobs = (): JobView => ({
+    ...jobRunner.view,
+    ...sender.busy ? { backupState: "BACKUPING" } : {},
+  });
   const history = await openHistory(context);
   resources.defer(() => history.close());
   const { vip, vipMethods } = await openVip(context, resources);

@@ -33,9 +33,9 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
   const history = await History.open({ ...context, path });
   const parts = () => history.parts;
   const webhooks = await openWebhooks(context, parts);
-  const add = (told: readonly Part[]) => {
-    history.add(told);
-    webhooks.look();
+  const add = (added: readonly Part[]) => {
+    history.add(added);
+    webhooks.checkSoon();
   };
   const date = () => new Date().toISOString();
   const disturbanceLengths = new DisturbanceLengths();
@@ -48,7 +48,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
       disturbanceLengths.observe(disturbance);
     },
   });
-  const recorder = new Recorder({ protocol, date, known: parts, told: (part) => add([part]) });
+  const recorder = new Recorder({ protocol, date, known: parts, record: (part) => add([part]) });
   const sync = new HistorySync({ ...context, add });
   return {
     historyRecorder: guardHistory({
@@ -58,7 +58,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
         sync.changed(state);
         webhooks.led(writableLeader(state, self) !== null);
       },
-      promotes: (sentence, at) => recorder.promotes(sentence, at),
+      promotionStep: (sentence, at) => recorder.promotionStep(sentence, at),
       rewound: (before, held) => recorder.rewound(before, held),
     }, log),
     methods: serve({

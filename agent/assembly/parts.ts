@@ -33,7 +33,7 @@ import { DowntimeEstimator } from "../features/status/downtime.ts";
 import { ApplierSizing } from "../features/failover/applier_sizing.ts";
 import { Throttle } from "../features/failover/throttle.ts";
 import { Interpreter } from "../features/failover/interpreter.ts";
-import { hookFacts } from "../features/failover/leader_hooks.ts";
+import { hookEnvironment } from "../features/failover/leader_hooks.ts";
 import { LeaderProbe } from "../features/failover/leader_probe.ts";
 import { Loop } from "../features/failover/loop.ts";
 import { Reconciler } from "../features/failover/reconciler.ts";
@@ -91,7 +91,7 @@ export class NodeParts {
     this.watch = this.#createWatch(node);
     this.health = new Health(context);
     this.suspicion = new SuspicionTracker(context);
-    this.healthChecks = new HealthProbes({ ...context, introduce: () => this.nodeInfo() });
+    this.healthChecks = new HealthProbes({ ...context, nodeInfo: () => this.nodeInfo() });
     const { counters, errants, health, traffic, watch } = this;
     this.exchanges = new Exchanges({ ...context, counters, errants, health });
     const { replies, answers, checks } = this.exchanges;
@@ -110,7 +110,7 @@ export class NodeParts {
     this.applier = new ApplierSizing({
       ...context,
       readSettings: (version) => readApplierSettings(context, version),
-      busy: () => this.interpreter.busy || context.jobs().apart !== null,
+      busy: () => this.interpreter.busy || context.jobs().controlReason !== null,
     });
     const { exchanges, interpreter, throttle, applier } = this;
     this.reconciler = new Reconciler({ ...context, interpreter, errants, throttle, applier });
@@ -122,7 +122,7 @@ export class NodeParts {
       ...context,
       watch,
       adopting: database.adopting,
-      own: (envelope) => exchanges.ask(envelope),
+      deliverLocally: (envelope) => exchanges.ask(envelope),
     });
     this.leaderProbe = new LeaderProbe(context);
     this.publisher = this.#createPublisher();
@@ -187,13 +187,13 @@ export class NodeParts {
       ...this.#context,
       source: protocol.source,
       trials: protocol.witness ? null : database.trials,
-      introduce: () => this.nodeInfo(),
-      own: (envelope) => this.exchanges.ask(envelope),
+      nodeInfo: () => this.nodeInfo(),
+      deliverLocally: (envelope) => this.exchanges.ask(envelope),
       leader: () => leaderOf(protocol, this.loop.state),
       change: (change) =>
         this.exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
-      spread: () => describeListPropagation(protocol, this.loop.state),
-      means: (change) => describeChangeImpact(membership(), change),
+      describePropagation: () => describeListPropagation(protocol, this.loop.state),
+      describeImpact: (change) => describeChangeImpact(membership(), change),
       isWitness: (id) => isWitness(membership(), id),
       member: () => memberOf(membership(), protocol.id) !== undefined,
       deadlineMs: protocol.transferMs,
@@ -207,7 +207,7 @@ export class NodeParts {
       run: runPublishCommand,
       mandate: () => mandateOf(protocol, state()),
       environment: (term) => ({
-        ...hookFacts(this.#context, { role: "leader", term }),
+        ...hookEnvironment(this.#context, { role: "leader", term }),
         ...publishVariables(protocol, state()),
       }),
     });

@@ -19,7 +19,7 @@ import { findServiceManager, readStopPlan, type StopPlan } from "../base/host/se
 import { endpointsOf } from "../features/status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
-import { ownStart } from "../features/server/server.ts";
+import { checkAutoStart } from "../features/server/server.ts";
 import { readTraits } from "../features/members/config_traits.ts";
 import { startRejoin } from "../features/jobs/service.ts";
 import { openLog, openRing } from "../features/log/logger.ts";
@@ -127,7 +127,7 @@ async function planStop(
 function logWarnings(config: RunningConfig, log: Log, warnings: readonly string[]): void {
   for (const warning of warnings) log.write("warning", warning, {});
   // Startup does not wait for systemd's answer.
-  void ownStart(config).then((problem) => {
+  void checkAutoStart(config).then((problem) => {
     if (problem !== null) log.write("warning", `${problem.because}; ${problem.remedy}`, {});
   });
 }

@@ -96,22 +96,22 @@ export type TemporaryAccountsPort = Omit<TemporaryAccounts, "sweep">;
 /** How the agent's jobs affect the node. */
 export interface JobView {
   /** The value of the Backup column, as in radondb/xenon. */
-  readonly word: string;
+  readonly backupState: string;
   /** The error of the latest job; empty if it succeeded. */
   readonly lastError: string;
   /** The latest successful backup taken by this host, or null. */
   readonly lastBackup: { readonly endedAt: string; readonly sentence: string } | null;
   /** Why a job controls the server instead of the agent, or null. */
-  readonly apart: string | null;
+  readonly controlReason: string | null;
   /** Why the server must not be started or stopped while a job replaces its data, or null. */
-  readonly holds: string | null;
+  readonly lockReason: string | null;
 }
 
 /** A structured log. `facts` are appended to the message as key=value. */
 export interface Log {
   write(
     level: "debug" | "info" | "warning" | "error",
-    sentence: string,
+    message: string,
     facts: Readonly<Record<string, string | number>>,
   ): void;
 }
@@ -123,7 +123,7 @@ export interface Hooks {
    * failure.
    */
   check(
-    about: "leader" | "handover",
+    about: "leader" | "switchover",
     environment: Readonly<Record<string, string>>,
     scope?: { readonly signal: AbortSignal },
   ): Promise<string | null>;
@@ -139,7 +139,7 @@ export interface HistoryRecorder {
   /** Called after every Raft event. */
   changed(state: State, at: number): void;
   /** Reports the progress of a promotion. */
-  promotes(sentence: string, at: number): void;
+  promotionStep(message: string, at: number): void;
   /** The server was rewound. */
   rewound(before: Position, held: Position): void;
 }

@@ -36,9 +36,9 @@ export function memberState(membership: Partial<Durable["membership"]> = {}): St
 }
 
 export const noJobs: JobView = {
-  word: "NONE",
+  backupState: "NONE",
   lastError: "",
   lastBackup: null,
-  apart: null,
-  holds: null,
+  controlReason: null,
+  lockReason: null,
 };

@@ -81,7 +81,7 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     port: null,
     unit: { after: ["network-online.target", "mysql.service"], user: "", capabilities: [] },
     service: "mysql",
-    ownStart: null,
+    autoStart: null,
     rewind: null,
     stopHook: null,
     blockingProfile: null,

@@ -1,5 +1,5 @@
 /** Requests for tests that call a handler without a socket. */
-import { createRequest } from "../../agent/transport/http/server.ts";
+import { createRequest } from "../../agent/transport/http/request.ts";
 import type { HttpReply, HttpRequest } from "../../agent/transport/http/route.ts";
 
 export interface FakeRequest

@@ -17,6 +17,7 @@ import type { FakeServer } from "./fake_mysql.ts";
 import { ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { nameOf } from "./view.ts";
 import type { RunOptions } from "./world.ts";
+import { noJobs } from "../fakes/context.ts";
 
 /** What is wrong with one replica before the prediction. */
 export const impairments = ["none", "applierFailed", "hostLost"] as const;
@@ -121,7 +122,7 @@ function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
     notes: [],
     troubles: [],
     memory: freshMemory,
-    jobs: { word: "NONE", lastError: "", lastBackup: null, apart: null, holds: null },
+    jobs: noJobs,
     uptimeSeconds: 0,
     stateUptimeSeconds: 0,
     agentVersion: "",

@@ -8,9 +8,9 @@ import type { Log } from "../ports.ts";
 
 export interface ServiceManager {
   /** Sends one `NAME=value`. False if it was not delivered. */
-  tell(assignment: string): boolean;
+  send(assignment: string): boolean;
   /** The watchdog timeout, after which systemd kills the service; null without a watchdog. */
-  readonly patienceMs: number | null;
+  readonly watchdogMs: number | null;
 }
 
 /** The timeout for systemctl, during which the agent keeps leading. */
@@ -31,10 +31,10 @@ export function findServiceManager(): ServiceManager | null {
   for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) Deno.env.delete(name);
   if (!/^[/@]./.test(path)) return null;
   const ours = Number.isNaN(watchdogPid) || watchdogPid === Deno.pid;
-  const patienceMs = Number(watchdogMicros) / 1000;
+  const watchdogMs = Number(watchdogMicros) / 1000;
   return {
-    tell: (assignment) => sendDatagram(path, assignment),
-    patienceMs: ours && patienceMs > 0 ? patienceMs : null,
+    send: (assignment) => sendDatagram(path, assignment),
+    watchdogMs: ours && watchdogMs > 0 ? watchdogMs : null,
   };
 }
 
@@ -123,8 +123,8 @@ export function reportTo(
   { sentence, log }: { readonly sentence: () => string; readonly log: Log },
 ): Reports {
   if (manager === null) return { stopping() {}, [Symbol.dispose]() {} };
-  const { patienceMs } = manager;
-  if (!manager.tell("READY=1")) {
+  const { watchdogMs } = manager;
+  if (!manager.send("READY=1")) {
     log.write(
       "warning",
       "Cannot notify systemd that the agent is ready: its socket is not listening",
@@ -133,18 +133,18 @@ export function reportTo(
   }
   let lastStatus = "";
   const notify = () => {
-    if (patienceMs !== null) manager.tell("WATCHDOG=1");
+    if (watchdogMs !== null) manager.send("WATCHDOG=1");
     const current = sentence().replace(/\s+/g, " ");
-    if (current !== lastStatus) manager.tell(`STATUS=${current}`);
+    if (current !== lastStatus) manager.send(`STATUS=${current}`);
     lastStatus = current;
   };
   notify();
   const timer = setInterval(
     notify,
-    Math.min(everyMsMax, (patienceMs ?? Infinity) / pingsPerTimeout),
+    Math.min(everyMsMax, (watchdogMs ?? Infinity) / pingsPerTimeout),
   );
   return {
-    stopping: () => void manager.tell("STOPPING=1"),
+    stopping: () => void manager.send("STOPPING=1"),
     [Symbol.dispose]: () => clearInterval(timer),
   };
 }

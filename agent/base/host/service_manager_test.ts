@@ -33,9 +33,9 @@ for (const kind of ["path", "abstract name"]) {
         Deno.env.set("WATCHDOG_USEC", "10000000");
         Deno.env.set("WATCHDOG_PID", String(Deno.pid));
         const manager = findServiceManager();
-        assert.equal(manager?.patienceMs, 10_000);
-        assert.equal(manager?.tell("READY=1"), true);
-        assert.equal(manager?.tell("STATUS=Följer"), true);
+        assert.equal(manager?.watchdogMs, 10_000);
+        assert.equal(manager?.send("READY=1"), true);
+        assert.equal(manager?.send("STATUS=Följer"), true);
         assert.equal(Deno.env.get("NOTIFY_SOCKET"), undefined);
       });
       assert.equal(heard, "listening\nREADY=1\nSTATUS=Följer\n");
@@ -48,8 +48,8 @@ for (const kind of ["path", "abstract name"]) {
 Deno.test("a notification without a listener is lost without an error", () => {
   Deno.env.set("NOTIFY_SOCKET", "/nonexistent/socket");
   const manager = findServiceManager();
-  assert.equal(manager?.tell("READY=1"), false);
-  assert.equal(manager?.patienceMs, null);
+  assert.equal(manager?.send("READY=1"), false);
+  assert.equal(manager?.watchdogMs, null);
   assert.equal(findServiceManager(), null);
 });
 
@@ -71,14 +71,14 @@ const log = { write: () => {} };
 Deno.test("the agent reports readiness, status and stopping to systemd", async () => {
   const heard: string[] = [];
   const { promise: again, resolve } = Promise.withResolvers<void>();
-  const tell = (word: string) => {
+  const send = (word: string) => {
     heard.push(word);
     if (heard.filter((one) => one === "WATCHDOG=1").length === 3) resolve();
     return true;
   };
   {
     const sentence = () => "Leading\nterm 4";
-    using reports = reportTo({ tell, patienceMs: 40 }, { sentence, log });
+    using reports = reportTo({ send, watchdogMs: 40 }, { sentence, log });
     await again;
     reports.stopping();
   }

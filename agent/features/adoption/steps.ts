@@ -36,7 +36,7 @@ export interface StepsOptions extends Pick<Context, "clock" | "log" | "store"> {
   readonly vip: Pick<VirtualIp, "drop">;
   readonly watch: Pick<Watch, "facts" | "answeredAt" | "changed" | "pollNow">;
   /** Sends a message to this node's own Raft core. */
-  readonly own: (envelope: Envelope) => Promise<Message>;
+  readonly deliverLocally: (envelope: Envelope) => Promise<Message>;
 }
 
 /** An adoption without a step for this long was abandoned, for example because its agent was killed. */
@@ -165,12 +165,12 @@ export class AdoptionSteps {
   }
 
   async #lead({ k, cluster }: AdoptionStep & { step: "lead" }): Promise<void> {
-    const { adopting, own, protocol: { id }, store } = this.#options;
+    const { adopting, deliverLocally, protocol: { id }, store } = this.#options;
     await adopting.primary.protect(k);
     await this.#poll();
     const message = { kind: "bootstrapStart", cluster, first: id } as const;
     const { member } = store.current.durable;
-    const answer = await own({ cluster: null, from: id, member, to: id, message });
+    const answer = await deliverLocally({ cluster: null, from: id, member, to: id, message });
     if (answer.kind === "verdict" && answer.refused !== null) throw new Error(answer.refused);
     // Before the command reports success: a primary must not start writable after a failover.
     await this.#options.database.prepare(true);

@@ -182,9 +182,11 @@ const hostChecks: Checks<HostFacts> = {
     const sentence = `at shutdown, ${about} may stop before the agent has switched over`;
     return { sentence, fix: `add After=${about} to [Unit] (systemctl edit xenon)`, about };
   },
-  unit_starts({ ownStart, service }) {
-    if (ownStart === null) return service ? passed("only the agent starts MySQL", service) : null;
-    return { sentence: ownStart.because, fix: ownStart.remedy, about: service ?? "" };
+  unit_starts({ autoStart, service }) {
+    if (autoStart === null) {
+      return service ? passed("only the agent starts MySQL", service) : null;
+    }
+    return { sentence: autoStart.because, fix: autoStart.remedy, about: service ?? "" };
   },
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };

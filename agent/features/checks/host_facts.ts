@@ -30,7 +30,7 @@ export interface HostFacts {
   /** MySQL's systemd unit; null if the agent starts mysqld. */
   readonly service: string | null;
   /** Set if that unit starts MySQL without the agent. */
-  readonly ownStart: { readonly because: string; readonly remedy: string } | null;
+  readonly autoStart: { readonly because: string; readonly remedy: string } | null;
   /** Null if systemd does not run MySQL. */
   readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */

@@ -109,7 +109,9 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     /^add After=mysql@1\.service/,
   ],
   "a unit that starts MySQL without the agent": [
-    { ownStart: { because: "systemd starts mysql", remedy: 'run "systemctl disable mysql"' } },
+    {
+      autoStart: { because: "systemd starts mysql", remedy: 'run "systemctl disable mysql"' },
+    },
     "warning unit_starts",
     /systemctl disable mysql/,
   ],

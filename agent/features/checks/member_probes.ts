@@ -18,7 +18,7 @@ import type { Context } from "../context.ts";
 
 export interface MemberProbesOptions
   extends Pick<Context, "protocol" | "clock" | "peers" | "state"> {
-  readonly introduce: () => NodeInfo;
+  readonly nodeInfo: () => NodeInfo;
   readonly administration: Pick<Administration, "acknowledgers" | "readers">;
   readonly store: Pick<Store, "current" | "remember">;
 }
@@ -40,10 +40,10 @@ export class MemberProbes {
   }
 
   async run(found: (findings: readonly Finding[]) => void): Promise<void> {
-    const { protocol, clock, peers, state, introduce, administration } = this.#options;
+    const { protocol, clock, peers, state, nodeInfo, administration } = this.#options;
     const { membership } = state().durable;
     if (membership === null || memberOf(membership, protocol.id) === undefined) return found([]);
-    const request = { self: protocol.id, introduce, peers, deadlineMs: 2_000 };
+    const request = { self: protocol.id, nodeInfo, peers, deadlineMs: 2_000 };
     const answers = await Promise.all(
       membership.members.map(({ id }) => fetchNodeInfo(request, id)),
     );
@@ -54,7 +54,7 @@ export class MemberProbes {
     const waitsForAcks = state().role === "leader" && quorum(membership).k > 0;
     // A server that does not respond is reported elsewhere.
     const sessions = waitsForAcks ? await administration.acknowledgers().catch(() => []) : [];
-    const [self, primary, at] = [introduce(), leaderOf(protocol, state()), clock.now()];
+    const [self, primary, at] = [nodeInfo(), leaderOf(protocol, state()), clock.now()];
     found([
       ...ownConflicts(self, others, { durations: this.#conflicts, at }),
       ...checkUpgrade(self, others, primary),

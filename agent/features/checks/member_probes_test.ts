@@ -43,7 +43,7 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
       call: (id: string) => Promise.resolve({ ok: introduction(id, dump, dump) }),
     } as Peers,
     state: () => state,
-    introduce: () => introduction("b:1", held, ""),
+    nodeInfo: () => introduction("b:1", held, ""),
     administration: {
       acknowledgers: () => Promise.reject(new Error("only a leader is asked")),
       readers,
@@ -85,7 +85,7 @@ Deno.test("the leader reports an unmanaged semi-sync replica while it is connect
     clock,
     peers: { call: (id: string) => Promise.resolve({ ok: of(id) }) } as Peers,
     state: () => state,
-    introduce: () => of("a:1"),
+    nodeInfo: () => of("a:1"),
     administration: { acknowledgers: () => Promise.resolve(sessions), readers },
     store,
   });

@@ -80,12 +80,12 @@ export class HealthChecks {
     const waitMs = 1_000 * Math.min(secondsOf(url, "wait") ?? 0, waitSecondsMax);
     // "UP 1/2" and "DOWN 1/2" are transitions, which the next reply must complete.
     const [, assumed] = /^(UP|DOWN);/.exec(headers.get("x-haproxy-server-state") ?? "") ?? [];
-    if (drains && whyNot() === null) traffic.told(remote, true);
+    if (drains && whyNot() === null) traffic.recordAnswer(remote, true);
     if (assumed !== undefined && waitMs > 0) {
       await this.#until(() => (whyNot() === null) !== (assumed === "UP"), waitMs);
     }
     const because = whyNot();
-    if (drains) traffic.told(remote, because === null);
+    if (drains) traffic.recordAnswer(remote, because === null);
     return because;
   }
 

@@ -50,7 +50,7 @@ export class Traffic {
   }
 
   /** Records the reply to a check with `?drain`. */
-  told(address: string, accepts: boolean): void {
+  recordAnswer(address: string, accepts: boolean): void {
     if (this.#balancers.size >= balancersMax) this.#forgetSilent();
     if (!accepts) this.#balancers.delete(address);
     else if (this.#balancers.size < balancersMax) this.#balancers.set(address, this.#clock.now());
@@ -78,7 +78,7 @@ export class Traffic {
 
 export interface DemotionParts extends Pick<Context, "config"> {
   readonly database: Pick<Database, "demote">;
-  readonly vip: Pick<VirtualIp, "hold" | "part" | "stay" | "flush">;
+  readonly vip: Pick<VirtualIp, "hold" | "rejectClients" | "admitClients" | "flush">;
   readonly traffic: Traffic;
 }
 
@@ -90,7 +90,7 @@ export async function drainAndDemote(
 ): Promise<string> {
   const timeoutMs = config.clients.drainMs;
   async function holdConnections(): Promise<void> {
-    if (timeoutMs === 0) return vip.part();
+    if (timeoutMs === 0) return vip.rejectClients();
     // At least half of the time is left for the transactions of the last connections.
     await Promise.all([vip.hold(), traffic.drain(timeoutMs / 2)]);
   }
@@ -101,7 +101,7 @@ export async function drainAndDemote(
     return executed;
   } catch (error) {
     // After a fence, the virtual IP keeps rejecting connections.
-    if (!scope.signal.aborted) vip.stay();
+    if (!scope.signal.aborted) vip.admitClients();
     traffic.enter("serving");
     throw error;
   }

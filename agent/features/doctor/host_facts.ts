@@ -17,7 +17,7 @@ import { readBody } from "../../transport/http/body.ts";
 import { RPC_ANSWER_BYTES_MAX, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { decodeNodeStatus } from "../../base/schemas/status.ts";
 import { checkRewind } from "./rewind_check.ts";
-import { ownStart, readServerLocation } from "../server/server.ts";
+import { checkAutoStart, readServerLocation } from "../server/server.ts";
 import { readServerSettings } from "./server_facts.ts";
 import type { Checkup } from "../../base/schemas/checks.ts";
 import { checkupOf } from "../checks/host.ts";
@@ -31,8 +31,8 @@ const reachMs = 2_000;
 /** Reads the facts in parallel, because some reads are slow. */
 export async function readHostFacts(config: Config): Promise<HostFacts> {
   const { witness } = config.raft;
-  const place = await readServerLocation(config);
-  const login = witness ? null : await readServerSettings(config, place);
+  const location = await readServerLocation(config);
+  const login = witness ? null : await readServerSettings(config, location);
   const session = login?.kind === "in" ? login : null;
   const [reachable, semiSync, copies, scarceDirectory, addresses, helpers, clockKept, port, unit] =
     await Promise.all([
@@ -40,7 +40,7 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
       session === null || hasSemiSync(session),
       session === null ? null : readRebuildTools(config, session),
       witness ? null : firstNearlyFull(
-        session === null ? [place.dataDirectory] : writtenDirectories(session.server.variables),
+        session === null ? [location.dataDirectory] : writtenDirectories(session.server.variables),
       ),
       hostAddresses().catch(() => []),
       config.vip === null ? [] : missingHelpers(config.vip, run),
@@ -61,13 +61,13 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
     clockSynchronized: clockKept,
     port,
     unit,
-    service: witness ? null : place.service,
-    ownStart: await ownStart(config),
-    stopHook: witness || place.service === null ? null : await readStopHook(place.service),
-    rewind: session === null ? null : await checkRewind(config, place, session.server),
+    service: witness ? null : location.service,
+    autoStart: await checkAutoStart(config),
+    stopHook: witness || location.service === null ? null : await readStopHook(location.service),
+    rewind: session === null ? null : await checkRewind(config, location, session.server),
     blockingProfile: witness || config.repository.url === ""
       ? null
-      : await blockingProfile(place.mysqld, workDirectoryOf(config)),
+      : await blockingProfile(location.mysqld, workDirectoryOf(config)),
     unwritableDirectories: await closedDirectories(config),
   };
 }

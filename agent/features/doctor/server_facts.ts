@@ -23,7 +23,7 @@ const queryMs = 5_000;
 /** A refused login is not retried, because that could lock the account. */
 export async function readServerSettings(
   config: Config,
-  place: ServerLocation,
+  location: ServerLocation,
 ): Promise<LoginFacts> {
   const begunAt = performance.now();
   let greetingMs = 0;
@@ -32,11 +32,11 @@ export async function readServerSettings(
     await using connection = await connectAsAgent(config, { greeted });
     const seen = await survey(connection, queryMs);
     const { mysql, server: { endpoint: { host } } } = config;
-    const start = startOf(config, place);
+    const start = startOf(config, location);
     const plugins = await connection.query("SHOW PLUGINS", { deadlineMs: queryMs });
     const known = [...seen.variables.keys(), ...plugins.map((row) => text(row, "Name"))];
     const options = {
-      ...optionPlace(start, place, seen),
+      ...optionPlace(start, location, seen),
       errors: await findOptionErrors(start, known),
     };
     const closed = options.written.get("super-read-only");
@@ -85,7 +85,7 @@ function startOf(config: Config, { mysqld, defaultsFile }: ServerLocation): Star
 
 function optionPlace(
   { words }: StartedBy,
-  place: ServerLocation,
+  location: ServerLocation,
   { persisted }: Survey,
 ): OptionFiles {
   const { options, directories } = readWritten(words);
@@ -95,7 +95,7 @@ function optionPlace(
     ? []
     : readOwnLines(Deno.readTextFileSync(ownFile));
   return {
-    file: place.defaultsFile,
+    file: location.defaultsFile,
     ownFile: ownLines === null ? null : ownFile,
     ownLines: ownLines ?? [],
     written: options,

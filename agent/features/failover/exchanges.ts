@@ -61,7 +61,7 @@ export class Exchanges {
       "raft.message": (params) => this.#message(params),
       "raft.tryToLeader": () => this.#campaign(),
       "raft.mayLead": async () => {
-        refuseFor(await this.checks.beforeAsked());
+        refuseFor(await this.checks.asSuccessor());
         return {};
       },
       "raft.enable": () => this.#enable(),
@@ -137,8 +137,8 @@ export class Exchanges {
       this.#command((request, at) => ({ kind: "campaign", at, request }), "This node leads now");
     if (now.role !== "follower" || now.leader === null) return await campaign();
     // Checked first, while writes and replication still run.
-    refuseFor(await this.checks.beforeStanding());
-    return await campaign().finally(() => this.checks.stood());
+    refuseFor(await this.checks.beforeCampaign());
+    return await campaign().finally(() => this.checks.campaignEnded());
   }
 
   async #enable(): Promise<Report> {

@@ -11,7 +11,7 @@ import { reasonMessage } from "../../../raft/reason_messages.ts";
 import { sameRun } from "../../../raft/restart.ts";
 import type { Position, Replica } from "../../../raft/types.ts";
 import { drainAndDemote, type Traffic } from "../clients/traffic.ts";
-import { hookFacts, type LeaderChecks, LeaderHooks, Vetoed } from "./leader_hooks.ts";
+import { hookEnvironment, type LeaderChecks, LeaderHooks, Vetoed } from "./leader_hooks.ts";
 import type { HistoryRecorder, ServerIdentity } from "../../base/ports.ts";
 import type { LeaderScope } from "../../../mysql/database_types.ts";
 import { position } from "../../base/schemas/positions.ts";
@@ -44,12 +44,12 @@ type InterpreterContext = Pick<
 export interface InterpreterOptions extends InterpreterContext {
   readonly watch: Watch;
   readonly errants: Pick<ErrantTracker, "demandSeen" | "promoting" | "promoted">;
-  readonly checks: Pick<LeaderChecks, "beforeOpening">;
+  readonly checks: Pick<LeaderChecks, "beforePromotion">;
   readonly vip: VirtualIp;
   readonly traffic: Traffic;
   readonly replies: Requests<Message>;
   readonly answers: Requests<OperatorAnswer>;
-  readonly historyRecorder?: Pick<HistoryRecorder, "promotes">;
+  readonly historyRecorder?: Pick<HistoryRecorder, "promotionStep">;
 }
 
 /** After a failed promotion, the node is ineligible for this many election timeouts. */
@@ -80,7 +80,7 @@ export class Interpreter {
     this.#fencer = new Fencer(options);
     this.#hooks = new LeaderHooks({
       ...options,
-      environment: (role) => hookFacts(options, { role, term: this.#term }),
+      environment: (role) => hookEnvironment(options, { role, term: this.#term }),
     });
   }
 
@@ -163,8 +163,8 @@ export class Interpreter {
 
   async #stopReceiver(op: number, until: Position): Promise<OperationDone> {
     const { database, clock, protocol, watch, store } = this.#options;
-    const apart = this.#options.jobs().apart;
-    if (apart !== null) throw new Error(`Cannot stop the receiver: ${apart}`);
+    const controlReason = this.#options.jobs().controlReason;
+    if (controlReason !== null) throw new Error(`Cannot stop the receiver: ${controlReason}`);
     const incarnation = incarnationOf(watch.identity);
     const all = await database.freeze({ until, untilMs: protocol.electionMs });
     this.#options.errants.demandSeen(all);
@@ -183,11 +183,11 @@ export class Interpreter {
     }
     const progress = (message: string) => {
       log.write("info", message, { term: promotion.term });
-      this.#options.historyRecorder?.promotes(message, clock.now());
+      this.#options.historyRecorder?.promotionStep(message, clock.now());
     };
     const checked = staysClosed
       ? Promise.resolve()
-      : this.#options.checks.beforeOpening(promotion.term, scope.signal);
+      : this.#options.checks.beforePromotion(promotion.term, scope.signal);
     const allowed = Promise.all([checked, errants.promoting()]).then(() => {});
     // The promotion awaits this later, unless it fails first.
     allowed.catch(() => {});
@@ -270,7 +270,7 @@ export class Interpreter {
       watch.unfitFor(unfitElections * protocol.electionMs, why);
     }
     this.#hooks.stop();
-    vip.part();
+    vip.rejectClients();
     const fence = this.#fencer.fence();
     const serverDied = this.#elected !== null && server.checkProcess(this.#elected) === "dead";
     if (vip.holds() && !serverDied) await atMost(config.raft.fenceMs + killedMs, clock, fence);

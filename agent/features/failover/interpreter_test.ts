@@ -102,23 +102,23 @@ class Stage {
       },
     },
     watch: this.#watch(),
-    checks: { beforeOpening: () => this.allowed() },
+    checks: { beforePromotion: () => this.allowed() },
     hooks: { leaderStart: () => this.command("start"), leaderStop: () => this.command("stop") },
     vip: {
       address: "192.0.2.9",
       leaseMs,
       holds: () => true,
-      part: () => void this.clients.push("refused"),
+      rejectClients: () => void this.clients.push("refused"),
       hold: () => Promise.resolve(void this.clients.push("held")),
       flush: () => Promise.resolve(void this.clients.push("flushed")),
-      stay: () => void this.clients.push("admitted"),
+      admitClients: () => void this.clients.push("admitted"),
       take: async ({ opened }: Claim) => {
         this.taken++;
         await opened;
       },
-      drop: (parting?: VipRelease) => {
+      drop: (release?: VipRelease) => {
         this.done.push("drop");
-        this.partings.push(parting);
+        this.partings.push(release);
         return this.removable ? Promise.resolve() : Promise.reject(new Error("it cannot"));
       },
     },

@@ -10,7 +10,7 @@ import type { VirtualIp } from "../vip/vip.ts";
 import type { Context } from "../context.ts";
 
 /** The environment variables of every hook command. */
-export function hookFacts(
+export function hookEnvironment(
   { protocol, vip }: { readonly protocol: Config; readonly vip: { readonly address: string } },
   { role, term }: { readonly role: "leader" | "follower"; readonly term: number },
 ): Readonly<Record<string, string>> {
@@ -142,7 +142,7 @@ export class LeaderChecks {
     if (this.#successor !== null) return { name: "handover_pending", node: this.#successor };
     this.#successor = successor;
     const facts = { ...this.#facts(now.durable.term), XENON_SUCCESSOR: successor };
-    const because = await hooks.check("handover", facts).finally(() => this.#successor = null);
+    const because = await hooks.check("switchover", facts).finally(() => this.#successor = null);
     if (because === null) return null;
     const reason = { name: "handover_vetoed", because } as const;
     log.write("warning", `Not switching over to ${successor}: ${reasonMessage(reason)}`, {});
@@ -150,26 +150,26 @@ export class LeaderChecks {
   }
 
   /** On the successor, when the leader starts the switchover: why it is refused, or null. */
-  async beforeAsked(): Promise<Reason | null> {
+  async asSuccessor(): Promise<Reason | null> {
     const because = await this.#options.hooks.check("leader", this.#facts(0));
     if (because !== null) return { name: "leading_vetoed", because };
     return await this.#options.errants.beforeSwitchover();
   }
 
   /** On a node that requests a switchover to itself: why it is refused, or null. */
-  async beforeStanding(): Promise<Reason | null> {
-    const refused = await this.beforeAsked();
+  async beforeCampaign(): Promise<Reason | null> {
+    const refused = await this.asSuccessor();
     this.#agreed = refused === null;
     return refused;
   }
 
   /** The switchover has ended, so the next election runs the check again. */
-  stood(): void {
+  campaignEnded(): void {
     this.#agreed = false;
   }
 
   /** On the elected node, in parallel with the promotion. Rejects on a veto. */
-  async beforeOpening(term: number, signal: AbortSignal): Promise<void> {
+  async beforePromotion(term: number, signal: AbortSignal): Promise<void> {
     if (this.#agreed) return;
     const because = await this.#options.hooks.check("leader", this.#facts(term), { signal });
     signal.throwIfAborted();
@@ -177,6 +177,6 @@ export class LeaderChecks {
   }
 
   #facts(term: number) {
-    return hookFacts(this.#options, { role: "leader", term });
+    return hookEnvironment(this.#options, { role: "leader", term });
   }
 }

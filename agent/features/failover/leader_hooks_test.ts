@@ -62,7 +62,7 @@ Deno.test("a vetoed switchover reports and logs the reason", async () => {
   assert.deepEqual(refused, { name: "handover_vetoed", because: "month end runs (exit code 1)" });
   assert.match(stage.said.join(), /Not switching over to b:1: .*month end runs/);
   const [{ about, facts } = { about: "", facts: {} as Facts }] = stage.asked;
-  assert.equal(about, "handover");
+  assert.equal(about, "switchover");
   assert.deepEqual([facts.XENON_TERM, facts.XENON_SUCCESSOR], ["7", "b:1"]);
 });
 
@@ -88,13 +88,13 @@ Deno.test("a second switchover is refused while a check is running", async () =>
 Deno.test("a check before a switchover counts only for that promotion", async () => {
   const stage = new Stage();
   const { signal } = new AbortController();
-  assert.equal(await stage.checks.beforeStanding(), null);
-  await stage.checks.beforeOpening(8, signal);
+  assert.equal(await stage.checks.beforeCampaign(), null);
+  await stage.checks.beforePromotion(8, signal);
   assert.equal(stage.asked.length, 1);
-  stage.checks.stood();
+  stage.checks.campaignEnded();
   stage.answer = () => Promise.resolve("not here");
   await assert.rejects(
-    stage.checks.beforeOpening(9, signal),
+    stage.checks.beforePromotion(9, signal),
     (error) => error instanceof Vetoed && error.reason.name === "leading_vetoed",
   );
   assert.deepEqual(stage.asked.map(({ facts }) => facts.XENON_TERM), ["0", "9"]);

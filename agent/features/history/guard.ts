@@ -17,7 +17,7 @@ export function guardHistory(historyRecorder: HistoryRecorder, log: Log): Histor
   };
   return {
     changed: (state, at) => write(() => historyRecorder.changed(state, at)),
-    promotes: (sentence, at) => write(() => historyRecorder.promotes(sentence, at)),
+    promotionStep: (sentence, at) => write(() => historyRecorder.promotionStep(sentence, at)),
     rewound: (before, held) => write(() => historyRecorder.rewound(before, held)),
   };
 }

@@ -25,7 +25,7 @@ export interface RecorderOptions {
   /** The records of earlier changes. */
   readonly known: () => readonly Part[];
   /** Receives a new record, or a new revision of one. */
-  readonly told: (part: Part) => void;
+  readonly record: (part: Part) => void;
 }
 
 /** This node's current campaign. */
@@ -64,7 +64,7 @@ export class Recorder {
   }
 
   /** Records the progress of a promotion. */
-  promotes(sentence: string, at: Millis): void {
+  promotionStep(sentence: string, at: Millis): void {
     this.#step("promoting", sentence, at);
   }
 
@@ -87,10 +87,10 @@ export class Recorder {
     if (lastLeader?.id !== node || membership === null) return null;
     const { cluster } = membership;
     const { term } = lastLeader;
-    const told = known().find((part) =>
+    const recorded = known().find((part) =>
       part.kind === "lost" && part.node === node && part.term === term && part.cluster === cluster
     );
-    if (told?.kind === "lost") return { ...told, since: NaN };
+    if (recorded?.kind === "lost") return { ...recorded, since: NaN };
     const why = { name: "agent_started", witness: false } as const;
     return {
       kind: "lost",
@@ -223,13 +223,13 @@ export class Recorder {
   #recordWon(won: Won): void {
     const steps = truncateSteps([...this.#campaign?.steps ?? []]);
     this.#won = { ...won, steps, revision: won.revision + 1 };
-    this.#options.told(this.#won);
+    this.#options.record(this.#won);
   }
 
   #recordLost(lost: Lost & { readonly since: Millis }): void {
     this.#lost = { ...lost, revision: lost.revision + 1 };
     const { since: _since, ...part } = this.#lost;
-    this.#options.told(part);
+    this.#options.record(part);
   }
 }
 

@@ -16,7 +16,7 @@ function member(id: string, known: readonly Part[] = []) {
     protocol: { id: id as NodeId, positions: gtidPositions },
     date: () => "2026-07-31T15:58:00.000Z",
     known: () => parts,
-    told: (part) => parts = joinParts(parts, [part]),
+    record: (part) => parts = joinParts(parts, [part]),
   });
   return { recorder, parts: () => parts };
 }
@@ -50,7 +50,7 @@ function elects(recorder: Recorder, former: Record<string, unknown>): void {
   recorder.changed(state("candidate", 5, { ...before, phase: "voting" }), 4_010);
   const elected = { ...before, lastLeader: { id: "b", term: 5 }, votes, transfer: null };
   recorder.changed(state("leader", 5, { ...elected, stage: "promoting" }), 4_050);
-  recorder.promotes("stops its applier", 4_060);
+  recorder.promotionStep("stops its applier", 4_060);
   recorder.changed(state("leader", 5, { ...elected, stage: "leading" }), 4_250);
 }
 

@@ -87,14 +87,14 @@ Deno.test("a hook without a command succeeds, and does not run the other hook's 
 
 Deno.test("a check vetoes by its exit code, and reports its last line but not the command", async () => {
   const leader = "echo one >&2; printf 'month end\\033 runs\\n' >&2; exit 3 # password";
-  const handover = "echo frozen until Monday; exit 1";
-  const hooks = hooksWith({ leaderCheckCommand: leader, switchoverCheckCommand: handover });
+  const switchover = "echo frozen until Monday; exit 1";
+  const hooks = hooksWith({ leaderCheckCommand: leader, switchoverCheckCommand: switchover });
   assert.equal(await hooks.check("leader", {}), "month end  runs (exit code 3)");
-  assert.equal(await hooks.check("handover", {}), "frozen until Monday (exit code 1)");
+  assert.equal(await hooks.check("switchover", {}), "frozen until Monday (exit code 1)");
   const willing = hooksWith({ leaderCheckCommand: 'test "$XENON_TERM" = 7' });
   assert.equal(await willing.check("leader", { XENON_TERM: "7" }), null);
   assert.equal(await willing.check("leader", { XENON_TERM: "8" }), "exit code 1");
-  assert.equal(await willing.check("handover", {}), null);
+  assert.equal(await willing.check("switchover", {}), null);
 });
 
 Deno.test("a check that times out is a veto, and leaves no process", async () => {

@@ -121,10 +121,10 @@ export class Jobs {
       one.state !== "running" && !isDryRun(one) && one.kind !== "verify"
     );
     return {
-      word: running?.word ?? "NONE",
+      backupState: running?.word ?? "NONE",
       lastError: ended?.state === "failed" ? ended.sentence : "",
-      apart: running?.apart ?? this.#stuck?.apart ?? null,
-      holds: holdOf(running ?? this.#stuck),
+      controlReason: running?.apart ?? this.#stuck?.apart ?? null,
+      lockReason: holdOf(running ?? this.#stuck),
       lastBackup: this.#lastBackup(),
     };
   }

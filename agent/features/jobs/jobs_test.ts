@@ -119,10 +119,14 @@ Deno.test("a restarted agent resumes the job from its last checkpoint", async ()
     },
   });
   await assert.rejects(second.submit("copy", {}), /while job 1/, "also before it was resumed");
-  assert.equal(second.view.apart, "job 1 rebuilds it", "the server is not touched meanwhile");
+  assert.equal(
+    second.view.controlReason,
+    "job 1 rebuilds it",
+    "the server is not touched meanwhile",
+  );
   second.resume();
   assert.equal((await ended(second)).job.sentence, "put back");
-  assert.equal(second.view.apart, null);
+  assert.equal(second.view.controlReason, null);
   assert.deepEqual(seen, [true, { moved: "/aside" }, { from: "b" }]);
 });
 
@@ -173,9 +177,9 @@ Deno.test("a job that cannot roll back controls the server until a restarted age
   });
   await first.submit("copy", {});
   assert.equal((await ended(first)).job.state, "failed");
-  assert.equal(first.view.apart, apart);
+  assert.equal(first.view.controlReason, apart);
   assert.match(
-    first.view.holds ?? "",
+    first.view.lockReason ?? "",
     /^job 1 \(copy\) could not be rolled back.*restart the agent$/,
   );
   await assert.rejects(first.submit("copy", {}), /job 1 \(copy\) could not be rolled back/);
@@ -187,10 +191,10 @@ Deno.test("a job that cannot roll back controls the server until a restarted age
       throw new Error("It is back");
     },
   });
-  assert.equal(second.view.apart, apart);
+  assert.equal(second.view.controlReason, apart);
   second.resume();
   assert.equal((await ended(second)).job.sentence, "It is back");
-  assert.equal(second.view.apart, null);
+  assert.equal(second.view.controlReason, null);
   const third = await openJobs({ files, run: () => Promise.reject(new Error("Never called")) });
   third.resume();
   assert.equal(third.current, null);
@@ -199,14 +203,14 @@ Deno.test("a job that cannot roll back controls the server until a restarted age
 Deno.test("a rebuild controls the server from its first check, and a dry run never does", async () => {
   const jobs = await openJobs({ run: untilInterrupted });
   await jobs.submit("rebuild", { dryRun: true });
-  assert.equal(jobs.view.holds, null);
+  assert.equal(jobs.view.lockReason, null);
   jobs.cancel(null);
   await ended(jobs);
   await jobs.submit("rebuild", {});
-  assert.match(jobs.view.holds ?? "", /^job 2 \(rebuild\).*jobs follow 2".*jobs cancel 2"$/);
+  assert.match(jobs.view.lockReason ?? "", /^job 2 \(rebuild\).*jobs follow 2".*jobs cancel 2"$/);
   jobs.cancel(null);
   await ended(jobs);
-  assert.equal(jobs.view.holds, null);
+  assert.equal(jobs.view.lockReason, null);
 });
 
 Deno.test("a failed dry run is not the node's last error", async () => {

@@ -16,14 +16,14 @@ import type { Context } from "../context.ts";
 const startingEveryMs = 100;
 const startingAsksMax = 50;
 
-export interface FormationOptions extends Pick<Context, "newUuid" | "peers" | "self"> {
+export interface AddOptions extends Pick<Context, "newUuid" | "peers" | "self"> {
   /** The current leader; empty if unknown. */
   readonly leader: () => string;
-  readonly introduce: () => NodeInfo;
+  readonly nodeInfo: () => NodeInfo;
   /** Delivers a bootstrap step to this node. */
-  readonly own: (envelope: Envelope) => Promise<Message>;
+  readonly deliverLocally: (envelope: Envelope) => Promise<Message>;
   /** Runs the preflight, and returns the problems. */
-  readonly prove: (company: PreflightNodes) => Promise<readonly string[]>;
+  readonly checkNodes: (nodes: PreflightNodes) => Promise<readonly string[]>;
   readonly clock: Pick<Clock, "after">;
   readonly deadlineMs: number;
 }
@@ -41,16 +41,16 @@ export type AddResult =
     | { readonly kind: "interrupted"; readonly because: readonly string[] }
     /** A replica has to catch up first. */
     | { readonly kind: "pending"; readonly because: readonly string[] }
-    /** The cluster exists, and its leader must add the new nodes (`strangers`). */
+    /** The cluster exists, and its leader must add the new nodes (`newNodes`). */
     | {
       readonly kind: "join";
-      readonly strangers: readonly NodeInfo[];
+      readonly newNodes: readonly NodeInfo[];
       readonly joiners?: readonly Joiner[];
     }
   );
 
 /** The leader's info, because the local member list may be out of date. Null without a leader. */
-export async function fetchLeaderInfo(options: FormationOptions): Promise<NodeInfo | null> {
+export async function fetchLeaderInfo(options: AddOptions): Promise<NodeInfo | null> {
   const leader = options.leader();
   if (leader === "") return null;
   const answer = await fetchNodeInfo(options, leader);
@@ -59,7 +59,7 @@ export async function fetchLeaderInfo(options: FormationOptions): Promise<NodeIn
 
 /** Queries all nodes in parallel, including this one. */
 export async function fetchNodeInfos(
-  options: FormationOptions,
+  options: AddOptions,
   others: readonly string[],
 ): Promise<{
   readonly self: NodeInfo | undefined;
@@ -77,7 +77,7 @@ export async function fetchNodeInfos(
 }
 
 /** Retries until an agent that has just started has polled its MySQL. */
-async function fetchWhenReady(options: FormationOptions, id: string): Promise<NodeReply> {
+async function fetchWhenReady(options: AddOptions, id: string): Promise<NodeReply> {
   let answer = await fetchNodeInfo(options, id);
   for (let time = 1; time < startingAsksMax && "node" in answer && answer.node.starting; time++) {
     await wait(options.clock, startingEveryMs);

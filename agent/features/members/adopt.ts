@@ -6,14 +6,14 @@ import { messageOf } from "../../../lib/message_of.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import { type BootstrapConflict, storeList } from "./bootstrap_steps.ts";
-import type { AddResult, FormationOptions } from "./add_request.ts";
+import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import { extraTransactions } from "./choose_primary.ts";
 import { NotCaughtUp, readTopology, runStep, untilCaughtUp, verifyTables } from "./node_calls.ts";
 import type { StartPlan } from "./start_plan.ts";
 
 export async function adopt(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   plan: StartPlan,
 ): Promise<AddResult | BootstrapConflict> {
@@ -29,7 +29,7 @@ export async function adopt(
 }
 
 async function attachAndLead(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   plan: StartPlan,
 ): Promise<AddResult | BootstrapConflict> {
@@ -46,13 +46,13 @@ async function attachAndLead(
   const sentences = [
     `Adopted ${nodes.map(({ id }) => id).join(", ")} as cluster ${cluster}`,
     `${primary} is still the primary and was writable throughout`,
-    'Equal GTID sets do not prove equal data: run "xenon cluster verify" to find earlier drift',
+    'Equal GTID sets do not checkNodes equal data: run "xenon cluster verify" to find earlier drift',
   ];
   return { kind: "done", sentences };
 }
 
 /** One replica at a time, so that existing semi-sync keeps its acknowledgements. */
-async function attach(options: FormationOptions, plan: StartPlan): Promise<void> {
+async function attach(options: AddOptions, plan: StartPlan): Promise<void> {
   const { primary: { id: primary, mysql }, replicas, k } = plan;
   const servers = [primary, ...replicas.map(({ node }) => node.id)];
   await runStep(options, primary, { step: "primary", k, servers });
@@ -68,7 +68,7 @@ async function attach(options: FormationOptions, plan: StartPlan): Promise<void>
 }
 
 /** Read again, now that the replicas are read-only. */
-async function recordErrant(options: FormationOptions, plan: StartPlan): Promise<void> {
+async function recordErrant(options: AddOptions, plan: StartPlan): Promise<void> {
   const ids = [plan.primary.id, ...plan.replicas.map(({ node }) => node.id)];
   const { servers, withoutServer: [unread] } = await readTopology(options, ids);
   if (unread !== undefined) throw new Error(`${unread.id}: ${unread.error}`);

@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 
 export interface AskOptions extends Pick<Context, "peers" | "self"> {
   /** Delivers a message to this node. */
-  readonly own: (envelope: Envelope) => Promise<Message>;
+  readonly deliverLocally: (envelope: Envelope) => Promise<Message>;
   readonly deadlineMs: number;
 }
 
@@ -17,8 +17,8 @@ export type MemberReply =
 const silences: ReadonlySet<string> = new Set(["refused", "timeout", "unreachable", "canceled"]);
 
 export async function askMember(options: AskOptions, envelope: Envelope): Promise<MemberReply> {
-  const { self, peers, own, deadlineMs } = options;
-  if (envelope.to === self) return { message: await own(envelope) };
+  const { self, peers, deliverLocally, deadlineMs } = options;
+  if (envelope.to === self) return { message: await deliverLocally(envelope) };
   const question = { method: "raft.message", params: encodeEnvelope(envelope) };
   const answer = await peers.call(envelope.to, question, { deadlineMs });
   if ("failed" in answer) {

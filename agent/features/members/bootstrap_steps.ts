@@ -3,7 +3,7 @@
  */
 import type { BootstrapMessage, Envelope, Message } from "../../../raft/message.ts";
 import type { Bootstrap, Member, Membership, NodeId } from "../../../raft/types.ts";
-import type { AddResult, FormationOptions } from "./add_request.ts";
+import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import { askMember } from "./ask_member.ts";
 
@@ -19,7 +19,7 @@ export interface BootstrapConflict {
  * any other. A bootstrap that this node has not stored can therefore always be aborted.
  */
 export async function bootstrapCluster(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   { first, ...preparation }: Preparation & { readonly first: { readonly id: string } },
 ): Promise<AddResult | BootstrapConflict> {
@@ -46,7 +46,7 @@ export interface Preparation {
 
 /** The first two steps. No node campaigns or changes its server because of them. */
 export async function storeList(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   preparation: Preparation,
 ): Promise<AddResult | BootstrapConflict | { readonly kind: "stored"; readonly cluster: string }> {
@@ -84,7 +84,7 @@ export async function storeList(
 
 /** No node has stored the list, so all promises are released. */
 async function abort(
-  options: FormationOptions,
+  options: AddOptions,
   { ids, cluster, verdicts }: {
     readonly ids: readonly NodeId[];
     readonly cluster: string;
@@ -108,7 +108,7 @@ async function abort(
  * once it has released its own promise, the other promises can be released too.
  */
 export async function abortRivalBootstraps(
-  options: FormationOptions,
+  options: AddOptions,
   { rivals }: BootstrapConflict,
 ): Promise<void> {
   for (const { cluster, coordinator, members } of rivals) {
@@ -133,7 +133,7 @@ interface Verdict {
 
 /** Sends to this node first, and to the others only if it accepts. */
 async function sendLocalFirst(
-  options: FormationOptions,
+  options: AddOptions,
   ids: readonly NodeId[],
   message: BootstrapMessage,
 ): Promise<readonly Verdict[]> {
@@ -144,7 +144,7 @@ async function sendLocalFirst(
 }
 
 function sendToAll(
-  options: FormationOptions,
+  options: AddOptions,
   ids: readonly NodeId[],
   message: BootstrapMessage,
 ): Promise<readonly Verdict[]> {
@@ -152,11 +152,11 @@ function sendToAll(
 }
 
 async function send(
-  options: FormationOptions,
+  options: AddOptions,
   to: NodeId,
   message: BootstrapMessage,
 ): Promise<Verdict> {
-  const { member } = options.introduce();
+  const { member } = options.nodeInfo();
   const envelope: Envelope = { cluster: null, from: options.self, member, to, message };
   const reply = await askMember(options, envelope);
   return "because" in reply ? unknown(to, reply.because) : verdictOf(to, reply.message);
@@ -181,7 +181,7 @@ function refusals(verdicts: readonly Verdict[]): readonly string[] {
 
 /** Sends the last step to members that stored the list but missed that step. */
 export async function finishBootstrap(
-  options: FormationOptions,
+  options: AddOptions,
   self: NodeInfo,
   nodes: readonly NodeInfo[],
 ): Promise<void> {

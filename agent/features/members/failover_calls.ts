@@ -165,8 +165,8 @@ export class FailoverCalls {
   ): Promise<ReadonlyMap<NodeId, MemberReply>> {
     const { protocol, store, peers, exchanges } = this.#options;
     const { membership, member } = store.current.durable;
-    const own = (envelope: Envelope) => exchanges.ask(envelope);
-    const options = { self: protocol.id, peers, own, deadlineMs };
+    const deliverLocally = (envelope: Envelope) => exchanges.ask(envelope);
+    const options = { self: protocol.id, peers, deliverLocally, deadlineMs };
     const envelope = { cluster: membership?.cluster ?? null, from: protocol.id, member, message };
     return new Map(
       await Promise.all(ids.map(async (to) => {

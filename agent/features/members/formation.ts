@@ -12,7 +12,7 @@ import {
 } from "./bootstrap_steps.ts";
 import { bootstrapBlockers, electionBlockers, firstCandidate, refusal } from "./blockers.ts";
 import { checkJoin } from "./join.ts";
-import { type AddResult, fetchNodeInfos, type FormationOptions } from "./add_request.ts";
+import { type AddOptions, type AddResult, fetchNodeInfos } from "./add_request.ts";
 import { isMember, type NodeInfo } from "../status/node_info.ts";
 import { wait } from "../../../lib/clock.ts";
 import { callPeer, isError, reasonsOf } from "../../base/schemas/calls.ts";
@@ -36,7 +36,7 @@ export interface AddRequest extends StartOptions {
  * one. Concurrent bootstraps back off in order of node ID, so the lowest wins.
  */
 export async function addMembers(
-  options: FormationOptions,
+  options: AddOptions,
   others: readonly string[],
   request: AddRequest = { alone: false },
 ): Promise<AddResult> {
@@ -67,7 +67,7 @@ type Turn = AddRequest & { readonly proven: boolean; readonly begins: boolean };
 type TurnResult = AddResult | BootstrapConflict | { readonly kind: "proven" };
 
 async function attempt(
-  options: FormationOptions,
+  options: AddOptions,
   others: readonly string[],
   turn: Turn,
 ): Promise<TurnResult> {
@@ -91,13 +91,13 @@ async function attempt(
   const started = await start(options, nodes, turn);
   const failed = started.kind === "refused" || started.kind === "interrupted";
   // Another command may have reserved this node and fenced the servers while they were being read.
-  const { cluster, founding } = options.introduce();
+  const { cluster, founding } = options.nodeInfo();
   const overtaken = failed && !hadList && (cluster !== null || (founding && !turn.dryRun));
   return overtaken ? { kind: "contested", because: started.because, rivals: [] } : started;
 }
 
 async function start(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   turn: Turn,
 ): Promise<TurnResult> {
@@ -117,7 +117,7 @@ async function start(
   }
   // A bootstrap in progress is completed without a preflight, because its nodes are reserved.
   if (!turn.proven && !nodes.some((node) => node.founding)) {
-    const problems = await options.prove({ members: [], strangers: nodes });
+    const problems = await options.checkNodes({ members: [], newNodes: nodes });
     return problems.length > 0 ? refusal(nodes, problems) : { kind: "proven" };
   }
   if (plan !== null) return await startCluster(options, nodes, plan);
@@ -149,7 +149,7 @@ function namedMember(self: string, nodes: readonly NodeInfo[]): NodeInfo | null 
 
 /** Forwards the request to a member, which runs all checks. */
 async function joinThrough(
-  options: FormationOptions,
+  options: AddOptions,
   member: NodeInfo,
   { dryRun }: AddRequest,
 ): Promise<AddResult> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { NodeId } from "../../../raft/types.ts";
 import { addMembers } from "./formation.ts";
 import { joinIdle } from "./join.ts";
-import type { FormationOptions } from "./add_request.ts";
+import type { AddOptions } from "./add_request.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
@@ -30,17 +30,17 @@ function introduction(id: string, change: Partial<NodeInfo> = {}): NodeInfo {
 function options(
   [self, ...others]: readonly NodeInfo[],
   leader?: NodeInfo,
-): FormationOptions {
+): AddOptions {
   assert.ok(self !== undefined);
   return {
     self: self.id as NodeId,
     leader: () => leader?.id ?? "",
-    introduce: () => self,
+    nodeInfo: () => self,
     peers: {
       call: (id) => Promise.resolve({ ok: others.find((node) => node.id === id) }),
     },
-    own: () => Promise.reject(new Error("no bootstrap is expected")),
-    prove: () => Promise.resolve([]),
+    deliverLocally: () => Promise.reject(new Error("no bootstrap is expected")),
+    checkNodes: () => Promise.resolve([]),
     newUuid: () => "c",
     clock: { after: () => () => {} },
     deadlineMs: 1_000,
@@ -66,7 +66,7 @@ Deno.test("a removed member is added again, even if the local list still has it"
   const leader = introduction("l:1", { cluster: "c", members: ["a:1", "l:1"] });
   const removed = introduction("b:1", { cluster: "c" });
   const formed = await addMembers(options([self, removed, leader], leader), ["b:1"]);
-  assert.deepEqual(formed, { kind: "join", strangers: [removed] });
+  assert.deepEqual(formed, { kind: "join", newNodes: [removed] });
   assert.equal((await addMembers(options([self, removed]), ["b:1"])).kind, "done");
 });
 
@@ -113,7 +113,7 @@ Deno.test("a node whose agent has just started is asked again until it has polle
   const unseen = { starting: true, problems: ["its MySQL is unknown"] };
   const answers = [introduction("b:1", unseen), introduction("b:1", unseen), introduction("b:1")];
   const waits: number[] = [];
-  const asked: FormationOptions = {
+  const asked: AddOptions = {
     ...options([self]),
     peers: { call: () => Promise.resolve({ ok: answers.shift() }) },
     clock: {
@@ -132,7 +132,7 @@ Deno.test("a node whose agent has just started is asked again until it has polle
 Deno.test("a node that cannot poll MySQL is refused with its reason", async () => {
   const self = introduction("a:1", { cluster: "c", members: ["a:1"] });
   const unseen = introduction("b:1", { starting: true, problems: ["its MySQL is unknown"] });
-  const asked: FormationOptions = {
+  const asked: AddOptions = {
     ...options([self, unseen]),
     clock: {
       after: (_, call) => {
@@ -161,7 +161,7 @@ Deno.test("a single-node cluster needs --alone", async () => {
 Deno.test("cluster add of a member, run on a new node, joins the cluster of that member", async () => {
   const calls: unknown[] = [];
   const member = introduction("b:1", { cluster: "c", members: ["b:1"] });
-  const asked: FormationOptions = {
+  const asked: AddOptions = {
     ...options([introduction("a:1"), member]),
     peers: {
       call: (id, { method, params }) => {
@@ -183,9 +183,9 @@ Deno.test("cluster add of a member, run on a new node, joins the cluster of that
 Deno.test("a failed preflight blocks a bootstrap or join, and names nodes that need a reload", async () => {
   const config = { vip: "", heartbeatMs: 1, electionMs: 2, listensLocally: "", outdated: true };
   const corrected = introduction("b:1", { config });
-  const prove = () => Promise.resolve(["b:1 cannot log in to MySQL on a:1"]);
+  const checkNodes = () => Promise.resolve(["b:1 cannot log in to MySQL on a:1"]);
   for (const cluster of [{}, { cluster: "c", members: ["a:1"] }]) {
-    const asked = { ...options([introduction("a:1", cluster), corrected]), prove };
+    const asked = { ...options([introduction("a:1", cluster), corrected]), checkNodes };
     const formed = await addMembers(asked, ["b:1"]);
     assert.ok(formed.kind === "refused");
     assert.equal(formed.because[0], "b:1 cannot log in to MySQL on a:1");

@@ -1,9 +1,9 @@
 /** Decides whether nodes may join an existing cluster. The leader then adds them one at a time. */
 import {
+  type AddOptions,
   type AddResult,
   fetchLeaderInfo,
   fetchNodeInfos,
-  type FormationOptions,
   type Joiner,
 } from "./add_request.ts";
 import {
@@ -33,7 +33,7 @@ interface JoinRequest {
 
 /** `cluster addidle`, which never bootstraps a cluster. */
 export async function joinIdle(
-  options: FormationOptions,
+  options: AddOptions,
   others: readonly string[],
 ): Promise<AddResult> {
   const { self, nodes, silent } = await fetchNodeInfos(options, others);
@@ -44,7 +44,7 @@ export async function joinIdle(
 }
 
 export async function checkJoin(
-  options: FormationOptions,
+  options: AddOptions,
   self: NodeInfo,
   request: JoinRequest,
 ): Promise<AddResult> {
@@ -52,25 +52,25 @@ export async function checkJoin(
   const leader = await withCurrentSet(options, await fetchLeaderInfo(options) ?? self);
   const formed = nodesToAdd(leader, request);
   if (formed.kind !== "join") return formed;
-  const { strangers } = formed;
-  const { joiners, report } = await readJoiners(options, leader, strangers);
+  const { newNodes } = formed;
+  const { joiners, report } = await readJoiners(options, leader, newNodes);
   const blockers = [
-    ...strangers.flatMap((node) => dataBlockers(leader, node, joiners)),
-    ...serverProblems(strangers),
+    ...newNodes.flatMap((node) => dataBlockers(leader, node, joiners)),
+    ...serverProblems(newNodes),
   ];
   if (primary !== undefined && primary !== leader.id) {
     const fix = `omit --primary, and run "xenon cluster switchover --to ${primary}" afterwards`;
     blockers.push(`the cluster already has a primary: ${fix}`);
   }
-  if (blockers.length > 0) return { ...refusal(strangers, blockers), ...dryRun && { report } };
-  const isNew = (id: string) => strangers.some((node) => node.id === id);
+  if (blockers.length > 0) return { ...refusal(newNodes, blockers), ...dryRun && { report } };
+  const isNew = (id: string) => newNodes.some((node) => node.id === id);
   const { nodes } = await fetchNodeInfos(options, leader.members);
   const members = nodes.filter(({ id }) => leader.members.includes(id) && !isNew(id));
-  const witness = witnessBlocker(leader, { members, strangers }, idle);
+  const witness = witnessBlocker(leader, { members, newNodes }, idle);
   if (witness !== null) return refusal([], [witness]);
   if (dryRun) return { ...formed, joiners, report };
-  const problems = await options.prove({ members, strangers, leader: options.leader() });
-  if (problems.length > 0) return refusal(strangers, problems);
+  const problems = await options.checkNodes({ members, newNodes, leader: options.leader() });
+  if (problems.length > 0) return refusal(newNodes, problems);
   return joiners.length === 0 ? formed : { ...formed, joiners };
 }
 
@@ -79,37 +79,37 @@ function nodesToAdd(leader: NodeInfo, { nodes, silent, idle }: JoinRequest): Add
   // The command may also name existing members, even ones that are down.
   const unknown = silent.filter(({ id }) => !leader.members.includes(id));
   if (unknown.length > 0) return refusal([], unknown.map((one) => one.because));
-  const strangers = nodes.filter(({ id }) =>
+  const newNodes = nodes.filter(({ id }) =>
     id !== leader.id && !(leader.members.includes(id) && idle === leader.idle.includes(id))
   );
-  if (strangers.length === 0) {
+  if (newNodes.length === 0) {
     const kind = idle ? "idle members" : "members";
     const sentence = `Nothing to change: all of them are ${kind} of cluster ${leader.cluster}`;
     return { kind: "done", sentences: [sentence] };
   }
   // A removed member still has this cluster in its state file, and may rejoin.
   const blockers = [
-    ...strangers.filter((node) => isMember(node) && node.cluster !== leader.cluster)
+    ...newNodes.filter((node) => isMember(node) && node.cluster !== leader.cluster)
       .map(({ id, cluster }) => `${id} belongs to another cluster, ${cluster}; ${leaveFirst}`),
-    ...idle ? [] : superIdleNodes(strangers),
+    ...idle ? [] : superIdleNodes(newNodes),
   ];
-  return blockers.length > 0 ? refusal(strangers, blockers) : { kind: "join", strangers };
+  return blockers.length > 0 ? refusal(newNodes, blockers) : { kind: "join", newNodes };
 }
 
 /** A witness only votes, which is useful only if a second server has the data. */
 function witnessBlocker(
   leader: NodeInfo,
-  { members, strangers }: Record<"members" | "strangers", readonly NodeInfo[]>,
+  { members, newNodes }: Record<"members" | "newNodes", readonly NodeInfo[]>,
   idle: boolean,
 ): string | null {
-  const [witness, another] = strangers.filter(({ witness }) => witness);
+  const [witness, another] = newNodes.filter(({ witness }) => witness);
   if (witness === undefined) return null;
   if (idle) return `${witness.id} is a witness: it has no MySQL that could replicate`;
   if (another !== undefined) return oneWitness;
   // An unreachable member is assumed to have a server.
   const isServer = (id: string) =>
     !leader.idle.includes(id) && !members.some((node) => node.id === id && node.witness);
-  if (leader.members.filter(isServer).length + strangers.length - 1 > 1) return null;
+  if (leader.members.filter(isServer).length + newNodes.length - 1 > 1) return null;
   return `${witness.id} is a witness, which needs two servers or more: add the second server ` +
     "first, or together with it";
 }
@@ -130,11 +130,11 @@ function dataBlockers(leader: NodeInfo, node: NodeInfo, joiners: readonly Joiner
 
 /** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
 async function readJoiners(
-  options: FormationOptions,
+  options: AddOptions,
   leader: NodeInfo,
-  strangers: readonly NodeInfo[],
+  newNodes: readonly NodeInfo[],
 ): Promise<{ readonly joiners: readonly Joiner[]; readonly report: readonly string[] }> {
-  const ids = strangers.filter((node) => node.cluster === null && node.priority !== undefined)
+  const ids = newNodes.filter((node) => node.cluster === null && node.priority !== undefined)
     .map(({ id }) => id);
   if (ids.length === 0) return { joiners: [], report: [] };
   const present = await Promise.all(leader.members.map(async (id) => {
@@ -165,7 +165,7 @@ async function readJoiners(
 
 /** The leader's node info is slightly old, and a replica may already have newer commits. */
 async function withCurrentSet(
-  options: FormationOptions,
+  options: AddOptions,
   leader: NodeInfo,
 ): Promise<NodeInfo> {
   if (leader.priority === undefined) return leader;
@@ -174,7 +174,7 @@ async function withCurrentSet(
 }
 
 /** Sets super_read_only without ending a session, and records the errant transactions. */
-export async function prepareJoiner(options: FormationOptions, joiner: Joiner): Promise<void> {
+export async function prepareJoiner(options: AddOptions, joiner: Joiner): Promise<void> {
   await runStep(options, joiner.id, { step: "replica", source: null, acknowledge: false });
   await runStep(options, joiner.id, { step: "errant", gtids: joiner.extra });
 }

@@ -4,12 +4,7 @@
  */
 import type { MemberChange } from "../../../raft/event.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import {
-  type AddResult,
-  fetchNodeInfos,
-  type FormationOptions,
-  type Joiner,
-} from "./add_request.ts";
+import { type AddOptions, type AddResult, fetchNodeInfos, type Joiner } from "./add_request.ts";
 import { joinIdle, prepareJoiner } from "./join.ts";
 import { NotCaughtUp, verifyTables } from "./node_calls.ts";
 import { errantWarning } from "./plan_text.ts";
@@ -19,8 +14,14 @@ import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import { addMembers } from "./formation.ts";
 import type { NodeInfo } from "../status/node_info.ts";
-import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
-import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
+import {
+  examine,
+  PreflightCalls,
+  type PreflightCallsOptions,
+  type PreflightNodes,
+  type PreflightResult,
+  runPreflight,
+} from "./preflight.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Params, Report, Returned } from "../../base/schemas/methods.ts";
@@ -28,13 +29,13 @@ import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 
 export interface MembershipOptions
-  extends Omit<FormationOptions, "prove">, Omit<PreflightCallsOptions, "self"> {
+  extends Omit<AddOptions, "checkNodes">, Omit<PreflightCallsOptions, "self"> {
   /** Submits a change to the local Raft node. If it is not refused, it has been stored. */
   readonly change: (change: MemberChange) => Promise<OperatorAnswer>;
   /** Describes which members have stored the leader's member list. */
-  readonly spread: () => readonly string[];
+  readonly describePropagation: () => readonly string[];
   /** Describes the impact of a change that has not been made yet. */
-  readonly means: (change: KnownChange) => readonly string[];
+  readonly describeImpact: (change: KnownChange) => readonly string[];
   /** According to the local member list. */
   readonly isWitness: (id: string) => boolean;
   readonly clock: Clock;
@@ -52,14 +53,15 @@ const asWitness = "as witness, and can vote once the servers wait for enough ack
 const notProtected = "The cluster has not started, and the servers are not protected yet";
 
 export class MembershipCalls {
-  readonly #options: MembershipOptions & FormationOptions;
+  readonly #options: MembershipOptions & AddOptions;
   readonly #preflight: PreflightCalls;
 
   constructor(options: MembershipOptions) {
     const preflight = new PreflightCalls(options);
     this.#preflight = preflight;
-    const prove = (nodes: PreflightNodes) => runPreflight({ ...options, own: preflight }, nodes);
-    this.#options = { ...options, prove };
+    const checkNodes = (nodes: PreflightNodes) =>
+      runPreflight({ ...options, own: preflight }, nodes);
+    this.#options = { ...options, checkNodes };
   }
 
   methods(): RpcMethods {
@@ -85,7 +87,7 @@ export class MembershipCalls {
     const { report = [] } = formed;
     if (formed.kind === "done") return { report, sentences: formed.sentences };
     if (formed.kind !== "join") return { report, sentences: [], obstacles: formed.because };
-    const sentences = formed.strangers.map(({ id, witness }) =>
+    const sentences = formed.newNodes.map(({ id, witness }) =>
       witness
         ? `${id} would join as a witness`
         : `${id} would be set to super_read_only, replicate from the primary with its own ` +
@@ -103,11 +105,11 @@ export class MembershipCalls {
 
   /** Runs the preflight among the existing members. Changes nothing. */
   async #examine(): Promise<PreflightResult> {
-    const { members } = this.#options.introduce();
+    const { members } = this.#options.nodeInfo();
     const { nodes } = await fetchNodeInfos(this.#options, members);
     const parts = { ...this.#options, own: this.#preflight };
     const leader = this.#options.leader();
-    return await examine(parts, { members: [], strangers: nodes, leader, existing: true });
+    return await examine(parts, { members: [], newNodes: nodes, leader, existing: true });
   }
 
   async #addIdle(nodes: readonly string[]): Promise<Report> {
@@ -143,7 +145,7 @@ export class MembershipCalls {
           throw new RpcError(error instanceof NotCaughtUp ? "busy" : "refused", messageOf(error));
         });
         const { sentences } = await this.#changeAll(
-          formed.strangers.map((node) => addition(node, idle)),
+          formed.newNodes.map((node) => addition(node, idle)),
           ({ id, witness }) => `${id} joined ${witness === true ? asWitness : as}`,
         );
         return { sentences: [...sentences, ...errantWarnings(formed.joiners)] };
@@ -154,11 +156,11 @@ export class MembershipCalls {
   /** In an adopted cluster, a server without a source is idle until its tables were compared with the primary's. */
   async #prepare(formed: AddResult & { readonly kind: "join" }, idle: boolean): Promise<void> {
     const options = this.#options;
-    const { joiners = [], strangers } = formed;
+    const { joiners = [], newNodes } = formed;
     for (const joiner of joiners) await prepareJoiner(options, joiner);
-    const own = options.introduce();
+    const own = options.nodeInfo();
     if (idle || own.adoptedPrimary === undefined) return;
-    for (const node of strangers) {
+    for (const node of newNodes) {
       const standalone = joiners.some(({ id, standalone }) => id === node.id && standalone);
       if (standalone) await this.#throughLeader(addition(node, true));
       if (standalone || own.idle.includes(node.id)) {
@@ -212,7 +214,7 @@ export class MembershipCalls {
 
   /** Returns the leader's report. If the leader fails meanwhile, this retries with the next one. */
   async #throughLeader(change: KnownChange): Promise<readonly string[]> {
-    const { clock, deadlineMs, introduce, leader } = this.#options;
+    const { clock, deadlineMs, nodeInfo, leader } = this.#options;
     if (leader() === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
     const giveUpAt = clock.now() + 2 * deadlineMs;
     while (true) {
@@ -224,7 +226,7 @@ export class MembershipCalls {
         await wait(clock, nextLeaderMs);
       } while (leader() === "");
       // The new leader's first heartbeat has brought its member list.
-      if (isDone(change, introduce())) return [];
+      if (isDone(change, nodeInfo())) return [];
     }
   }
 
@@ -258,18 +260,18 @@ export class MembershipCalls {
   async #changeHere(change: KnownChange): Promise<{ readonly sentences: readonly string[] }> {
     const { clock, deadlineMs } = this.#options;
     const giveUpAt = clock.now() + deadlineMs;
-    let means = this.#options.means(change);
+    let impact = this.#options.describeImpact(change);
     let answer = await this.#options.change(change);
     // Only one change can be in progress, so this one waits instead of being refused.
     while (answer.refused !== null && answer.passing && clock.now() < giveUpAt) {
       await wait(clock, retryMs);
-      means = this.#options.means(change);
+      impact = this.#options.describeImpact(change);
       answer = await this.#options.change(change);
     }
     if (answer.refused !== null) {
       throw new RpcError(leaderLost.has(answer.name ?? "") ? "busy" : "refused", answer.refused);
     }
-    return { sentences: [...this.#options.spread(), ...means] };
+    return { sentences: [...this.#options.describePropagation(), ...impact] };
   }
 }
 

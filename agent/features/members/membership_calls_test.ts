@@ -84,7 +84,7 @@ class Leader {
   members: readonly string[] = [self, other];
   readonly asked: MemberChange[] = [];
   readonly #answers: OperatorAnswer[];
-  readonly #means = "Two voters are left";
+  readonly #impact = "Two voters are left";
   readonly #always: OperatorAnswer;
 
   constructor(answers: readonly OperatorAnswer[], always: OperatorAnswer = done) {
@@ -117,17 +117,17 @@ class Leader {
         },
       },
       peers: { call: () => Promise.resolve({ failed: { kind: "timeout", because: "silent" } }) },
-      introduce: () => {
+      nodeInfo: () => {
         if (this.asked.length > 0) {
           return { members: this.members, idle: [] } as unknown as NodeInfo;
         }
         throw new Error("not asked for");
       },
-      own: () => Promise.reject(new Error("not asked for")),
+      deliverLocally: () => Promise.reject(new Error("not asked for")),
       newUuid: () => "uuid",
-      spread: () => [],
+      describePropagation: () => [],
       isWitness: () => false,
-      means: () => [this.#means],
+      describeImpact: () => [this.#impact],
       member: () => this.member,
       trials: null,
       source: { host: "10.0.0.1", port: 3306 },

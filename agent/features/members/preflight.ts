@@ -3,13 +3,17 @@
  * each one can reach the agent and the MySQL of every other.
  */
 import { messageOf } from "../../../lib/message_of.ts";
-import { checkConnectivity, type ProbedNode } from "../checks/logins.ts";
+import { checkConnectivity, type Probe, type ProbedNode } from "../checks/logins.ts";
 import { findConflicts } from "../checks/members.ts";
 import { describe } from "../../base/schemas/checks.ts";
 import { callPeer, isError, type Peers } from "../../base/schemas/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../base/schemas/methods.ts";
-import { loginProbeMs, type PreflightCalls } from "./preflight_calls.ts";
 import type { Traits } from "../../base/schemas/cluster.ts";
+import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
+import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
+import type { Clock, TemporaryAccountsPort } from "../../base/ports.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
 
 export interface PreflightParts {
   readonly self: string;
@@ -21,7 +25,7 @@ export interface PreflightParts {
 export interface PreflightNodes {
   readonly members: readonly Traits[];
   /** The nodes that are to join. */
-  readonly strangers: readonly Traits[];
+  readonly newNodes: readonly Traits[];
   /** The node that will create their accounts; absent at a bootstrap. */
   readonly leader?: string;
   /** Test the existing accounts, and create no temporary ones. */
@@ -48,9 +52,9 @@ export async function examine(
   parts: PreflightParts,
   request: PreflightNodes,
 ): Promise<PreflightResult> {
-  const { members, strangers, leader, existing = false } = request;
-  const isNew = (id: string) => strangers.some((node) => node.id === id);
-  const all = [...members, ...strangers];
+  const { members, newNodes, leader, existing = false } = request;
+  const isNew = (id: string) => newNodes.some((node) => node.id === id);
+  const all = [...members, ...newNodes];
   // Problems between existing members do not block a new one.
   const unlike = findConflicts(all).filter(({ nodes }) => nodes.some(isNew))
     .map((one) => ({ name: one.name, setting: one.about, sentence: describe(one) }));
@@ -101,4 +105,97 @@ async function ask<M extends MethodName, Own>(
     errors.push([id, messageOf(error)]);
   }
   return null;
+}
+
+// One node's part in the preflight (see preflight.ts): it provides a temporary account on its
+// MySQL, and probes the agents and servers of the other nodes.
+
+export interface PreflightCallsOptions {
+  readonly self: string;
+  readonly peers: Peers;
+  readonly clock: Pick<Clock, "after">;
+  /** Null for a witness. */
+  readonly trials: TemporaryAccountsPort | null;
+  /** The address at which replicas connect to this node's MySQL. */
+  readonly source: { readonly host: string; readonly port: number };
+  /** Whether this node belongs to a cluster. */
+  readonly member: () => boolean;
+}
+
+/** How other nodes can test a login to this one. */
+export interface Admission {
+  readonly host: string;
+  readonly port: number;
+  /** The account to use; null if there is nothing to test. */
+  readonly user: string | null;
+  readonly door: ListenAddress | null;
+}
+
+export interface LoginProbeTarget {
+  readonly id: string;
+  readonly host: string;
+  readonly port: number;
+  readonly user: string | null;
+}
+
+/** The timeout of the login and of the agent call, which run in parallel. */
+const loginProbeMs = 8_000;
+/** A temporary account is dropped after this time, in case the caller has failed. */
+const dismissAfterMs = 30_000;
+
+export class PreflightCalls {
+  readonly #options: PreflightCallsOptions;
+
+  constructor(options: PreflightCallsOptions) {
+    this.#options = options;
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "node.admit": (params) => refusing(() => this.admit(params)),
+      "node.visit": ({ nodes }) => this.visit(nodes),
+      "node.dismiss": ({ user }) => this.dismiss(user),
+    });
+  }
+
+  /** Provides an account until `dismiss`, or for 30 seconds. */
+  async admit({ existing }: { readonly existing: boolean }): Promise<Admission> {
+    const { trials, source: { host, port }, member, clock } = this.#options;
+    if (trials === null) return { host, port, user: null, door: null };
+    const user = await trials.admit({ member: member(), existing });
+    // The timer starts first, so that the account is dropped even if the next query is slow.
+    if (user !== null) clock.after(dismissAfterMs, () => void this.dismiss(user).catch(() => {}));
+    const door = await trials.listenAddress().catch(() => null);
+    return { host, port, user, door };
+  }
+
+  async dismiss(user: string): Promise<void> {
+    await this.#options.trials?.dismiss(user);
+  }
+
+  /** Probes all nodes in parallel. */
+  async visit(
+    nodes: readonly LoginProbeTarget[],
+  ): Promise<{ readonly sights: readonly Probe[] }> {
+    const others = nodes.filter(({ id }) => id !== this.#options.self);
+    const sights = await Promise.all(others.map(async (node): Promise<Probe> => {
+      const [agent, mysql] = await Promise.all([this.#call(node.id), this.#login(node)]);
+      return { from: this.#options.self, to: node.id, agent, mysql };
+    }));
+    return { sights };
+  }
+
+  /** Any response, even an error, shows that the agent is reachable. */
+  async #call(id: string): Promise<string | null> {
+    const call = { method: "node.ping", params: {}, deadlineMs: loginProbeMs } as const;
+    const answer = await callPeer(this.#options.peers, id, call);
+    return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.because;
+  }
+
+  async #login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
+    const { trials } = this.#options;
+    return trials === null || user === null
+      ? null
+      : await trials.probeLogin({ host, port, user }, loginProbeMs);
+  }
 }

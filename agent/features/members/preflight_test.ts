@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import type { Traits } from "../../base/schemas/cluster.ts";
-import { examine, type PreflightResult, runPreflight } from "./preflight.ts";
-import { PreflightCalls } from "./preflight_calls.ts";
+import { examine, PreflightCalls, type PreflightResult, runPreflight } from "./preflight.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 import type { CallResult } from "../../base/schemas/calls.ts";
 
@@ -29,17 +28,17 @@ class Hosts {
   /** Nodes that belong to a cluster already. */
   readonly members = new Set<string>();
 
-  prove(members: readonly string[], strangers: readonly string[]): Promise<readonly string[]> {
+  checkNodes(members: readonly string[], newNodes: readonly string[]): Promise<readonly string[]> {
     const parts = { self: first, peers: { call: this.#call }, own: this.#calls(first) };
-    const company = { members: members.map(traitsOf), strangers: strangers.map(traitsOf) };
-    return runPreflight(parts, { ...company, leader: members[0] ?? "" });
+    const nodes = { members: members.map(traitsOf), newNodes: newNodes.map(traitsOf) };
+    return runPreflight(parts, { ...nodes, leader: members[0] ?? "" });
   }
 
   /** Examines existing members. */
   examine(members: readonly string[]): Promise<PreflightResult> {
     const parts = { self: first, peers: { call: this.#call }, own: this.#calls(first) };
-    const strangers = members.map(traitsOf);
-    return examine(parts, { members: [], strangers, leader: first, existing: true });
+    const newNodes = members.map(traitsOf);
+    return examine(parts, { members: [], newNodes, leader: first, existing: true });
   }
 
   readonly #call = async (id: string, { method, params }: { method: string; params: unknown }) => {
@@ -117,7 +116,7 @@ function failed(errorNumber: number, because: string): LoginProbeResult {
 
 Deno.test("nodes that reach each other pass, and the temporary accounts are dropped", async () => {
   const hosts = new Hosts();
-  assert.deepEqual(await hosts.prove([], ids), []);
+  assert.deepEqual(await hosts.checkNodes([], ids), []);
   assert.equal(hosts.accounts.size, 0);
 });
 
@@ -136,7 +135,7 @@ Deno.test("nodes with the same failure share one message, with the line to chang
   hosts.bindAddress = "127.0.0.1";
   const refused = failed(0, "connect ECONNREFUSED 10.0.0.2:3306");
   for (const from of [first, third]) hosts.failing.set(`${from} ${second}`, refused);
-  assert.deepEqual(await hosts.prove([], ids), [
+  assert.deepEqual(await hosts.checkNodes([], ids), [
     `${first} and ${third} cannot log in to MySQL on ${second}: connect ECONNREFUSED ` +
     '10.0.0.2:3306; bind_address is 127.0.0.1, so no other host can connect: change "bind-address = 127.0.0.1" ' +
     `to "bind-address = *" in /etc/mysql/mysql.conf.d/mysqld.cnf on ${second} and restart MySQL`,
@@ -148,7 +147,7 @@ Deno.test("an unknown host name is reported with its fix", async () => {
   const hosts = new Hosts();
   const unknown = { ...failed(0, "getaddrinfo db2"), code: "ENOTFOUND" };
   hosts.failing.set(`${first} ${second}`, unknown);
-  const [sentence = ""] = await hosts.prove([], ids);
+  const [sentence = ""] = await hosts.checkNodes([], ids);
   assert.match(sentence, /getaddrinfo db2; add the host name .* to DNS/);
 });
 
@@ -158,7 +157,7 @@ Deno.test("a wrong password is reported once for all clients", async () => {
     const text = `Access denied for user 'trial'@'${host}' (using password: YES)`;
     hosts.failing.set(`${from} ${second}`, failed(1045, text));
   }
-  const [sentence = "", ...more] = await hosts.prove([], ids);
+  const [sentence = "", ...more] = await hosts.checkNodes([], ids);
   assert.deepEqual(more, []);
   assert.match(sentence, /1045: Access denied for user 'trial' .*same replication\.passwd/);
 });
@@ -167,8 +166,8 @@ Deno.test("a password that the leader's server refuses keeps a new node out, nam
   const hosts = new Hosts();
   const because = "Cannot make an account with replication.passwd: its policy refuses it";
   hosts.refusing.set(first, because);
-  assert.deepEqual(await hosts.prove([first, second], [third]), [`${first}: ${because}`]);
-  assert.deepEqual(await hosts.prove([second, first], [third]), [], "a follower makes none");
+  assert.deepEqual(await hosts.checkNodes([first, second], [third]), [`${first}: ${because}`]);
+  assert.deepEqual(await hosts.checkNodes([second, first], [third]), [], "a follower makes none");
 });
 
 Deno.test("a problem between existing members does not block a new one", async () => {
@@ -176,13 +175,13 @@ Deno.test("a problem between existing members does not block a new one", async (
   const refused = failed(0, "connect ECONNREFUSED 10.0.0.2:3306");
   hosts.failing.set(`${first} ${second}`, refused);
   hosts.failing.set(`${third} ${second}`, refused);
-  assert.deepEqual(await hosts.prove([first, second], [third]), []);
+  assert.deepEqual(await hosts.checkNodes([first, second], [third]), []);
   hosts.failing.delete(`${first} ${second}`);
-  assert.equal((await hosts.prove([first, second], [third])).length, 1);
+  assert.equal((await hosts.checkNodes([first, second], [third])).length, 1);
 });
 
 Deno.test("older agents are skipped, and do not fail the preflight", async () => {
   const hosts = new Hosts();
   hosts.old.add(second);
-  assert.deepEqual(await hosts.prove([], ids), []);
+  assert.deepEqual(await hosts.checkNodes([], ids), []);
 });

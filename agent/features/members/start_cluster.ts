@@ -1,7 +1,7 @@
 /** Starts a cluster from new nodes: adopts their running primary, or elects the first one. */
 import { messageOf } from "../../../lib/message_of.ts";
 import { bootstrapCluster, type BootstrapConflict } from "./bootstrap_steps.ts";
-import type { AddResult, FormationOptions } from "./add_request.ts";
+import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import { adopt } from "./adopt.ts";
 import { readTopology, runStep } from "./node_calls.ts";
@@ -19,7 +19,7 @@ export type PlannedStart =
  * fenced its server and cannot describe it, so only the GTID sets can decide.
  */
 export async function readPlan(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   given: StartOptions,
 ): Promise<PlannedStart | null> {
@@ -48,7 +48,7 @@ export async function readPlan(
 
 /** The topology alone, for a dry run that is refused before there is a plan. */
 export async function describeNodes(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
 ): Promise<readonly string[]> {
   return topologyLines(await readTopology(options, nodes.map(({ id }) => id)));
@@ -71,7 +71,7 @@ export function describePlan(
 }
 
 export async function startCluster(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   plan: PlannedStart & StartPlan,
 ): Promise<AddResult | BootstrapConflict> {
@@ -82,7 +82,7 @@ export async function startCluster(
 
 /** The servers are fenced only when all nodes are reserved, so a concurrent command knows what interrupted it. */
 async function bootstrap(
-  options: FormationOptions,
+  options: AddOptions,
   nodes: readonly NodeInfo[],
   { primary, replicas }: StartPlan,
 ): Promise<AddResult | BootstrapConflict> {

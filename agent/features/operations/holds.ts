@@ -94,7 +94,7 @@ async function replicaFacts(
   if (memberOf(state().durable.membership, protocol.id) === undefined) {
     throw refusal("this node is not in a cluster, so the agent does not manage its replication");
   }
-  const job = jobs().holds;
+  const job = jobs().lockReason;
   if (job !== null) throw refusal(job);
   const look = await database.poll(pollMs);
   if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.because}`);

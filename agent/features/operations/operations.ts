@@ -100,7 +100,7 @@ export class Operations {
       facts: watch.facts,
       purgeHeld: this.#purge.held,
       leftDown: !protocol.witness && watch.identity === null && !watch.restartsServer &&
-        jobs().holds === null,
+        jobs().lockReason === null,
     }).concat(this.#purge.notes);
   }
 
@@ -165,7 +165,7 @@ export function switchMethods({ config, store, log, jobs }: SwitchesOptions): Rp
   return serve({
     "node.switch": async ({ name, on }) => {
       if (config.raft.witness) throw new RpcError("refused", "a witness has no MySQL server");
-      const because = name === "monitor" ? jobs().holds : null;
+      const because = name === "monitor" ? jobs().lockReason : null;
       if (because !== null) throw new RpcError("refused", because);
       await store.remember({ [keys[name]]: on });
       const sentence = sentences[name][on ? "on" : "off"];

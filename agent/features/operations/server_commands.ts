@@ -100,7 +100,7 @@ export class ServerCommands {
   /** Refuses while a job controls the server, because the two would interfere. */
   #needFreeServer(): void {
     this.#needServer();
-    const job = this.#options.jobs().holds;
+    const job = this.#options.jobs().lockReason;
     if (job !== null) throw new RpcError("refused", job);
   }
 
@@ -173,7 +173,7 @@ export class ServerCommands {
     if (identity === null || server.belongsTo?.(identity, pid) !== true) {
       return `Nothing to do: process ${pid} is not the server of this agent`;
     }
-    if (!leadership.leads() && (store.current.memory.stopped || jobs().holds !== null)) {
+    if (!leadership.leads() && (store.current.memory.stopped || jobs().lockReason !== null)) {
       return "Nothing to do: xenon already controls this stop";
     }
     const report = (sentence: string) => log.write("info", sentence, {});

@@ -337,7 +337,7 @@ Deno.test("a witness refuses server commands", async () => {
 Deno.test("start and shutdown change nothing while a job controls the server", async () => {
   const world = new World();
   const held = 'job 2 (rebuild) controls the server: "xenon jobs cancel 2"';
-  const call = await world.commands({ jobs: () => ({ ...noJobs, holds: held }) });
+  const call = await world.commands({ jobs: () => ({ ...noJobs, lockReason: held }) });
   for (const method of ["mysql.start", "mysql.shutdown", "mysql.kill"]) {
     await assert.rejects(call(method), /job 2 \(rebuild\) controls the server/);
   }
@@ -345,7 +345,7 @@ Deno.test("start and shutdown change nothing while a job controls the server", a
     config: fakeConfig(),
     store: world.store,
     log: { write: () => {} },
-    jobs: () => ({ ...noJobs, holds: held }),
+    jobs: () => ({ ...noJobs, lockReason: held }),
   });
   const turn = (name: string) =>
     switches["node.switch"]?.({ name, on: false }, {
@@ -387,7 +387,7 @@ Deno.test("a stop by systemd fences a primary whose switchover is refused", asyn
 Deno.test("a stop by systemd changes nothing outside a cluster, in a job, or for another server", async () => {
   const cases = [
     [{ member: () => false }, 7],
-    [{ jobs: () => ({ ...noJobs, holds: "job 1" }) }, 7],
+    [{ jobs: () => ({ ...noJobs, lockReason: "job 1" }) }, 7],
     [{}, 8],
   ] as const;
   for (const [change, pid] of cases) {

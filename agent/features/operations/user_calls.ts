@@ -73,9 +73,9 @@ export class UserCalls {
     return { accounts: await refusing(() => this.#options.administration.accounts()) };
   }
 
-  async #change(wish: AccountRequest): Promise<Report> {
-    await refusing(() => this.#options.administration.changeAccount(wish));
-    const sentence = `The account ${shownAccount(wish)} ${done[wish.kind]}`;
+  async #change(request: AccountRequest): Promise<Report> {
+    await refusing(() => this.#options.administration.changeAccount(request));
+    const sentence = `The account ${shownAccount(request)} ${done[request.kind]}`;
     this.#options.log.write("info", sentence, {});
     return { sentences: [`${sentence} on ${this.#options.self} and replicated from there`] };
   }

@@ -109,7 +109,7 @@ export class Release {
   #inspect(node: RunningNode): Inspection {
     const { protocol, jobs } = this.#parts;
     const { membership, term } = node.state.durable;
-    const job = jobs().holds;
+    const job = jobs().lockReason;
     return {
       released: this.#record(),
       member: membership === null ? null : {

@@ -15,7 +15,7 @@ import {
   secretWarnings,
 } from "../../base/credentials/secrets.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { ownStart, readServerLocation } from "../server/server.ts";
+import { checkAutoStart, readServerLocation } from "../server/server.ts";
 import { whyNoPassword } from "../../../mysql/accounts/replication_account.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Secret } from "../../base/config/secret.ts";
@@ -24,7 +24,7 @@ import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { Sysvars } from "../../../mysql/sql/sysvars.ts";
 import { keyOf } from "../webhooks/post.ts";
 import { loadTls } from "../../transport/tls/files.ts";
-import { placeOf, transportOf } from "../server/database.ts";
+import { serverAddress, transportOf } from "../server/database.ts";
 import { readCaFile } from "../../../lib/trust_store.ts";
 
 /** Problems and warnings for the files of a valid configuration. */
@@ -32,7 +32,10 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
   const read = parseConfig(text);
   if (read.kind === "wrong") return { problems: [], warnings: [] };
   const { config } = read;
-  const [mode, started] = await Promise.all([checkConfigMode(path, config), ownStart(config)]);
+  const [mode, started] = await Promise.all([
+    checkConfigMode(path, config),
+    checkAutoStart(config),
+  ]);
   const unit = started === null ? {} : { unit: `${started.because}; ${started.remedy}` };
   const commands = await checkCommandSyntax(config);
   const warnings = [
@@ -128,7 +131,7 @@ export async function unknownSysvars(
     user: mysql.admin,
     password: password.reveal(),
     transport: await transportOf(config),
-    ...placeOf(config),
+    ...serverAddress(config),
     connectMs,
   }).catch((error: unknown) => isAbsent(error) ? null : messageOf(error));
   if (known === null) return [];

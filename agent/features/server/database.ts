@@ -36,7 +36,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
       get transport() {
         return transport();
       },
-      ...placeOf(config),
+      ...serverAddress(config),
     },
     renewPassword,
     isMember: () => store.current.durable.membership !== null,
@@ -75,7 +75,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
 /**
  * The socket file can be deleted while the server runs, so the TCP addresses serve as a fallback.
  */
-export function placeOf({ mysql }: Config): Omit<Endpoint, "user" | "password"> {
+export function serverAddress({ mysql }: Config): Omit<Endpoint, "user" | "password"> {
   const { host, port, socket } = mysql;
   if (socket === null) return { host, port };
   const elsewhere = [{ host, port }, mysql.advertised];
@@ -118,7 +118,7 @@ export async function readAgentLogin(config: Config): Promise<Endpoint> {
     user: config.mysql.admin,
     password: (await loadSource(config.mysql.password, "mysql.passwd-file")).reveal(),
     transport: await transportOf(config),
-    ...placeOf(config),
+    ...serverAddress(config),
   };
 }
 

@@ -87,7 +87,7 @@ export function openServer(
 }
 
 /** Whether systemd also starts MySQL automatically, with the fix; null if not. */
-export async function ownStart(
+export async function checkAutoStart(
   { mysql, raft }: Config,
 ): Promise<ReturnType<typeof autoStartWarning>> {
   const { service } = mysql;

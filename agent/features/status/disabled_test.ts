@@ -9,6 +9,7 @@ import type { Peers } from "../../base/schemas/calls.ts";
 import { freshMemory } from "../../base/state/store.ts";
 import { snapshot, type SnapshotContext } from "./snapshot.ts";
 import { disabledMessages } from "./disabled.ts";
+import { noJobs } from "../../../tests/fakes/context.ts";
 
 const off = 'Disabled until "xenon raft enable": this node neither votes nor acknowledges';
 
@@ -41,7 +42,7 @@ function answerOf(id: string, ids: readonly string[], facts: ServerFacts): unkno
     monitor: true,
     notes: [],
     troubles: [],
-    jobs: { apart: null, holds: null, word: "NONE", lastError: "", lastBackup: null },
+    jobs: noJobs,
     uptimeSeconds: 1,
     stateUptimeSeconds: 1,
     agentVersion: "0.1.0",

@@ -101,7 +101,7 @@ export type NodeReply = { readonly node: NodeInfo } | NodeUnreachable;
 interface NodeInfoRequest {
   readonly self: string;
   readonly peers: Peers;
-  readonly introduce: () => NodeInfo;
+  readonly nodeInfo: () => NodeInfo;
   readonly deadlineMs: number;
 }
 
@@ -109,7 +109,7 @@ export async function fetchNodeInfo(
   options: NodeInfoRequest,
   id: string,
 ): Promise<NodeReply> {
-  if (id === options.self) return { node: options.introduce() };
+  if (id === options.self) return { node: options.nodeInfo() };
   const { peers, deadlineMs } = options;
   const answer = await callPeer(peers, id, { method: "node.introduce", params: {}, deadlineMs });
   if ("failed" in answer) return { id, because: describeFailure(id, answer.failed) };

@@ -64,7 +64,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     id: config.id,
     cluster: membership?.cluster ?? null,
     // While a job controls the server, the node does not vote until it has caught up again.
-    role: context.jobs.apart === null ? roleOf(config, state) : "LEARNER",
+    role: context.jobs.controlReason === null ? roleOf(config, state) : "LEARNER",
     term,
     epoch: membership?.epoch ?? 0,
     leader: leaderOf(config, state),
@@ -101,12 +101,12 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     ...context.repository && { repository: context.repository },
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
-      monitor: context.monitor && context.jobs.apart === null ? "ON" : "OFF",
+      monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
       restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
         voterRefusal(config, state.durable) === null,
     },
     backup: {
-      state: context.jobs.word,
+      state: context.jobs.backupState,
       lastError: context.jobs.lastError,
       last: context.jobs.lastBackup,
     },

@@ -5,11 +5,11 @@
 import { type ProcessResult, type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import {
+  type AddressTarget,
   admitCommand,
   closingCommand,
   connectedCommand,
   hasUnsentData,
-  type Place,
   type Refusal,
   refusalMs,
   refuseCommand,
@@ -36,7 +36,7 @@ const flushMs = 700;
 
 export class ClientReset {
   readonly #options: ClientResetOptions;
-  #place: Place;
+  #target: AddressTarget;
   /** The reject rule may be active until this time. */
   #until = -Infinity;
   #refused: Promise<void> = Promise.resolve();
@@ -47,13 +47,13 @@ export class ClientReset {
 
   constructor(options: ClientResetOptions) {
     this.#options = options;
-    this.#place = options.vip;
+    this.#target = options.vip;
   }
 
   /** Records the interface on which the kernel lists the address. */
   found({ interface: name, hardware }: ListedAddress): void {
     const { address } = this.#options.vip;
-    this.#place = { address, interface: name, ...hardware === undefined ? {} : { hardware } };
+    this.#target = { address, interface: name, ...hardware === undefined ? {} : { hardware } };
   }
 
   /** The lease was renewed. Repeats a removal of the reject rule that has timed out. */
@@ -77,7 +77,7 @@ export class ClientReset {
   async flush(): Promise<void> {
     const { clock } = this.#options;
     const endsAt = clock.now() + flushMs;
-    while (hasUnsentData(await this.#list(closingCommand(this.#place))) && clock.now() < endsAt) {
+    while (hasUnsentData(await this.#list(closingCommand(this.#target))) && clock.now() < endsAt) {
       await wait(clock, connectedEveryMs);
     }
   }
@@ -91,8 +91,8 @@ export class ClientReset {
     const { clock } = this.#options;
     const endsAt = clock.now() + timeoutMs;
     await this.refuse();
-    if (await this.#listsAny(resetCommand(this.#place))) return;
-    while (clock.now() < endsAt && await this.#listsAny(connectedCommand(this.#place))) {
+    if (await this.#listsAny(resetCommand(this.#target))) return;
+    while (clock.now() < endsAt && await this.#listsAny(connectedCommand(this.#target))) {
       await wait(clock, connectedEveryMs);
     }
   }
@@ -124,7 +124,7 @@ export class ClientReset {
     this.#how = "reject";
     this.#leftOver = false;
     await this.#refused;
-    const result = await this.#options.runCommand(admitCommand(this.#place), {
+    const result = await this.#options.runCommand(admitCommand(this.#target), {
       deadlineMs: commandMs,
       termMs: 0,
     });
@@ -135,7 +135,7 @@ export class ClientReset {
 
   async #refuse(): Promise<void> {
     const { runCommand } = this.#options;
-    const { command, stdin = "" } = refuseCommand(this.#place, this.#how);
+    const { command, stdin = "" } = refuseCommand(this.#target, this.#how);
     const result = await runCommand(command, { stdin, deadlineMs: commandMs, termMs: 0 });
     if (!succeeded(result)) this.#warnOnce(result);
   }

@@ -17,7 +17,7 @@ export const refusalMs = 5_000;
 const hookPriority = -150;
 
 /** The address and its interface, as the kernel lists them. */
-export interface Place extends Pick<VipConfig, "address" | "interface"> {
+export interface AddressTarget extends Pick<VipConfig, "address" | "interface"> {
   /** The interface's MAC address, if it has one and it is known. */
   readonly hardware?: string;
 }
@@ -34,7 +34,7 @@ export type Refusal = "reject" | "hold";
  * addresses.
  */
 export function refuseCommand(
-  { address, interface: name, hardware }: Place,
+  { address, interface: name, hardware }: AddressTarget,
   how: Refusal = "reject",
 ): Instruction {
   const [type, family] = address.includes(":") ? ["ipv6_addr", "ip6"] : ["ipv4_addr", "ip"];
@@ -62,23 +62,23 @@ table ${table} {
  * Resets and lists the existing connections; clients of a frozen server would otherwise keep
  * waiting. A kernel without CONFIG_INET_DIAG_DESTROY silently resets none.
  */
-export function resetCommand(place: Place): Command {
-  return socketsCommand(place, ["--kill"]);
+export function resetCommand(target: AddressTarget): Command {
+  return socketsCommand(target, ["--kill"]);
 }
 
 /** Lists the established connections. */
-export function connectedCommand(place: Place): Command {
-  return socketsCommand(place, ["state", "established"]);
+export function connectedCommand(target: AddressTarget): Command {
+  return socketsCommand(target, ["state", "established"]);
 }
 
 /** Lists the connections that a client may still consider open. */
-export function unclosedCommand(place: Place): Command {
-  return socketsCommand(place, ["state", "established", "state", "fin-wait-1"]);
+export function unclosedCommand(target: AddressTarget): Command {
+  return socketsCommand(target, ["state", "established", "state", "fin-wait-1"]);
 }
 
 /** Lists the connections that this host has closed, and whose client has not acknowledged that. */
-export function closingCommand(place: Place): Command {
-  return socketsCommand(place, ["state", "fin-wait-1", "state", "closing"]);
+export function closingCommand(target: AddressTarget): Command {
+  return socketsCommand(target, ["state", "fin-wait-1", "state", "closing"]);
 }
 
 /** Reads the output of `closingCommand`: state, Recv-Q, Send-Q. The FIN counts as one byte. */
@@ -86,13 +86,13 @@ export function hasUnsentData(listing: string): boolean {
   return listing.split("\n").some((line) => Number(line.trim().split(/\s+/)[2]) > 1);
 }
 
-function socketsCommand({ address }: Place, args: Command): Command {
+function socketsCommand({ address }: AddressTarget, args: Command): Command {
   const source = address.includes(":") ? `[${address}]` : address;
   return ["ss", "--no-header", "--numeric", "--tcp", ...args, "src", source];
 }
 
 /** Removes the reject rule. Fails if there is none. */
-export function admitCommand({ address }: Place): Command {
+export function admitCommand({ address }: AddressTarget): Command {
   return ["nft", "delete", "table", ...tableOf(address).split(" ")];
 }
 

@@ -185,7 +185,7 @@ export class VipLease implements VirtualIp {
     this.#renewal = this.#renewOnce().finally(() => this.#renewal = null);
   }
 
-  part(): void {
+  rejectClients(): void {
     if (this.holds()) void this.#clients.refuse("reject");
   }
 
@@ -197,7 +197,7 @@ export class VipLease implements VirtualIp {
     if (this.holds()) await this.#clients.flush();
   }
 
-  stay(): void {
+  admitClients(): void {
     void this.#clients.admit();
   }
 

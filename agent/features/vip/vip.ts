@@ -35,15 +35,15 @@ export interface VirtualIp {
   /** Renews the lease after a new quorum confirmation. Returns at once; renewals never overlap. */
   renew(): void;
   /** Starts rejecting new connections, because the address is about to move. Returns at once. */
-  part(): void;
-  /** Like `part`, but ignores new connections, so that clients retry them. Never rejects. */
+  rejectClients(): void;
+  /** Like `rejectClients`, but ignores new connections, so that clients retry them. Never rejects. */
   hold(): Promise<void>;
   /** Waits briefly until clients have received the last replies on closed connections. Never rejects. */
   flush(): Promise<void>;
-  /** Undoes `part` or `hold`: the server is writable again. */
-  stay(): void;
+  /** Undoes `rejectClients` or `hold`: the server is writable again. */
+  admitClients(): void;
   /** Removes the address and verifies that it is gone. Idempotent, and safe at any time. */
-  drop(parting?: VipRelease): Promise<void>;
+  drop(release?: VipRelease): Promise<void>;
   /** The agent stops and leaves the address for its next process. */
   leave(): Promise<void>;
   /** Makes the address permanent on this host, and stops managing it. Idempotent. */
@@ -84,10 +84,10 @@ export const noVirtualIp: VirtualIp = {
   resumeLeading: () => Promise.resolve(),
   take: async ({ opened }) => void await opened,
   renew: () => {},
-  part: () => {},
+  rejectClients: () => {},
   hold: () => Promise.resolve(),
   flush: () => Promise.resolve(),
-  stay: () => {},
+  admitClients: () => {},
   drop: () => Promise.resolve(),
   leave: () => Promise.resolve(),
   keep: () => Promise.resolve(),

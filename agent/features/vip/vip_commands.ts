@@ -57,11 +57,11 @@ function addLines(vip: VipConfig): readonly string[] {
 function addWords(vip: VipConfig): readonly Command[] {
   const { address, prefix, leaseMs, interface: name } = vip;
   const seconds = leaseMs === Infinity ? "forever" : String(Math.ceil(leaseMs / 1000));
-  const place = ["addr", "replace", `${address}/${placed(vip).prefix}`, "dev", name];
+  const target = ["addr", "replace", `${address}/${placed(vip).prefix}`, "dev", name];
   // A deprecated address accepts connections but is never chosen for outgoing ones, which would
   // break when it moves. Duplicate address detection would delay it by seconds.
-  if (isIpv6(address)) return [[...place, "valid_lft", seconds, "preferred_lft", "0", "nodad"]];
-  const add = [...place, "valid_lft", seconds, "preferred_lft", seconds];
+  if (isIpv6(address)) return [[...target, "valid_lft", seconds, "preferred_lft", "0", "nodad"]];
+  const add = [...target, "valid_lft", seconds, "preferred_lft", seconds];
   if (prefix === wholeIpv4) return [add];
   // The route to its network is removed with the address.
   const route = ["route", "replace", `${networkOf(address, prefix)}/${prefix}`, "dev", name];

@@ -278,10 +278,10 @@ export class Watch {
   async #checkData(): Promise<void> {
     const { server, log, jobs, state } = this.#options;
     const identity = this.#identity;
-    if (identity === null || !this.run.answered || jobs().apart !== null) return;
+    if (identity === null || !this.run.answered || jobs().controlReason !== null) return;
     if (!isManaged(state().durable)) return;
     const directory = await server.emptyDataDirectory();
-    if (directory === null || identity !== this.#identity || jobs().apart !== null) return;
+    if (directory === null || identity !== this.#identity || jobs().controlReason !== null) return;
     const why = `its data directory ${JSON.stringify(directory)} has been emptied`;
     log.write("error", `Killing the server because ${why}: it must not acknowledge anything`, {});
     server.kill(identity);
@@ -326,9 +326,9 @@ export class Watch {
     if (failed !== null || this.#view.health !== "dead") {
       this.#reportUnavailable("dead", failed ?? "the server is not running");
     }
-    const apart = this.#options.jobs().apart;
-    if (apart !== null) {
-      if (requested) throw new Error(`Cannot start the server: ${apart}`);
+    const controlReason = this.#options.jobs().controlReason;
+    if (controlReason !== null) {
+      if (requested) throw new Error(`Cannot start the server: ${controlReason}`);
       return;
     }
     if (this.#foreignServer !== null) return this.#notStarted(this.#foreignServer, requested);
@@ -371,14 +371,14 @@ export class Watch {
 
   async #poll(): Promise<void> {
     const { clock, database, config, cooldown, state, jobs } = this.#options;
-    if (this.#leftToJob(jobs().apart ?? this.#foreignServer)) return;
+    if (this.#leftToJob(jobs().controlReason ?? this.#foreignServer)) return;
     const generation = this.#generation;
     const begun = clock.now();
     const hungMs = cooldown()?.patienceMs ?? config.mysql.hungMs;
     const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs, 20 * this.#slowestPollMs));
     const look = await database.poll(patienceMs);
     this.#noticeSuspension();
-    if (this.#stopped || generation !== this.#generation || jobs().apart !== null) return;
+    if (this.#stopped || generation !== this.#generation || jobs().controlReason !== null) return;
     if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
     if (look.deadlocked) return this.#fail("hung", loginDeadlock);
     const log = this.#log;
@@ -396,10 +396,10 @@ export class Watch {
   }
 
   /** While a job controls the server, the Raft core sees it as down. */
-  #leftToJob(apart: string | null): boolean {
-    if (apart === null) return false;
-    if (this.#view.health !== "dead" || this.#view.ineligible !== apart) {
-      this.#reportUnavailable("dead", apart);
+  #leftToJob(controlReason: string | null): boolean {
+    if (controlReason === null) return false;
+    if (this.#view.health !== "dead" || this.#view.ineligible !== controlReason) {
+      this.#reportUnavailable("dead", controlReason);
     }
     // Start afresh afterwards, so that a refused connection is not mistaken for a shutdown.
     this.run.forget();

@@ -25,7 +25,7 @@ class Stage {
   startError: Error | null = null;
   emptyDirectory: string | null = null;
   fullDirectory: string | null = null;
-  apart: string | null = null;
+  controlReason: string | null = null;
   lookMs = 0;
   stillMs = 0;
   look: PollResult = { kind: "failed", reason: "timeout", because: "slow" };
@@ -70,7 +70,7 @@ class Stage {
     state: memberState,
     cooldown: () => null,
     released: () => false,
-    jobs: () => ({ ...noJobs, apart: this.apart }),
+    jobs: () => ({ ...noJobs, controlReason: this.controlReason }),
     errant: () => "",
     following: () => this.follows,
     leaderEnd: () => null,
@@ -295,7 +295,7 @@ Deno.test("a stall caused by the agent is not a hang and does not raise the time
 /** Kinds of long outage. */
 const outages: readonly (readonly [string, (stage: Stage, lost: boolean) => void])[] = [
   ["death", (stage, lost) => void (stage.runs = !lost)],
-  ["job", (stage, lost) => void (stage.apart = lost ? "a rebuild has it" : null)],
+  ["job", (stage, lost) => void (stage.controlReason = lost ? "a rebuild has it" : null)],
   ["full disk", () => {}],
 ];
 

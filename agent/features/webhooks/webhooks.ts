@@ -57,7 +57,7 @@ export class Webhooks {
   /** Never rejects. */
   static async open(options: WebhooksOptions): Promise<Webhooks> {
     const webhooks = new Webhooks(options, await DeliveredEvents.open(options));
-    webhooks.look();
+    webhooks.checkSoon();
     return webhooks;
   }
 
@@ -68,11 +68,11 @@ export class Webhooks {
   led(known: boolean): void {
     if (known === (this.#leaderlessSinceMs === null)) return;
     this.#leaderlessSinceMs = known ? null : this.#options.date();
-    this.look();
+    this.checkSoon();
   }
 
   /** Schedules a check for new events. */
-  look(): void {
+  checkSoon(): void {
     this.#soon ??= this.#options.clock.after(checkAfterMs, () => {
       this.#soon = null;
       const urls = this.#options.urls();

@@ -47,7 +47,7 @@ class Stage {
     const told = { cluster: "c", term, node: "b:1", at, revision: 1 };
     const last = before === null ? null : { id: before, term: term - 1 };
     this.parts = [...this.parts, { kind: "won", ...told, before: last, ...more }];
-    webhooks?.look();
+    webhooks?.checkSoon();
   }
 }
 

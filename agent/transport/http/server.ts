@@ -6,27 +6,20 @@ import { once } from "node:events";
 import * as http from "node:http";
 import * as net from "node:net";
 import { type Endpoint, formatEndpoint, unmapped } from "../../base/config/endpoint.ts";
-import { headerReader, type Message, readBody } from "./body.ts";
+import { headerReader } from "./body.ts";
 import { Connection, type Secured } from "./connection.ts";
 import {
   AnonymousConnections,
   CLIENT_CONNECTIONS_MAX,
-  exceededJsonLimit,
   HEADER_BYTES_MAX,
   type OnLimit,
-  READ_MS_MAX,
 } from "./limits.ts";
-import {
-  BODY_BYTES_MAX,
-  type Handler,
-  HttpError,
-  type HttpReply,
-  type HttpRequest,
-} from "./route.ts";
+import { BODY_BYTES_MAX, type Handler, type HttpReply } from "./route.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { peerProblem } from "../../../lib/certificate_chain.ts";
+import { createRequest } from "./request.ts";
 
 const expiryCheckMs = 1_000;
 
@@ -288,62 +281,4 @@ async function verifiedName(socket: TLSSocket, { ca }: ServerCredentials): Promi
   const peer = socket.getPeerCertificate(true);
   if (await peerProblem(peer, { ca }) !== null) return null;
   return String(peer.subject?.CN ?? peer.subjectaltname ?? "unnamed");
-}
-
-// Builds the request that handlers see, and enforces the limits on its body.
-
-export interface RequestParts extends Message, Omit<HttpRequest, "bytes" | "json" | "signal"> {
-  /** Called only if a handler uses the signal; few do. */
-  readonly signal: () => AbortSignal;
-  /** Calls `then` after `ms`, unless the returned function is called first. */
-  readonly after: (ms: number, then: () => void) => () => void;
-  readonly onLimit: (limit: string) => void;
-}
-
-export function createRequest(parts: RequestParts): HttpRequest {
-  const { method, url, headers, remote, encrypted, peerName, authenticated } = parts;
-  return {
-    method,
-    url,
-    headers,
-    remote,
-    encrypted,
-    peerName,
-    authenticated,
-    get signal() {
-      return parts.signal();
-    },
-    bytes: (bytesMax = BODY_BYTES_MAX) => readBytes(parts, bytesMax),
-    json: (bytesMax = BODY_BYTES_MAX) => readJson(parts, bytesMax),
-  };
-}
-
-async function readBytes(parts: RequestParts, bytesMax: number): Promise<Uint8Array> {
-  const timeout = new AbortController();
-  const cancel = parts.after(READ_MS_MAX, () => timeout.abort());
-  const body = await readBody(parts, { bytesMax, signal: timeout.signal });
-  cancel();
-  if (body.kind === "read") return body.bytes;
-  if (body.kind === "tooLarge") {
-    parts.onLimit("the request body is too large");
-    throw new HttpError(413, `The request body is larger than ${bytesMax} bytes`);
-  }
-  if (timeout.signal.aborted) parts.onLimit(`the request body took over ${READ_MS_MAX} ms`);
-  throw new HttpError(408, `The request body did not arrive: ${body.because}`);
-}
-
-async function readJson(parts: RequestParts, bytesMax: number): Promise<unknown> {
-  const text = new TextDecoder().decode(await readBytes(parts, bytesMax));
-  if (text === "") return undefined;
-  const limit = exceededJsonLimit(text);
-  if (limit !== null) {
-    parts.onLimit(limit);
-    throw new HttpError(400, limit);
-  }
-  try {
-    return JSON.parse(text);
-  } catch {
-    // The parser's message would quote the body, which may contain a password.
-    throw new HttpError(400, "The request body is not valid JSON");
-  }
 }
