@@ -31,12 +31,11 @@ import { campaignRefusal } from "./eligibility.ts";
 import { becomeLeader } from "./leader.ts";
 import { pauseField, pauseRefusal } from "./pause.ts";
 import { policyField } from "./priority.ts";
-import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
+import { isNewer, memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { electionTimer, retryTimer, staggerMs } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
-import { isReceiverStopped } from "./restart.ts";
-import { isNewer } from "./list_version.ts";
+import { isReceiverStopped } from "./uncertain.ts";
 import { errantField, withErrant } from "./errant.ts";
 
 export interface Campaign {

@@ -30,7 +30,7 @@ import { onSuccessorReady } from "./operator.ts";
 import { inventory, onForcedQuorum } from "./forced_quorum.ts";
 import { onPauseNotice, pauseField } from "./pause.ts";
 import { comparePreference, policyField } from "./priority.ts";
-import { memberOf } from "./quorum.ts";
+import { isNewer, memberOf } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reportedRefusal } from "./reason_messages.ts";
 import { asVoter, isDiverged } from "./diverged.ts";
@@ -38,7 +38,6 @@ import { resignAnswered } from "./succession.ts";
 import { leaseEnd } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
 import { answerPreVote, campaignSoonIfAhead, followerVote } from "./voting.ts";
-import { isNewer } from "./list_version.ts";
 
 type Received = Event & { readonly kind: "received" };
 type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Inventory | OverrideRequest | Request>;

@@ -1,8 +1,12 @@
-/** Determines which member could replicate from which: a source cannot send purged binary logs. */
+/**
+ * Determines which member could replicate from which, because a source cannot send purged binary logs.
+ * Detects a primary from which too few replicas can replicate, while another node could lead.
+ */
 import type { Leader } from "./state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId, type Position } from "./types.ts";
-import { hasAnswered, unreplicableSet } from "./peer_status.ts";
-import { ackers, quorum } from "./quorum.ts";
+import { hasAnswered, replicates, unreplicableSet } from "./peer_status.ts";
+import { ackers, memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
+import { dataRefusal } from "./vote.ts";
 
 /** A replica that could not follow a possible primary. */
 export interface Gap {
@@ -33,7 +37,7 @@ export function gapToOthers({ positions }: Config, state: Leader, id: NodeId): G
  * Whether too few members can replicate from this leader, while enough could from another member
  * with the same data.
  */
-export function otherCouldServe(config: Config, state: Leader, at: Millis): boolean {
+function otherCouldServe(config: Config, state: Leader, at: Millis): boolean {
   const { contains } = config.positions;
   const { membership } = state.durable;
   if (membership === null) return false;
@@ -51,5 +55,50 @@ export function otherCouldServe(config: Config, state: Leader, at: Millis): bool
     const replicas = others.filter((other) => other.id !== id && contains(other.position, purged));
     // This node would replicate from it too.
     return replicas.length + 1 >= k;
+  });
+}
+
+/**
+ * Blocked commits alone are no reason to resign, because another primary would wait too. The leader
+ * resigns if a quorum reports that it is not replicating from here, and one of those nodes could
+ * lead. A node that lacks purged transactions does not count: it would lead without them, and must
+ * be rebuilt instead. The leader also yields to a member with the same data and a longer binary
+ * log.
+ */
+export function checkReplicasConnected(config: Config, state: Leader, at: Millis): Leader {
+  const { membership } = state.durable;
+  if (membership === null || state.server.health !== "blocked") {
+    return { ...state, noReplicasSince: null };
+  }
+  const unconnected = otherVoters(membership, config.id).filter((id) =>
+    state.replies[id] !== undefined && !replicates(config, state, id) &&
+    hasAnswered(config, state, { id, at })
+  );
+  const able = unconnected.some((id) =>
+    state.replies[id]?.ineligible === null && unreplicableSet(config, state, id) === EMPTY_POSITION
+  );
+  const replaceable = (able || couldElect(config, state, unconnected)) &&
+    unconnected.length >= quorum(membership).q;
+  if (!replaceable && !otherCouldServe(config, state, at)) {
+    return { ...state, noReplicasSince: null };
+  }
+  return { ...state, noReplicasSince: state.noReplicasSince ?? at };
+}
+
+/**
+ * Whether these nodes have transactions that this leader lacks, and could elect one of themselves.
+ * The leader then won with a term marker that no other node has received or ever will.
+ */
+function couldElect(config: Config, state: Leader, ids: readonly NodeId[]): boolean {
+  const { membership } = state.durable;
+  if (state.stage !== "promoting" || membership === null) return false;
+  const position = (id: NodeId) => state.replies[id]?.position ?? EMPTY_POSITION;
+  return ids.some((id) => {
+    const candidate = position(id);
+    if (config.positions.contains(state.base.position, candidate)) return false;
+    const votes = ids.filter((voter) =>
+      dataRefusal(config, membership.cluster, { candidate, promised: position(voter) }) === null
+    );
+    return memberOf(membership, id)?.kind === "voter" && votes.length >= votesNeeded(membership);
   });
 }

@@ -22,9 +22,8 @@ import {
 import { persisting, type Step, verdict, withTerm } from "./common.ts";
 import { committedLacking } from "./committed.ts";
 import { fenceServer } from "./leader.ts";
-import { isNewer } from "./list_version.ts";
+import { isNewer, memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
 import { campaignRefusal } from "./eligibility.ts";
-import { memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
 import type { Reason, ReasonName } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";

@@ -7,7 +7,7 @@ import { persisting, type Step } from "./common.ts";
 import type { Event } from "./event.ts";
 import { fenceServer, resign } from "./leader.ts";
 import { otherVoters } from "./quorum.ts";
-import { sameRun } from "./restart.ts";
+import { sameRun } from "./uncertain.ts";
 import type { State } from "./state.ts";
 import type { Config, Durable } from "./types.ts";
 

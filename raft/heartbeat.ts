@@ -34,12 +34,11 @@ import { lostOwn, markInvalid } from "./lost.ts";
 import { ineligibleReason } from "./eligibility.ts";
 import { pauseField } from "./pause.ts";
 import { policyField } from "./priority.ts";
-import { memberOf, wasEvicted } from "./quorum.ts";
+import { isNewer, isSame, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reportedIneligibility, reportedRefusal } from "./reason_messages.ts";
 import { checkedBy } from "./diverged.ts";
 import { electionTimer } from "./timing.ts";
-import { isNewer, isSame } from "./list_version.ts";
 import { errantField, skipField, withErrant } from "./errant.ts";
 
 export interface ReceivedHeartbeat {

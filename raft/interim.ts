@@ -4,7 +4,7 @@
  * whole promotion except the last step, lets the others fetch what they lack, and transfers
  * leadership to the first one that has caught up. Writes are down meanwhile.
  */
-import type { Leader } from "./state.ts";
+import type { Candidate, Follower, Leader } from "./state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "./types.ts";
 import { finishRequest, type Step } from "./common.ts";
 import { beginTransfer, bySuitability, successorsOf, transferRefusal } from "./transfer.ts";
@@ -14,6 +14,9 @@ import { divergedBy, readOnlyBy, withErrant } from "./errant.ts";
 import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
+import { ineligibleReason } from "./eligibility.ts";
+import type { VoteReply } from "./message.ts";
+import { readOnlyPolicy } from "./priority.ts";
 
 /**
  * The term marker is acknowledged, so other servers have all of this server's data. It stays
@@ -114,4 +117,30 @@ function successorRefusal(
   const complete = config.positions.markerTerm(position, cluster) >= term &&
     config.positions.contains(position, base.position);
   return complete ? null : { name: "successor_not_in_step", node };
+}
+
+// A suspect server may lack changes although its GTID set is complete. Votes ignore that, so every
+// acknowledged transaction still reaches the next primary. Among nodes with equal GTID sets a suspect
+// one ranks last (see priority.ts). If it is elected anyway, it is an interim leader, provided that one
+// of its voters can take over. Otherwise it becomes the primary: suspicion alone never keeps writes down.
+
+/** The field of a granted vote. Only a suspect candidate asks for it. */
+export function takeOverField(
+  config: Config,
+  voter: Follower,
+  { suspect }: { readonly suspect?: boolean },
+): Pick<VoteReply, "canTakeOver"> {
+  const able = !voter.server.suspect && ineligibleReason(config, voter) === null;
+  return suspect && able ? { canTakeOver: true } : {};
+}
+
+/** Why the winner of an election stays read-only; null if an operator chose it or paused failovers. */
+export function suspectInterim(config: Config, state: Candidate): Reason | null {
+  const { server, votes, pendingRequest, paused, suspectInterimAt } = state;
+  if (!server.suspect || pendingRequest?.kind === "campaign" || paused) return null;
+  // Such a node is an interim leader anyway, without a time limit.
+  if (readOnlyPolicy(config) !== null) return null;
+  // It has already tried, and no other node became the primary.
+  if (suspectInterimAt !== null) return null;
+  return Object.values(votes).some((vote) => vote.canTakeOver) ? { name: "data_suspect" } : null;
 }

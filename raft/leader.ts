@@ -35,19 +35,17 @@ import { changeProgress, changeWaitCountSet } from "./change.ts";
 import { withCommitted } from "./committed.ts";
 import { transferDemoted, transferOnView, transferTick } from "./transfer.ts";
 import { heldField } from "./held.ts";
-import { interim, transferFromInterim } from "./interim.ts";
+import { interim, suspectInterim, transferFromInterim } from "./interim.ts";
 import { invariant } from "./invariant.ts";
 import { pauseField, sincePause } from "./pause.ts";
-import { memberOf, otherVoters, quorum } from "./quorum.ts";
+import { isNewer, memberOf, otherVoters, quorum, storedBy } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
-import { withUnsafeSettings } from "./restart.ts";
+import { withUnsafeSettings } from "./uncertain.ts";
 import { checkedBy } from "./diverged.ts";
 import { fenceDeadline, gracePeriodMs, successionMs } from "./timing.ts";
-import { isNewer, storedBy } from "./list_version.ts";
-import { checkReplicasConnected } from "./no_replicas.ts";
+import { checkReplicasConnected } from "./followable.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
-import { suspectInterim } from "./suspect.ts";
 
 /** Starts the promotion and announces the election result. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {

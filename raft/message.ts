@@ -2,7 +2,7 @@
  * Messages between nodes. A refusal carries a text and a reason name (see `reason.ts`); older
  * releases send only the text.
  */
-import type { ListVersion } from "./list_version.ts";
+import type { ListVersion } from "./quorum.ts";
 import type { Bootstrap, Durable, Membership, Millis, NodeId, Position, Source } from "./types.ts";
 
 /** Wraps every message. Messages from another cluster are rejected unread. */

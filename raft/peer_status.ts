@@ -9,10 +9,9 @@ import {
   type NodeId,
   type Position,
 } from "./types.ts";
-import { isNewer, storedBy } from "./list_version.ts";
+import { ackers, isNewer, otherVoters, storedBy, votesNeeded } from "./quorum.ts";
 import type { Heartbeat } from "./message.ts";
 import { isNeverWritable, preferred } from "./priority.ts";
-import { ackers, otherVoters, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { withErrant } from "./errant.ts";
 

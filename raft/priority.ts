@@ -1,6 +1,6 @@
 /**
  * Preference among nodes with equal data; data is always compared first. A node that must stay
- * read-only ranks last (see interim.ts), preceded by suspect nodes (see suspect.ts), and those by
+ * read-only ranks last (see interim.ts), preceded by suspect nodes (see interim.ts), and those by
  * nodes whose apply backlog would prolong the write downtime.
  */
 import type { Reason } from "./reason.ts";

@@ -9,7 +9,7 @@ import type { Config, Durable, Millis, NodeId, ServerView } from "./types.ts";
 import { commonOf, persisting, persistingInBackground, type Step } from "./common.ts";
 import { fenceServer, heartbeats, initialLeaderFields } from "./leader.ts";
 import { readOnlyPolicy } from "./priority.ts";
-import { sameRun } from "./restart.ts";
+import { sameRun } from "./uncertain.ts";
 
 /** If no poll succeeds within this time, the server is fenced as after a normal start. */
 const firstPollMs = 5_000;

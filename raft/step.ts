@@ -13,19 +13,17 @@ import {
   type ServerView,
   UNSEEN_SERVER,
 } from "./types.ts";
-import { onBallotReceiverStopped } from "./ballot.ts";
+import { followerTick, onBallotReceiverStopped, onLeaderGone } from "./follower.ts";
 import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./candidate.ts";
-import { checkState } from "./check.ts";
+import { checkState, unreachable } from "./invariant.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower } from "./common.ts";
-import { followerTick, onLeaderGone } from "./follower.ts";
 import { onGtidReset } from "./gtid_reset.ts";
 import { leaveDemoted } from "./transfer.ts";
-import { unreachable } from "./invariant.ts";
 import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
 import { onOperatorRequest, onTransferFailed } from "./operator.ts";
 import { expirePause } from "./pause.ts";
-import { persistingPoll, withRelayLog } from "./receipt.ts";
+import { afterRewind, persistingPoll, sameRun, withProcess, withRelayLog } from "./uncertain.ts";
 import { onMessage } from "./dispatch.ts";
 import {
   beginResume,
@@ -34,7 +32,6 @@ import {
   onResumeFailed,
   withResumeSucceeded,
 } from "./resume.ts";
-import { afterRewind, sameRun, withProcess } from "./restart.ts";
 import { successionReady, successionTick } from "./succession.ts";
 
 export { nextDeadline } from "./timing.ts";

@@ -26,7 +26,7 @@ import {
 } from "./peer_status.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower, verdict } from "./common.ts";
 import { heartbeats, resign } from "./leader.ts";
-import { ackers, memberOf, quorum } from "./quorum.ts";
+import { ackers, isSame, memberOf, quorum, storedBy } from "./quorum.ts";
 import {
   comparePreference,
   compareSuspicion,
@@ -36,7 +36,6 @@ import {
 } from "./priority.ts";
 import type { Cause, Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
-import { isSame, storedBy } from "./list_version.ts";
 
 /** Starts a switchover to `candidate`, or refuses. `takeover` is the request to answer. */
 export function beginTransfer(

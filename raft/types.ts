@@ -61,7 +61,7 @@ export interface Replica {
   readonly since: number;
 }
 
-/** The member list. It is only ever replaced by a newer one (`list_version.ts`). */
+/** The member list. It is only ever replaced by a newer one (`quorum.ts`). */
 export interface Membership {
   /** UUID of the cluster; term markers are `CLUSTER:TERM`. */
   readonly cluster: string;
@@ -218,7 +218,7 @@ export interface ServerView {
    * null. Such a node ranks last among equals, but may still vote and lead.
    */
   readonly healthWarning: string | null;
-  /** Its data may differ although its GTID set does not; see suspect.ts. */
+  /** Its data may differ although its GTID set does not; see interim.ts. */
   readonly suspect?: boolean;
   /**
    * Transactions received by this mysqld process. The set only grows unless the relay log is

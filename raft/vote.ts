@@ -10,9 +10,8 @@ import {
   type Position,
   type ServerView,
 } from "./types.ts";
-import { canVote, memberOf, wasEvicted } from "./quorum.ts";
+import { canVote, isNewer, type ListVersion, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { isNewer, type ListVersion } from "./list_version.ts";
 
 /**
  * The term marker rule: the higher marker wins, and with equal markers the candidate must have

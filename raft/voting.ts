@@ -22,8 +22,8 @@ import type { Reason } from "./reason.ts";
 import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./diverged.ts";
 import { electionTimer } from "./timing.ts";
 import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
-import { isNewer } from "./list_version.ts";
-import { takeOverField } from "./suspect.ts";
+import { isNewer } from "./quorum.ts";
+import { takeOverField } from "./interim.ts";
 
 /** Answers a pre-vote without stopping the receiver or persisting anything. */
 export function answerPreVote(

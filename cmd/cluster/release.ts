@@ -18,7 +18,7 @@ import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { ReleaseCommand } from "./release_command.ts";
 import type { Input, MethodCall, MethodName } from "../../agent/base/schemas/methods.ts";
-import { quorumRefusal } from "../../agent/features/release/release_guard.ts";
+import { quorumRefusal } from "../../raft/release.ts";
 
 type Seen = Inspection & { readonly id: string };
 

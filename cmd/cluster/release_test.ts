@@ -5,7 +5,7 @@ import { guideNodes, type RecordedCall, statusOf } from "../../tests/fakes/clust
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Cluster, Programs } from "../ports.ts";
 import { releaseCluster } from "./release.ts";
-import { quorumRefusal } from "../../agent/features/release/release_guard.ts";
+import { quorumRefusal } from "../../raft/release.ts";
 
 const [primary = "", , last = ""] = guideNodes;
 

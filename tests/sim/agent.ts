@@ -1,15 +1,15 @@
 /**
  * A simulated agent: feeds events to the core one at a time and executes its effects in order. Disk
- * writes take time, effects after a `persist` wait for it, and a crash can come in between.
+ * writes take time, effects wait for a `persist` unless it is in the background, and a crash can come in between.
  */
 import type { Effect, Following } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
-import type { State } from "../../raft/state.ts";
+import { isManaged, type State } from "../../raft/state.ts";
 import { silence } from "../../raft/common.ts";
-import { relayLogReplacement } from "../../raft/held.ts";
+import { type Departure, ignoresAfterRelease } from "../../raft/release.ts";
+import { StateFile } from "./state_file.ts";
 import { quorum } from "../../raft/quorum.ts";
-import { mayDiscardRelayLog } from "../../raft/receipt.ts";
 import { mayResume } from "../../raft/resume.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
 import { Askers } from "./askers.ts";
@@ -35,20 +35,22 @@ import { AgentGone, Work } from "./work.ts";
 
 const pollMs = 100;
 const closeLimitMs = 1000;
+const recordMs = 1000;
 const wakeUpMs = 10;
 const dayMs = 86_400_000;
 
 export class SimAgent {
   readonly index: number;
   readonly #environment: Environment;
-  disk: Durable;
+  readonly stateFile: StateFile;
+  /** What the agent stored when it left the cluster in a release. */
+  departure: Departure | null = null;
   state: State | null = null;
   /** Number of the agent's current process; 0 before the first. */
   run = 0;
   alive = false;
   pausedUntil = 0;
-  /** The maximum duration of a durable write. */
-  diskMs = 2;
+  #recordAt = 0;
   readonly #askers = new Askers();
   #effects: Effect[] = [];
   #writing = false;
@@ -67,22 +69,20 @@ export class SimAgent {
   constructor(index: number, world: Environment, disk: Durable) {
     this.index = index;
     this.#environment = world;
-    this.disk = disk;
+    this.stateFile = new StateFile(world, disk);
     this.#clockOffset = Math.floor(world.random.between(0, 1e6));
     this.#watch = new Watch(world, {
       seen: (view) => this.handle({ kind: "server", view }),
       leads: () => this.#leads,
       following: () => this.#following,
-      mayForget: () => mayDiscardRelayLog(this.state),
-      replacesRelayLog: () => {
-        const { position, executed } = world.site.server;
-        const unapplied = world.config.positions.subtract(position.text(), executed.text());
-        return this.state !== null &&
-          relayLogReplacement(world.config, this.state, unapplied) !== null;
-      },
+      state: () => this.state,
       work: () => this.#work,
       site: () => this.#site(),
     });
+  }
+
+  get disk(): Durable {
+    return this.stateFile.content;
   }
 
   /** Starts a new process from the state on disk. */
@@ -141,6 +141,18 @@ export class SimAgent {
   pollNow(): void {
     if (!this.alive || this.isWitness || this.#environment.clock.now < this.pausedUntil) return;
     this.#watch.poll();
+    this.#writeCommitRecord();
+  }
+
+  /** As committed_record.ts does. */
+  #writeCommitRecord(): void {
+    const { clock, backgroundWrites } = this.#environment;
+    const { latest } = this.stateFile;
+    const committed = this.state?.durable.committed;
+    if (!backgroundWrites || clock.now < this.#recordAt) return;
+    if (committed === undefined || committed === latest.committed) return;
+    this.#recordAt = Infinity;
+    this.stateFile.write({ ...latest, committed }, () => this.#recordAt = clock.now + recordMs);
   }
 
   crash(): void {
@@ -154,6 +166,8 @@ export class SimAgent {
     this.#environment.address.orphan();
     this.#effects = [];
     this.#writing = false;
+    this.stateFile.reset();
+    this.#recordAt = 0;
     this.#askers.clear();
     this.#following = null;
     this.#tickAt = Infinity;
@@ -200,6 +214,8 @@ export class SimAgent {
     answer = (message: Message) => this.#report(envelope.from, message),
   ): void {
     if (!this.alive) return;
+    if (isManaged(this.disk)) this.departure = null;
+    if (this.departure !== null && ignoresAfterRelease(this.departure, envelope)) return;
     if (isAnswer(envelope.message)) {
       return this.handle({ kind: "received", envelope, request: null });
     }
@@ -247,7 +263,7 @@ export class SimAgent {
   }
 
   #interpret(): void {
-    const { clock, random } = this.#environment;
+    const { clock, backgroundWrites } = this.#environment;
     const run = this.run;
     const resume = () => {
       if (this.run === run) this.#interpret();
@@ -258,23 +274,16 @@ export class SimAgent {
       if (effect.kind !== "persist") {
         this.#perform(effect);
         if (this.run !== run) return;
-        continue;
+      } else if (effect.background && backgroundWrites) {
+        this.stateFile.write(effect.durable);
+      } else {
+        this.#writing = true;
+        this.stateFile.write(effect.durable, () => {
+          this.#writing = false;
+          this.#interpret();
+        });
       }
-      this.#writing = true;
-      clock.after(random.between(0.1, this.diskMs), () => {
-        if (this.run === run) this.#written(effect.durable, run);
-      });
     }
-  }
-
-  #written(durable: Durable, run: number): void {
-    const before = this.disk;
-    this.disk = durable;
-    this.#environment.observer.persisted(this.index, before, durable);
-    this.#environment.hook("persist", this.index);
-    if (this.run !== run) return;
-    this.#writing = false;
-    this.#interpret();
   }
 
   #perform(effect: Exclude<Effect, { readonly kind: "persist" }>): void {
@@ -335,7 +344,7 @@ export class SimAgent {
         this.#watch.fenced(effect.reason);
         return work.preempt(
           { scope: "plain", op, begin: () => fence(site) },
-          site.flaws.fenceKeepsScope,
+          site.flaws.fenceKeepsScope ?? false,
         );
       case "demote":
         return work.add({ scope: "leadership", op, begin: () => demote(site, closeLimitMs) });

@@ -4,6 +4,7 @@
  */
 import type { BootstrapMessage, Verdict } from "../../raft/message.ts";
 import type { Bootstrap, Member, NodeId } from "../../raft/types.ts";
+import type { Adoption } from "./adoption.ts";
 import type { SimAgent } from "./agent.ts";
 import { ask, type AskingWorld } from "./asking.ts";
 import type { Random } from "./random.ts";
@@ -11,6 +12,8 @@ import { nameOf } from "./view.ts";
 
 export interface CoordinatorContext extends AskingWorld {
   readonly random: Random;
+  /** Set if the cluster keeps a running primary. */
+  readonly adoption?: Adoption;
 }
 
 /** The members' replies; null after a timeout. */
@@ -110,7 +113,10 @@ export class Coordinator {
   }
 
   #store(cluster: string, how: { readonly begun: boolean }): void {
-    const membership = { cluster, epoch: 1, members: this.#members };
+    const { adoption } = this.#environment;
+    if (adoption?.mark() === false) return how.begun ? undefined : this.#release(cluster);
+    const adopted = adoption && { adoptedPrimary: adoption.primary };
+    const membership = { cluster, epoch: 1, members: this.#members, ...adopted };
     this.#tellHereFirst({ kind: "bootstrapStore", membership, ...how }, (verdicts) => {
       const [own] = verdicts;
       if (refused(verdicts)) {
@@ -118,7 +124,14 @@ export class Coordinator {
         return nowhere ? this.#release(cluster) : undefined;
       }
       const first = this.#members.find((member) => member.kind !== "witness")?.id ?? ("" as NodeId);
-      this.#tellAll({ kind: "bootstrapStart", cluster, first }, () => {});
+      const start = { kind: "bootstrapStart", cluster, first } as const;
+      if (adoption === undefined) return this.#tellAll(start, () => {});
+      // The primary's agent sends this to itself.
+      const at = indexOf(adoption.primary);
+      adoption.protect(
+        membership,
+        () => ask(this.#environment, { at, to: at, cluster: null, message: start }, () => {}),
+      );
     });
   }
 

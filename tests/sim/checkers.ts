@@ -9,7 +9,7 @@ import type { FakeServer, Session } from "./fake_mysql.ts";
 import type { Connection } from "./replication.ts";
 import { compactPositions, type Transaction, type TransactionSet } from "./transactions.ts";
 import { nameOf } from "./view.ts";
-import { isNewer } from "../../raft/list_version.ts";
+import { isNewer } from "../../raft/quorum.ts";
 
 export type CheckerName =
   | "oneLeaderATerm"
@@ -31,6 +31,7 @@ export type CheckerName =
   | "closedStays"
   | "errantStays"
   | "divergedStaysReadOnly"
+  | "relayLogKept"
   | "liveness";
 
 /** A violated property ends the run. */
@@ -70,6 +71,8 @@ export class Checkers implements Observer {
   readonly #acknowledged = new Map<string, number>();
   /** The newest leader's origin, and its GTID set at the promotion. */
   #began: { readonly origin: string; readonly position: TransactionSet } | null = null;
+  /** The same, including the writes that a forced failover gave up. */
+  readonly #everAcknowledged = new Map<string, number>();
   readonly #rewound = new Set<number>();
   acknowledgedCount = 0;
   lastAcknowledgedAt = 0;
@@ -144,6 +147,21 @@ export class Checkers implements Observer {
   };
 
   rewound = (index: number): void => void this.#rewound.add(index);
+
+  /** An agent may delete an acknowledged write only if its source can send it again. */
+  deletesRelayLog = (index: number, from: number): void => {
+    const { relay, applied } = this.#servers[index] as FakeServer;
+    const source = this.#servers[from];
+    const lost = relay.slice(applied).find((write) =>
+      write.number <= (this.#everAcknowledged.get(write.origin) ?? 0) &&
+      (!source?.position.has(write) || source.purged.has(write))
+    );
+    if (lost === undefined) return;
+    throw new Violation(
+      "relayLogKept",
+      `${nameOf(index)} deleted ${lost.origin}${lost.number}, which its source cannot send again`,
+    );
+  };
 
   /** No node may be a member of two clusters. */
   #foundedOnce(membership: Durable["membership"]): void {
@@ -263,6 +281,7 @@ export class Checkers implements Observer {
       write.origin,
       Math.max(write.number, this.#acknowledged.get(write.origin) ?? 0),
     );
+    this.#everAcknowledged.set(write.origin, write.number);
     if (later !== undefined) this.#demand(this.#servers[later.index] as FakeServer, write);
   }
 
@@ -308,7 +327,7 @@ export class Checkers implements Observer {
     const newest = this.newestOpening;
     const term = server.openedFor;
     if (!newest || term === null || term >= newest.term || !server.writable) return;
-    const able = [...server.downstream].filter((connection) => connection.acknowledges).length;
+    const able = server.semiSyncClients;
     if (server.semiSync.on && able < server.semiSync.k) return;
     throw new Violation(
       "oneAcknowledger",

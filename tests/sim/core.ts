@@ -2,6 +2,8 @@
 import { describeEffect, describeEvent, describeState } from "../../raft/describe.ts";
 import type { Effect } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
+import { relayLogReplacement } from "../../raft/held.ts";
+import { detachRefusal, quorumRefusal } from "../../raft/release.ts";
 import type { State } from "../../raft/state.ts";
 import { nextDeadline, start, step } from "../../raft/step.ts";
 import type { Config, Durable, Millis } from "../../raft/types.ts";
@@ -16,6 +18,9 @@ export interface Core {
   ) => Stepped;
   readonly step: (config: Config, state: State, event: Event) => Stepped;
   readonly nextDeadline: (config: Config, state: State) => Millis;
+  readonly relayLogReplacement: typeof relayLogReplacement;
+  readonly detachRefusal: typeof detachRefusal;
+  readonly quorumRefusal: typeof quorumRefusal;
   readonly describeState: (config: Config, state: State) => string;
   readonly describeEvent: (event: Event) => string;
   readonly describeEffect: (effect: Effect) => string;
@@ -25,6 +30,9 @@ export const realCore: Core = {
   start,
   step,
   nextDeadline,
+  relayLogReplacement,
+  detachRefusal,
+  quorumRefusal,
   describeState,
   describeEvent,
   describeEffect,

@@ -6,7 +6,7 @@
  */
 import { RelayLog } from "./relay_log.ts";
 import { ErrantRecord } from "./errant.ts";
-import { MARKER, type Transaction, TransactionSet } from "./transactions.ts";
+import { compactPositions, MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Connection } from "./replication.ts";
 
@@ -67,6 +67,8 @@ export class FakeServer {
   executed = new TransactionSet();
   /** Executed and received together. */
   position = new TransactionSet();
+  /** The start of the binary log that can no longer be sent. */
+  purged = new TransactionSet();
   /** Locked replication accounts. */
   readonly locked = new Set<string>();
 
@@ -76,6 +78,10 @@ export class FakeServer {
   superPending = false;
   /** The applier stops with an error at the next transaction, whenever it is started. */
   applierFails = false;
+  /** An operator stopped the applier, or set a delay longer than the run. */
+  hold: "stopped" | "delayed" | null = null;
+  /** The agent's dump sessions that never acknowledge. */
+  guardSessions = 0;
   semiSync = { on: false, k: 0 };
   /** Only reported: the acknowledgements of such a replica are outside the guarantees. */
   unmanagedAcknowledger = false;
@@ -124,6 +130,10 @@ export class FakeServer {
   /** Whether client commits are waiting, and not only the term marker. */
   get clientsWait(): boolean {
     return this.binlog.slice(this.committed).some(({ origin }) => origin !== MARKER);
+  }
+
+  get semiSyncClients(): number {
+    return [...this.downstream].filter((connection) => connection.acknowledges).length;
   }
 
   /** Clients can begin a write now. */
@@ -217,6 +227,39 @@ export class FakeServer {
     this.position = new TransactionSet();
   }
 
+  /** PURGE BINARY LOGS, which spares what a connected replica is reading. */
+  purge(): void {
+    const end = Math.min(this.committed, ...[...this.downstream].map(({ cursor }) => cursor));
+    for (const transaction of this.binlog.slice(0, end)) this.purged.add(transaction);
+  }
+
+  /** Whether the binary log has everything that the replica lacks. */
+  canServe(replica: FakeServer): boolean {
+    return compactPositions.contains(replica.position.text(), this.purged.text());
+  }
+
+  /** SIGTERM. The server stops responding, and confirms waiting commits if it has too few dump sessions. */
+  beginShutdown(): void {
+    if (!this.alive) return;
+    this.hung = true;
+    if (this.semiSyncClients + this.guardSessions < this.semiSync.k) this.setSemiSync(false, 0);
+  }
+
+  /** Copies the server's files. The result puts them back while the server is down. */
+  snapshot(): () => void {
+    const { binlog, relay, applied, origin, receiver } = this;
+    const files = structuredClone({ binlog, relay, applied, origin, receiver });
+    const purged = this.purged.clone();
+    return () => {
+      Object.assign(this, files);
+      this.purged = purged;
+      this.committed = this.binlog.length;
+      this.executed = TransactionSet.of(this.binlog);
+      this.locked.clear();
+      this.forgetReceived(this.relay.length);
+    };
+  }
+
   get applierFailed(): boolean {
     return this.applierFails && this.applied < this.relay.length;
   }
@@ -252,6 +295,7 @@ export class FakeServer {
     this.alive = false;
     this.hung = false;
     this.openedFor = null;
+    this.guardSessions = 0;
     this.upstream = null;
     this.downstream.clear();
   }
@@ -288,8 +332,8 @@ export class FakeServer {
     this.superPending = false;
     this.superReadOnly = !this.#flaws.bootsOpen;
     this.readOnly = !this.#flaws.bootsOpen;
-    this.applierRunning = this.#flaws.bootsReplicating;
-    const running = this.#flaws.bootsReplicating && this.receiver.source !== null;
+    this.applierRunning = this.#flaws.bootsReplicating ?? false;
+    const running = this.applierRunning && this.receiver.source !== null;
     this.receiver = { ...this.receiver, running };
   }
 
@@ -316,6 +360,8 @@ export class FakeServer {
   rebuildFrom(donor: FakeServer): void {
     this.origin = `${this.origin}r`;
     this.errant.reset();
+    this.hold = null;
+    this.purged = new TransactionSet();
     this.unsynced = false;
     this.#resetSettings();
     this.binlog = donor.errant.copied(donor.binlog.slice(0, donor.committed));
@@ -355,8 +401,7 @@ export class FakeServer {
     for (let lost = 0; lost < unsyncedMax && this.binlog.at(-1)?.origin === this.origin; lost++) {
       this.binlog.pop();
     }
-    this.executed = new TransactionSet();
-    for (const transaction of this.binlog) this.executed.add(transaction);
+    this.executed = TransactionSet.of(this.binlog);
   }
 
   #isWaiting(transaction: Transaction): boolean {

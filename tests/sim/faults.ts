@@ -22,10 +22,17 @@ export type FaultKind =
   | "slowNetwork"
   | "slowApplier"
   | "lateAnswers"
-  /** sync_relay_log is changed at runtime, without a change to the option file. */
-  | "looseRelayLog"
   /** The host returns with a new name, which changes the name of its relay log. */
   | "renamedHost"
+  /** Targeted only: the agent dies and returns without its state file. */
+  | "stateLost"
+  /** Targeted only: writes of the state file take seconds, and the relay log rotates meanwhile. */
+  | "stalledDisk"
+  | OperatorAction;
+
+export type OperatorAction =
+  /** sync_relay_log is changed at runtime, without a change to the option file. */
+  | "looseRelayLog"
   /** An operator resets and restarts replication. */
   | "emptiedRelayLog"
   /** Only in targeted faults: see docs/internals/protocol.md#known-availability-limits. */
@@ -35,8 +42,15 @@ export type FaultKind =
   | "forceErrant"
   /** Targeted only: an operator forces a failover without the nodes that this one cannot reach. */
   | "giveUp"
-  /** Targeted only: the agent dies and returns without its state file. */
-  | "stateLost"
+  /** From here to "release": drawn only in profiles.ts. */
+  | "holdApplier"
+  | "delayApplier"
+  | "purgeLogs"
+  | "serverShutdown"
+  /** The host is reverted to its present state after the duration of the fault. */
+  | "revertSnapshot"
+  /** One run of "cluster release --force" on this node. */
+  | "release"
   /** Operators pause failovers. */
   | "pause"
   | "takeover"

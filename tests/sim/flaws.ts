@@ -3,104 +3,75 @@
  */
 export interface Flaws {
   /** A restarted server is writable at once. */
-  readonly bootsOpen: boolean;
+  readonly bootsOpen?: boolean;
   /** A restarted server keeps replicating from its old source. */
-  readonly bootsReplicating: boolean;
+  readonly bootsReplicating?: boolean;
   /** The vote does not stop the receiver. */
-  readonly freezeLeavesReceiver: boolean;
+  readonly freezeLeavesReceiver?: boolean;
   /** The reported GTID set omits received but unapplied transactions. */
-  readonly heldIsExecuted: boolean;
+  readonly heldIsExecuted?: boolean;
   /** The GTID set is read before the receiver is stopped. */
-  readonly freezeReadsFirst: boolean;
+  readonly freezeReadsFirst?: boolean;
   /** A relay log that was purged since the last poll counts as complete. */
-  readonly freezeTrustsEmptied: boolean;
+  readonly freezeTrustsEmptied?: boolean;
   /** An unreadable relay log is discarded although others may depend on it. */
-  readonly emptiesFreely: boolean;
+  readonly emptiesFreely?: boolean;
   /** Semi-sync is disabled while clients wait, which reports their commits as successful. */
-  readonly fenceReleasesFirst: boolean;
+  readonly fenceReleasesFirst?: boolean;
   /** A slow fence ends in a clean shutdown, which reports waiting commits as successful. */
-  readonly fenceStopsCleanly: boolean;
+  readonly fenceStopsCleanly?: boolean;
   /** The fence does not wait for a running statement. */
-  readonly fenceForgetsLate: boolean;
+  readonly fenceForgetsLate?: boolean;
   /** The fence does not abort the leadership's operations. */
-  readonly fenceKeepsScope: boolean;
+  readonly fenceKeepsScope?: boolean;
   /** A server is promoted without semi-sync. */
-  readonly opensWithoutSemiSync: boolean;
+  readonly opensWithoutSemiSync?: boolean;
   /** A server is promoted before its relay log is applied. */
-  readonly opensBeforeApplied: boolean;
+  readonly opensBeforeApplied?: boolean;
   /** A demotion reports its GTID set while commits wait. */
-  readonly closeReadsEarly: boolean;
+  readonly closeReadsEarly?: boolean;
   /** A fence reports success before it starts. */
-  readonly fenceLies: boolean;
+  readonly fenceLies?: boolean;
   /** A promotion turns off super_read_only but ignores read_only. */
-  readonly opensHalf: boolean;
+  readonly opensHalf?: boolean;
   /** The source is changed while the applier is stopped. */
-  readonly changesBesideStopped: boolean;
+  readonly changesBesideStopped?: boolean;
   /** A membership change neither sets nor verifies the wait count. */
-  readonly arrangesNothing: boolean;
+  readonly arrangesNothing?: boolean;
   /** A removal kills the replica's connection but does not lock its account. */
-  readonly removesWithoutLock: boolean;
+  readonly removesWithoutLock?: boolean;
   /** No no-op commit releases commits whose acknowledgement was lost. */
-  readonly neverNudges: boolean;
+  readonly neverNudges?: boolean;
   /** A promotion continues on a restarted server, as with a reconnecting pool. */
-  readonly reconnects: boolean;
+  readonly reconnects?: boolean;
   /**
    * sync_binlog is not 1, so a power loss removes the primary's last commits from its binary log.
    */
-  readonly binlogUnsynced: boolean;
+  readonly binlogUnsynced?: boolean;
   /** A replica's errant transactions count as part of its GTID set. */
-  readonly errantCounts: boolean;
+  readonly errantCounts?: boolean;
   /** A replica connects to a leader without first committing its errant transactions as empty ones. */
-  readonly skipsNothing: boolean;
+  readonly skipsNothing?: boolean;
   /** An errant transaction is forgotten as soon as the primary has its GTID. */
-  readonly forgetsAccepted: boolean;
+  readonly forgetsAccepted?: boolean;
   /** A rewound server reuses the rewound GTIDs. */
-  readonly rewindKeepsUuid: boolean;
+  readonly rewindKeepsUuid?: boolean;
   /** A former leader rewinds before a later leader shows which writes were acknowledged. */
-  readonly rewindsEarly: boolean;
+  readonly rewindsEarly?: boolean;
   /** A resigning leader keeps the virtual IP until its lease expires. */
-  readonly addressKept: boolean;
+  readonly addressKept?: boolean;
   /** The virtual IP is renewed without a fresh quorum confirmation. */
-  readonly addressUnverified: boolean;
+  readonly addressUnverified?: boolean;
   /** A new leader does not wait for the old leader's virtual IP lease. */
-  readonly addressTakenAtOnce: boolean;
+  readonly addressTakenAtOnce?: boolean;
   /** An address that a late command brought back is not removed again. */
-  readonly addressBroughtBack: boolean;
+  readonly addressBroughtBack?: boolean;
   /** An address that was removed while the leader's lease had expired is not renewed afterwards. */
-  readonly addressNotRestored: boolean;
+  readonly addressNotRestored?: boolean;
+  /** Writes of the state file do not wait for each other, so an older state can replace a newer one. */
+  readonly writesUnordered?: boolean;
+  /** An adopted primary leads before its asynchronous commits are replicated. */
+  readonly adoptsUnprotected?: boolean;
+  /** A primary with too few replicas opens no guard sessions. */
+  readonly shutdownUnguarded?: boolean;
 }
-
-export const noFlaws: Flaws = {
-  bootsOpen: false,
-  bootsReplicating: false,
-  freezeLeavesReceiver: false,
-  heldIsExecuted: false,
-  freezeReadsFirst: false,
-  freezeTrustsEmptied: false,
-  emptiesFreely: false,
-  fenceReleasesFirst: false,
-  fenceStopsCleanly: false,
-  fenceForgetsLate: false,
-  fenceKeepsScope: false,
-  opensWithoutSemiSync: false,
-  opensBeforeApplied: false,
-  closeReadsEarly: false,
-  fenceLies: false,
-  opensHalf: false,
-  changesBesideStopped: false,
-  arrangesNothing: false,
-  removesWithoutLock: false,
-  neverNudges: false,
-  reconnects: false,
-  binlogUnsynced: false,
-  errantCounts: false,
-  skipsNothing: false,
-  forgetsAccepted: false,
-  rewindKeepsUuid: false,
-  rewindsEarly: false,
-  addressKept: false,
-  addressUnverified: false,
-  addressTakenAtOnce: false,
-  addressBroughtBack: false,
-  addressNotRestored: false,
-};

@@ -84,6 +84,7 @@ const all = [
 for (const [seed, story, options] of all) {
   Deno.test(`seed ${seed}: ${story}`, () => {
     const { violation } = run(seed, {
+      backgroundWrites: false,
       rewinds: false,
       forcesFailover: false,
       lateWitnesses: false,
@@ -94,11 +95,11 @@ for (const [seed, story, options] of all) {
 }
 
 Deno.test("seed 11075: an unfinished promotion ended the wait for the long lease of a pause", () => {
-  assert.equal(run(11_075).violation, null);
+  assert.equal(run(11_075, { backgroundWrites: false }).violation, null);
 });
 
 for (const seed of [2063, 7663, 9820]) {
   Deno.test(`seed ${seed}: a replica kept rewound transactions and refused every vote`, () => {
-    assert.equal(run(seed, {}).violation, null);
+    assert.equal(run(seed, { backgroundWrites: false }).violation, null);
   });
 }

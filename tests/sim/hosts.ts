@@ -6,7 +6,7 @@ import type { Reason } from "../../raft/reason.ts";
 import { type Durable, freshDurable } from "../../raft/types.ts";
 import type { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
-import type { Fault } from "./faults.ts";
+import type { Fault, OperatorAction } from "./faults.ts";
 import type { Network } from "./network.ts";
 import type { LateAnswers } from "./late_answers.ts";
 import { Operators } from "./operators.ts";
@@ -26,6 +26,8 @@ export interface Cluster {
   readonly trace: ((index: number, line: () => string) => void) | null;
 }
 
+/** How long a server that is shutting down keeps its dump sessions. */
+const shutdownMs = 8000;
 const supervisorMsMax = 400;
 /** The retry interval for a server whose start is waiting. */
 const startAgainMs = 50;
@@ -37,16 +39,17 @@ export class Hosts {
   readonly #lost = new Set<number>();
   readonly #aimed: readonly Fault[];
   readonly #passes = new Map<Fault, number>();
-  readonly #operators: Operators;
+  readonly operators: Operators;
   /** Servers that an operator has started. */
   readonly #wished = new Set<number>();
   onForcedFailover: (index: number) => void = () => {};
+  onRelease: (index: number) => void = () => {};
   /** The fault phase is over, and everything recovers. */
   #healed = false;
 
   constructor(cluster: Cluster, faults: readonly Fault[]) {
     this.#cluster = cluster;
-    this.#operators = new Operators(cluster.agents, cluster.random);
+    this.operators = new Operators(cluster.agents, cluster.random);
     this.#aimed = faults.filter((fault) => fault.when.on !== null);
     for (const fault of faults) {
       if (fault.when.on === null) cluster.clock.after(fault.when.at, () => this.#strike(fault, 0));
@@ -75,7 +78,7 @@ export class Hosts {
     for (const index of lost) this.lose(index);
     for (const agent of agents) {
       if (lost.includes(agent.index)) continue;
-      agent.diskMs = 2;
+      agent.stateFile.writeMs = 2;
       agent.pausedUntil = Math.min(agent.pausedUntil, clock.now);
       this.down.delete(agent.index);
       const server = servers[agent.index];
@@ -113,7 +116,7 @@ export class Hosts {
 
   /** Operators enable every disabled node, retrying those whose agent is down. */
   enableAll(): void {
-    this.#operators.enableAll();
+    this.operators.enableAll();
     this.#cluster.clock.after(500, () => this.enableAll());
   }
 
@@ -125,7 +128,7 @@ export class Hosts {
 
   /** Whether this node has been disabled. */
   isOff(index: number): boolean {
-    return this.#operators.off.has(index);
+    return this.operators.off.has(index);
   }
 
   /** An operator rebuilds a node from another one. */
@@ -138,7 +141,7 @@ export class Hosts {
     this.#serverDies(index, "killed");
     server.rebuildFrom(donor);
     const uncertain = "this copy was just rebuilt";
-    agent.disk = { ...agent.disk, promised: "" as typeof agent.disk.promised, uncertain };
+    agent.stateFile.reset({ ...agent.disk, promised: "" as typeof agent.disk.promised, uncertain });
     this.#serverReturns(index, 50);
     // The real agent keeps responding throughout; here it only learns of the new data.
     this.#agentReturns(index, 5);
@@ -146,7 +149,7 @@ export class Hosts {
 
   /** An agent has persisted its state. */
   recorded(index: number, disk: Durable): void {
-    this.#operators.recorded(index, disk);
+    this.operators.recorded(index, disk);
     this.#cluster.lateAnswers.recorded(index, disk.term);
     // A loss between a change of the setting and the next poll cannot be detected.
     const server = this.#cluster.servers[index];
@@ -155,8 +158,8 @@ export class Hosts {
 
   /** An operator's request was answered. An agent that was asked to leave exits. */
   answered(index: number, request: number, refused: Reason | null): void {
-    this.#operators.answered(index, request, refused);
-    const forMs = this.#operators.awayMs(index, request);
+    this.operators.answered(index, request, refused);
+    const forMs = this.operators.awayMs(index, request);
     if (forMs === undefined) return;
     this.#cluster.clock.after(1, () => {
       this.#cluster.agents[index]?.crash();
@@ -176,7 +179,9 @@ export class Hosts {
       case "agentCrash":
       case "stateLost":
         agent.crash();
-        if (fault.kind === "stateLost") agent.disk = freshDurable(`${agent.disk.member}-new`);
+        if (fault.kind === "stateLost") {
+          agent.stateFile.reset(freshDurable(`${agent.disk.member}-new`));
+        }
         return this.#agentReturns(index, fault.forMs);
       case "agentPause":
         return agent.pause(fault.forMs);
@@ -205,8 +210,8 @@ export class Hosts {
         return clock.after(fault.forMs, () => server.statementMs = 0);
       }
       case "slowDisk":
-        agent.diskMs = 150;
-        return clock.after(fault.forMs, () => agent.diskMs = 2);
+        agent.stateFile.writeMs = 150;
+        return clock.after(fault.forMs, () => agent.stateFile.writeMs = 2);
       case "slowNetwork":
         network.slowness++;
         return clock.after(fault.forMs, () => network.slowness = Math.max(0, network.slowness - 1));
@@ -215,22 +220,76 @@ export class Hosts {
         replication.applyMs[index] = 200;
         return clock.after(fault.forMs, () => replication.applyMs[index] = usual);
       }
+      case "stalledDisk":
+        agent.stateFile.writeMs = fault.forMs;
+        servers[index]?.relayLog.rotate();
+        return clock.after(fault.forMs, () => agent.stateFile.writeMs = 2);
+      case "lateAnswers":
+        return this.#cluster.lateAnswers.strike(index, fault.forMs);
+      default:
+        return this.#operate(fault.kind, index, fault.forMs);
+    }
+  }
+
+  #operate(kind: OperatorAction, index: number, forMs: number): void {
+    const server = this.#cluster.servers[index] as FakeServer;
+    switch (kind) {
       case "localCommit":
       case "localWrite":
       case "acceptErrant":
       case "forceErrant":
-        return errantFault(fault.kind, index, this.#cluster);
+        return errantFault(kind, index, this.#cluster);
       case "looseRelayLog":
-        return this.#loosen(index, fault.forMs);
+        return this.#loosen(index, forMs);
       case "emptiedRelayLog":
         return this.#resetReplica(index);
-      case "lateAnswers":
-        return this.#cluster.lateAnswers.strike(index, fault.forMs);
+      case "holdApplier":
+        return this.#hold(server, "stopped", forMs);
+      case "delayApplier":
+        return this.#hold(server, "delayed", forMs);
+      case "purgeLogs":
+        return server.purge();
+      case "serverShutdown":
+        return this.#shutDown(server);
+      case "revertSnapshot":
+        return this.#revertLater(server, forMs);
       case "giveUp":
         return this.onForcedFailover(index);
+      case "release":
+        return this.onRelease(index);
       default:
-        return this.#operators.report(fault.kind, index, fault.forMs);
+        return this.operators.report(kind, index, forMs);
     }
+  }
+
+  /** Unlike other faults, a hold can outlast the fault phase. */
+  #hold(server: FakeServer, hold: FakeServer["hold"], forMs: number): void {
+    const { agents, clock } = this.#cluster;
+    const agent = agents[server.index];
+    if (agent?.state?.role !== "follower" || !server.alive) return;
+    server.hold = hold;
+    agent.pollNow();
+    clock.after(forMs, () => server.hold = null);
+  }
+
+  #shutDown(server: FakeServer): void {
+    const { process } = server;
+    server.beginShutdown();
+    this.#cluster.clock.after(shutdownMs, () => {
+      if (server.process === process) this.stopServer(server.index, "stopped");
+    });
+  }
+
+  #revertLater(server: FakeServer, afterMs: number): void {
+    const { agents, clock } = this.#cluster;
+    const { stateFile, disk } = agents[server.index] as SimAgent;
+    const revert = server.snapshot();
+    clock.after(afterMs, () => {
+      this.#note(server.index, "operator reverts this host");
+      this.#powerLoss(server.index, supervisorMsMax);
+      revert();
+      stateFile.reset(disk);
+    });
   }
 
   #bothCrash(index: number, forMs: number): void {

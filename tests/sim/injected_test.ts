@@ -1,3 +1,4 @@
+/** A bug that is found proves that some seed reaches its rule, and that a checker depends on it. */
 import assert from "node:assert/strict";
 import { basicBugs, type InjectedBug } from "./injected.ts";
 import { disturbanceBugs } from "./injected_disturbances.ts";
@@ -6,33 +7,98 @@ import { forcedFailoverBugs } from "./injected_forced_quorum.ts";
 import { ruleBugs } from "./injected_rules.ts";
 import { divergenceBugs } from "./injected_diverged.ts";
 import { timingBugs } from "./injected_time.ts";
+import { profileBugs } from "./injected_profiles.ts";
+import { profiles } from "./profiles.ts";
+import { shortTrace } from "./trace.ts";
 import { run } from "./world.ts";
 
-for (
-  const bug of [
-    ...basicBugs,
-    ...ruleBugs,
-    ...timingBugs,
-    ...forcedFailoverBugs,
-    ...divergenceBugs,
-    ...errantBugs,
-    ...disturbanceBugs,
-  ]
-) {
-  Deno.test(`the simulator finds the injected bug: ${bug.name}`, () => {
+const bugs = [
+  ...basicBugs,
+  ...ruleBugs,
+  ...timingBugs,
+  ...forcedFailoverBugs,
+  ...divergenceBugs,
+  ...errantBugs,
+  ...disturbanceBugs,
+  ...profileBugs,
+];
+
+for (const bug of bugs) {
+  Deno.test(`the simulator finds the injected bug: ${bug.name}`, async (test) => {
     for (let seed = 1; seed <= bug.seedsMax; seed++) {
       const found = withBug(bug, seed);
       if (found === null) continue;
       assert.ok(found.expected, `seed ${seed}: ${found.message}`);
-      assert.equal(withoutBug(bug, seed), null, "the same faults break the sound program too");
+      await test.step(`seed ${seed} passes without it`, () =>
+        assert.equal(withoutBug(bug, seed), null));
       return;
     }
-    assert.fail(`not found in ${bug.seedsMax} seeds`);
+    assert.fail(`none of ${bug.seedsMax} seeds reaches the rule`);
   });
 }
 
+const profileSeeds = 50;
+
+for (const [name, options] of Object.entries(profiles)) {
+  Deno.test(`the fault profile ${name} violates no property`, () => {
+    for (let seed = 1; seed <= profileSeeds; seed++) {
+      if (run(seed, options).violation !== null) assert.fail(shortTrace(seed, options).join("\n"));
+    }
+  });
+}
+
+/** One of the injected bugs for each file of raft/ that has rules. */
+const bugByFile = {
+  adoption: "replicas campaign before they have heard the adopted primary",
+  bootstrap: "a node is reserved for two bootstraps",
+  candidate: "a conditional vote counts fully",
+  change: "the vote changes before the verifying commit",
+  committed: "a candidate ignores the commit record",
+  common: "an idle node acknowledges",
+  diverged: "a relayed term marker counts like a checked one",
+  eligibility: "a candidate forgets a commit record that it lacks",
+  errant: "a diverged node is made writable",
+  followable: "a primary with purged logs does not yield to a member that has them",
+  follower: "a transfer grant counts as a vote",
+  forced_quorum: "a failover can be forced while a leader is heard",
+  gtid_reset: "a reset of the primary's GTID history goes unnoticed",
+  heartbeat: "extra transactions are judged again with every heartbeat",
+  held: "a relay log is deleted before a leader is elected",
+  interim: "a read-only node is made writable",
+  leader: "a leader whose server was restarted keeps leading",
+  lost: "a server that lost its own transactions follows as usual",
+  operator: "a restart forgets that the node is disabled",
+  pause: "a new leader forgets that the former leader was heard in a pause",
+  quorum: "an election is won with one vote less than a majority",
+  release: "the quorum of a release counts members instead of voters",
+  resume: "an unfinished promotion is resumed",
+  step: "the grace period never ends",
+  succession: "a transfer grant always says that the virtual IP is free",
+  timing: "the lease is longer than the election timeout",
+  transfer: "a node does not report its errant transactions",
+  uncertain: "a renamed relay log counts as the old one",
+  vote: "term markers are ignored",
+  voting: "messages are sent before the state is on disk",
+};
+
+const withoutRules = {
+  types: ["effect", "event", "message", "reason", "state", "types"],
+  texts: ["describe", "reason_messages"],
+  helpers: ["dispatch", "invariant", "peer_status", "priority", "prng"],
+};
+
+Deno.test("every file of raft/ with rules has an injected bug", () => {
+  const files = [...Deno.readDirSync(new URL("../../raft", import.meta.url))]
+    .map(({ name }) => name.replace(".ts", "")).filter((name) => !name.endsWith("_test"));
+  const listed = [...Object.keys(bugByFile), ...Object.values(withoutRules).flat()];
+  assert.deepEqual(files.sort(), listed.sort());
+  const names = bugs.map(({ name }) => name);
+  assert.deepEqual(Object.values(bugByFile).filter((name) => !names.includes(name)), []);
+});
+
 /** Turns off features that other runs draw and that would only hide the bug. */
 const plain = {
+  backgroundWrites: false,
   rewinds: false,
   forcesFailover: false,
   priorities: false,

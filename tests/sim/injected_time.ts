@@ -5,6 +5,7 @@ import { onEffect, onMessage, withEvents, withoutWaitAfterRestart } from "./inje
 import {
   deadAgents,
   deadInTheDark,
+  failedSuccessor,
   frozenCommand,
   lateVotes,
   restartedVoter,
@@ -52,6 +53,16 @@ export const timingBugs: readonly InjectedBug[] = [
     options: { flaws: { addressTakenAtOnce: true }, aim: deadAgents },
     foundBy: ["oneAddress"],
     seedsMax: 300,
+  },
+  {
+    name: "a transfer grant always says that the virtual IP is free",
+    options: {
+      core: onMessage("transferGrant", (grant) => ({ ...grant, vipReleased: true })),
+      aim: failedSuccessor,
+      shape: { ...threeVoters, hosts: 5, founders: 5 },
+    },
+    foundBy: ["oneAddress"],
+    seedsMax: 100,
   },
   {
     name: "addressBroughtBack",

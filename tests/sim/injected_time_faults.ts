@@ -63,3 +63,11 @@ export function takenInPause(random: Random): readonly Fault[] {
     ),
   ];
 }
+
+/** The leader's host keeps the virtual IP, and the next leader resigns during its promotion. */
+export function failedSuccessor(): readonly Fault[] {
+  return [
+    fault("bothCrash", { at: 4000, node: "leader", forMs: 5000 }),
+    passing("serverCrash", { on: "promoteStep", at: 4000, count: 4 }, 3000),
+  ];
+}

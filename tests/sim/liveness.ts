@@ -119,7 +119,12 @@ function content(
   if (state?.role !== "follower") return false;
   if (state.leader?.id !== nameOf(leader.index)) return false;
   if (state.invalid !== null || agent.isWitness) return true;
-  return server?.upstream?.source.index === leader.index;
+  // It keeps its source unless writes need it.
+  if (server?.hold === "stopped") return true;
+  const source = server?.upstream?.source;
+  if (server === undefined || source?.index !== leader.index) return false;
+  // Replication never delivers the server's own transactions.
+  return server.position.count(server.origin) >= source.position.count(server.origin);
 }
 
 function message(agent: SimAgent): string {

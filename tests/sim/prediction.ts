@@ -9,13 +9,11 @@ import { assessCluster } from "../../agent/features/cluster/verdict.ts";
 import { Counters } from "../../agent/features/status/counters.ts";
 import { snapshot } from "../../agent/features/status/snapshot.ts";
 import { freshMemory } from "../../agent/base/state/store.ts";
-import type { ServerFacts } from "../../mysql/facts/facts.ts";
-import { followerFacts, followerWith } from "../fakes/mysql_server.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { ForcedFailover, type SimCluster } from "./forced_quorum.ts";
-import { nameOf } from "./view.ts";
+import { factsOf, nameOf } from "./view.ts";
 import type { RunOptions } from "./world.ts";
 import { noJobs } from "../fakes/context.ts";
 
@@ -132,26 +130,4 @@ function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
     counters: new Counters().current,
   });
   return { id: config.id, ok: status };
-}
-
-/** Without GTID sets, whose simulated form status cannot parse. */
-function factsOf(server: FakeServer): ServerFacts {
-  const { readOnly, superReadOnly, semiSync: { on, k }, downstream, acknowledges } = server;
-  const clients = [...downstream].filter((connection) => connection.acknowledges).length;
-  return followerWith({
-    readOnly,
-    superReadOnly,
-    semiSyncSource: {
-      ...followerFacts.semiSyncSource,
-      enabled: on,
-      status: on,
-      waitForCount: k,
-      clients,
-    },
-    semiSyncReplica: { ...followerFacts.semiSyncReplica, enabled: acknowledges },
-    replication: {
-      receiver: server.upstream === null ? "stopped" : "running",
-      applier: server.applierFailed ? "stopped" : "running",
-    },
-  });
 }

@@ -25,6 +25,10 @@ export class RelayLog {
     return !this.lost;
   }
 
+  rotate(): void {
+    this.#file++;
+  }
+
   empty(): void {
     this.#file = 1;
     this.received = 0;

@@ -111,7 +111,7 @@ export class Replication {
   #connect(replica: FakeServer): void {
     const source = this.#servers[replica.receiver.source ?? -1];
     if (!source || !replica.alive || !replica.receiver.running || replica.upstream) return;
-    if (replica.relayLog.lost) return;
+    if (replica.relayLog.lost || !source.canServe(replica)) return;
     const [from, to] = [source.index, replica.index];
     const cut = this.#network.isCut(from, to) || this.#network.isCut(to, from);
     const { account } = replica.receiver;
@@ -157,6 +157,8 @@ export class Replication {
     for (; connection.cursor < end; connection.cursor++) {
       const transaction = source.binlog[connection.cursor];
       if (!transaction || replica.position.has(transaction)) continue;
+      // A replica skips events with its own server_id.
+      if (transaction.origin === replica.origin) continue;
       replica.receive(transaction);
       received++;
     }
@@ -193,7 +195,7 @@ export class Replication {
   }
 
   #apply(replica: FakeServer): void {
-    if (!replica.applierRunning || replica.applierFails) return;
+    if (!replica.applierRunning || replica.applierFails || replica.hold !== null) return;
     const end = Math.min(replica.applied + appliedAtOnceMax, replica.relay.length);
     for (; replica.applied < end; replica.applied++) {
       const transaction = replica.relay[replica.applied];

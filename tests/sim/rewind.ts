@@ -92,7 +92,5 @@ function takeLast(server: FakeServer): Sets {
 }
 
 function setOf(log: readonly Transaction[]): Position {
-  const set = new TransactionSet();
-  for (const transaction of log) set.add(transaction);
-  return set.text();
+  return TransactionSet.of(log).text();
 }

@@ -20,6 +20,7 @@ export interface Environment {
   readonly address: HostAddress;
   /** The lifetime of the virtual IP. */
   readonly addressMs: number;
+  readonly backgroundWrites: boolean;
   readonly indexOf: (id: NodeId) => number;
   /** For a reply, the number of the request. */
   readonly post: (envelope: Envelope) => void;
@@ -41,6 +42,8 @@ export type HookPoint =
   | "freezeStep"
   | "receiverStopped"
   | "closeStep"
+  | "adoptStep"
+  | "releaseStep"
   | "waiting"
   | "address";
 
@@ -54,6 +57,8 @@ export interface Observer {
   readonly opened: (index: number, term: number) => void;
   /** The server was rewound, which also shrinks the promised set. */
   readonly rewound: (index: number) => void;
+  /** The agent is about to delete its relay log, which `source` must send again. */
+  readonly deletesRelayLog: (index: number, source: number) => void;
   readonly stepped: (agent: SimAgent) => void;
   readonly answered: (index: number, request: number, refused: Reason | null) => void;
 }

@@ -1,7 +1,7 @@
 /**
  * Transactions of the model and sets of them. A server numbers its own transactions without gaps and
  * a replica gets them in that order, so a set is one count for each origin, plus the term markers.
- * As text, for the core: `*1.4 a12 b3`.
+ * As text, for the core: `*1.4 a12 b3`. The differences that the core computes have ranges: `a5-9,12-12`.
  */
 import type { Position, Positions } from "../../raft/types.ts";
 
@@ -35,6 +35,12 @@ export class TransactionSet {
   #markers: number[] = [];
   #counts = new Map<string, number>();
   #text: Position | null = null;
+
+  static of(log: readonly Transaction[]): TransactionSet {
+    const set = new TransactionSet();
+    for (const transaction of log) set.add(transaction);
+    return set;
+  }
 
   has(transaction: Transaction): boolean {
     if (transaction.origin === MARKER) return this.#markers.includes(transaction.number);
@@ -77,62 +83,72 @@ export class TransactionSet {
 
   /** The set as the core sees it. */
   text(): Position {
-    this.#text ??= print({ markers: this.#markers, counts: this.#counts });
+    this.#text ??= print({
+      markers: this.#markers,
+      ranges: new Map([...this.#counts].map(([origin, count]) => [origin, [0, count]])),
+    });
     return this.#text;
   }
 }
 
+/** Ascending pairs: the number before a range, and its last one. */
+type Bounds = readonly number[];
+
 interface Parsed {
   readonly markers: readonly number[];
-  readonly counts: ReadonlyMap<string, number>;
+  readonly ranges: ReadonlyMap<string, Bounds>;
 }
 
 /** The core's operations on positions, for the text form of this file. */
 export const compactPositions: Positions = {
-  contains: (whole, part) => whole === part || part === "" || contains(parse(whole), parse(part)),
-  union,
-  subtract,
+  contains,
+  union: (left, right) => contains(left, right) ? left : combine(left, right, inEither),
+  subtract: (whole, part) =>
+    contains(part, whole) ? "" as Position : combine(whole, part, inFirstOnly),
   markerTerm: (position) => parse(position).markers.at(-1) ?? 0,
-  withoutOrigin(position, origin) {
-    const counts = new Map([...parse(position).counts].filter(([name]) => !isOf(origin, name)));
-    return print({ markers: [], counts });
-  },
-  ofOrigin(position, origin) {
-    const counts = new Map([...parse(position).counts].filter(([name]) => isOf(origin, name)));
-    return print({ markers: [], counts });
-  },
+  withoutOrigin: (position, origin) => withOrigins(position, (name) => !isOf(origin, name)),
+  ofOrigin: (position, origin) => withOrigins(position, (name) => isOf(origin, name)),
 };
 
-function contains(whole: Parsed, part: Parsed): boolean {
-  for (const [origin, count] of part.counts) {
-    if ((whole.counts.get(origin) ?? 0) < count) return false;
-  }
-  return part.markers.every((marker) => whole.markers.includes(marker));
+function withOrigins(position: Position, keeps: (origin: string) => boolean): Position {
+  const ranges = new Map([...parse(position).ranges].filter(([origin]) => keeps(origin)));
+  return print({ markers: [], ranges });
 }
 
-function union(left: Position, right: Position): Position {
-  if (left === right || right === "") return left;
-  if (left === "") return right;
+type Operator = (inFirst: boolean, inSecond: boolean) => boolean;
+const inEither: Operator = (first, second) => first || second;
+const inFirstOnly: Operator = (first, second) => first && !second;
+
+function contains(whole: Position, part: Position): boolean {
+  if (whole === part || part === "") return true;
+  const [outer, inner] = [parse(whole), parse(part)];
+  for (const [origin, bounds] of inner.ranges) {
+    if (combineBounds(bounds, outer.ranges.get(origin) ?? [], inFirstOnly).length > 0) return false;
+  }
+  return inner.markers.every((marker) => outer.markers.includes(marker));
+}
+
+function combine(left: Position, right: Position, keeps: Operator): Position {
   const [one, two] = [parse(left), parse(right)];
-  if (contains(one, two)) return left;
-  const counts = new Map(one.counts);
-  for (const [origin, count] of two.counts) {
-    counts.set(origin, Math.max(count, counts.get(origin) ?? 0));
+  const ranges = new Map(one.ranges);
+  for (const [origin, bounds] of two.ranges) {
+    ranges.set(origin, combineBounds(one.ranges.get(origin) ?? [], bounds, keeps));
   }
-  return print({ markers: [...new Set([...one.markers, ...two.markers])], counts });
+  const markers = [...one.markers, ...two.markers.filter((term) => !one.markers.includes(term))]
+    .filter((term) => keeps(one.markers.includes(term), two.markers.includes(term)));
+  return print({ markers, ranges });
 }
 
-/**
- * The difference keeps only its highest number, which is enough for display and for an emptiness
- * test.
- */
-function subtract(whole: Position, part: Position): Position {
-  if (whole === part) return "" as Position;
-  const [one, two] = [parse(whole), parse(part)];
-  const counts = new Map(
-    [...one.counts].filter(([origin, count]) => count > (two.counts.get(origin) ?? 0)),
-  );
-  return print({ markers: one.markers.filter((term) => !two.markers.includes(term)), counts });
+/** A number is in a set if an odd number of bounds lie below it. */
+function combineBounds(one: Bounds, two: Bounds, keeps: Operator): Bounds {
+  const result: number[] = [];
+  for (let first = 0, second = 0; first < one.length || second < two.length;) {
+    const bound = Math.min(one[first] ?? Infinity, two[second] ?? Infinity);
+    if (one[first] === bound) first++;
+    if (two[second] === bound) second++;
+    if (keeps(first % 2 === 1, second % 2 === 1) !== (result.length % 2 === 1)) result.push(bound);
+  }
+  return result;
 }
 
 const parsedMax = 20_000;
@@ -142,21 +158,33 @@ function parse(position: Position): Parsed {
   const known = parsedByText.get(position);
   if (known) return known;
   if (parsedByText.size >= parsedMax) parsedByText.clear();
-  const counts = new Map<string, number>();
+  const ranges = new Map<string, Bounds>();
   let markers: readonly number[] = [];
   for (const part of position === "" ? [] : position.split(" ")) {
+    const start = part.search(/[\d,-]+$/);
     if (part.startsWith(MARKER)) markers = part.slice(1).split(".").map(Number);
-    else counts.set(part.replace(/\d+$/, ""), Number(/\d+$/.exec(part)?.[0] ?? 0));
+    else ranges.set(part.slice(0, start), parseBounds(part.slice(start)));
   }
-  const parsed = { markers, counts };
+  const parsed = { markers, ranges };
   parsedByText.set(position, parsed);
   return parsed;
 }
 
+function parseBounds(text: string): Bounds {
+  if (!text.includes("-")) return [0, Number(text)];
+  return text.split(/[,-]/).map((number, index) => Number(number) - (index % 2 === 0 ? 1 : 0));
+}
+
 function print(set: Parsed): Position {
   const markers = [...set.markers].sort((left, right) => left - right);
-  const parts = [...set.counts].filter(([, count]) => count > 0)
-    .map(([origin, count]) => `${origin}${count}`).sort();
+  const parts = [...set.ranges].filter(([, bounds]) => bounds.length > 0)
+    .map(([origin, bounds]) => origin + printBounds(bounds)).sort();
   const text = markers.length === 0 ? parts : [`${MARKER}${markers.join(".")}`, ...parts];
   return text.join(" ") as Position;
+}
+
+function printBounds(bounds: Bounds): string {
+  if (bounds.length === 2 && bounds[0] === 0) return String(bounds[1]);
+  return bounds.map((bound, index) => index % 2 === 0 ? `,${bound + 1}` : `-${bound}`).join("")
+    .slice(1);
 }

@@ -1,11 +1,18 @@
 /** A simulated agent's poll of its server. */
-import { EMPTY_POSITION, type ServerView } from "../../raft/types.ts";
+import type { ServerView } from "../../raft/types.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { semiSyncTimeoutMs } from "../../mysql/plans/primary_settings.ts";
+import { followerFacts, followerWith } from "../fakes/mysql_server.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import { incarnationOf, reportedPosition } from "./procedures.ts";
 
 export const mysqlPort = 3306;
 
+const holdReasons = {
+  stopped: { name: "replication_held", because: "an operator stopped the applier" },
+  delayed: { name: "replica_delayed", seconds: 3600 },
+} as const;
 const applierFailed = { name: "applier_failed", because: "error 1032" } as const;
 
 /** Hosts are named by letters: 0 is `a`. */
@@ -24,12 +31,16 @@ export function viewOf(
     position: reportedPosition(server, seen.flaws),
     ...server.errant.view(seen.flaws),
     origin: server.origin,
-    purged: EMPTY_POSITION,
+    purged: server.purged.text(),
     superWritable: server.alive && !server.superReadOnly,
     writable: server.alive && !server.superReadOnly && !server.readOnly,
     waitsFor: server.alive && server.semiSync.on ? server.semiSync.k : 0,
     unmanagedAcknowledger: server.unmanagedAcknowledger,
-    ineligible: !server.alive ? "the server is dead" : server.applierFailed ? applierFailed : null,
+    ineligible: !server.alive
+      ? "the server is dead"
+      : server.applierFailed
+      ? applierFailed
+      : server.hold && holdReasons[server.hold],
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     logEnd: server.alive ? String(server.binlog.length) : null,
     // The model uses the end of the binary log at the time when the receiver started.
@@ -74,5 +85,29 @@ export function sameView(left: ServerView, right: ServerView): boolean {
     left.acknowledged === right.acknowledged && left.waitsFor === right.waitsFor &&
     left.hostRestartForgets === right.hostRestartForgets &&
     left.relayLog?.name === right.relayLog?.name && left.relayLog?.file === right.relayLog?.file &&
-    left.relayLogLost === right.relayLogLost;
+    left.purged === right.purged && left.relayLogLost === right.relayLogLost;
+}
+
+/** Without GTID sets, whose simulated form status cannot parse. */
+export function factsOf(server: FakeServer): ServerFacts {
+  const { readOnly, superReadOnly, semiSync: { on, k }, acknowledges } = server;
+  return followerWith({
+    readOnly,
+    superReadOnly,
+    semiSyncSource: {
+      ...followerFacts.semiSyncSource,
+      enabled: on,
+      status: on,
+      waitForCount: k,
+      clients: server.semiSyncClients,
+      waitSessions: server.binlog.length - server.committed,
+      waitNoReplica: true,
+      timeoutMs: semiSyncTimeoutMs,
+    },
+    semiSyncReplica: { ...followerFacts.semiSyncReplica, enabled: acknowledges },
+    replication: {
+      receiver: server.upstream === null ? "stopped" : "running",
+      applier: server.applierFailed ? "stopped" : "running",
+    },
+  });
 }

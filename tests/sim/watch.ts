@@ -7,7 +7,11 @@ import type { Reason } from "../../raft/reason.ts";
 import { EMPTY_POSITION, type Position, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
 import { accountOf, follow, type Site, statement, type Wanted } from "./procedures.ts";
 import type { Environment } from "./surroundings.ts";
-import { sameView, viewOf } from "./view.ts";
+import { factsOf, sameView, viewOf } from "./view.ts";
+import { isHeld } from "../../raft/held.ts";
+import { isManaged, type State } from "../../raft/state.ts";
+import { mayDiscardRelayLog } from "../../raft/uncertain.ts";
+import { type GuardPlan, planGuard } from "../../mysql/plans/plan_shutdown_guard.ts";
 import type { Work } from "./work.ts";
 
 const quietMs = 500;
@@ -20,8 +24,7 @@ export interface Watched {
   /** The term for which the server was promoted, or null. */
   readonly leads: () => number | null;
   readonly following: () => Following | null;
-  readonly mayForget: () => boolean;
-  readonly replacesRelayLog: () => boolean;
+  readonly state: () => State | null;
   readonly work: () => Work | null;
   readonly site: () => Site;
 }
@@ -35,8 +38,9 @@ export class Watch {
   #blockedSince = Infinity;
   #hungSince = Infinity;
   #unfitUntil = -Infinity;
-  /** The GTID set at which a replica with a failed applier stopped acknowledging. */
+  /** The GTID set at which a held replica stopped acknowledging. */
   #quietAt: Position | null = null;
+  #guardPlan: GuardPlan | null = null;
 
   constructor(world: Environment, agent: Watched) {
     this.#environment = world;
@@ -47,6 +51,8 @@ export class Watch {
   forget(): void {
     this.#view = UNSEEN_SERVER;
     this.#quietAt = null;
+    this.#guardPlan = null;
+    this.#environment.site.server.guardSessions = 0;
   }
 
   /** Makes the node temporarily ineligible after no replica could replicate from it. */
@@ -68,6 +74,7 @@ export class Watch {
     const hung = clock.now - this.#hungSince >= quietMs;
     // A hanging poll reports nothing until its deadline.
     if (server.hung && !hung) return;
+    if (!hung) this.#guardShutdown();
     const seen = viewOf(server, { flaws, blocked, hung });
     const ineligible = clock.now < this.#unfitUntil
       ? "nobody could replicate from it"
@@ -85,12 +92,22 @@ export class Watch {
   }
 
   /** As agent/features/failover/held_replica.ts reports it. */
-  #acknowledged({ position }: ServerView): Pick<ServerView, "acknowledged"> {
-    const { server } = this.#environment.site;
-    const quiet = server.applierFailed && !server.acknowledges &&
-      !this.#agent.following()?.acknowledge;
-    this.#quietAt = quiet ? this.#quietAt ?? position : null;
-    return this.#quietAt === null ? {} : { acknowledged: this.#quietAt };
+  #acknowledged(view: ServerView): Pick<ServerView, "acknowledged"> {
+    const { site: { server }, config: { positions } } = this.#environment;
+    const quiet = isHeld(view) && !server.acknowledges && !this.#agent.following()?.acknowledge;
+    this.#quietAt = quiet ? this.#quietAt ?? view.position : null;
+    if (this.#quietAt === null) return {};
+    return { acknowledged: positions.union(this.#quietAt, server.executed.text()) };
+  }
+
+  /** As mysql/operations/shutdown_guard.ts does. To save time, a healthy primary gets no plan. */
+  #guardShutdown(): void {
+    const { clock, site: { server, flaws } } = this.#environment;
+    const needsPlan = server.writable && !flaws.shutdownUnguarded &&
+      (server.commitsWait || server.semiSyncClients < server.semiSync.k);
+    const facts = needsPlan ? { ...factsOf(server), executed: server.executed.text() } : null;
+    this.#guardPlan = facts && planGuard(this.#guardPlan, facts, clock.now);
+    server.guardSessions = this.#guardPlan?.sessions ?? 0;
   }
 
   /** A lost acknowledgement is never resent, so a no-op commit releases the waiting ones. */
@@ -114,12 +131,10 @@ export class Watch {
     const work = this.#agent.work();
     const { server } = this.#environment.site;
     if (work === null || work.busy || !server.alive || this.#environment.config.witness) return;
+    const state = this.#agent.state();
+    if (state === null || !isManaged(state.durable)) return;
     const wanted = this.#wanted();
-    if (server.applierFailed && wanted?.source !== server.receiver.source) {
-      this.#environment.site.replication.stopReceiver(server);
-      if (!this.#agent.replacesRelayLog()) return;
-      server.emptyRelayLog();
-    }
+    if (this.#reconcileHeld(state, wanted)) return;
     const kept = wanted === null
       ? !server.receiver.running
       : server.receiver.running && server.receiver.source === wanted.source &&
@@ -129,9 +144,32 @@ export class Watch {
     const desired = this.#agent.following();
     const site = this.#agent.site();
     const { emptiesFreely } = this.#environment.site.flaws;
-    if (server.relayLog.lost && !emptiesFreely && !this.#agent.mayForget()) return;
+    if (server.relayLog.lost && !emptiesFreely && !mayDiscardRelayLog(state)) return;
     const begin = () => follow(site, () => this.#agent.following() === desired ? wanted : null);
     work.add({ scope: "plain", op: null, begin });
+  }
+
+  /** Deletes a held replica's relay log if the core allows it. True if the receiver stays stopped for now. */
+  #reconcileHeld(state: State, wanted: Wanted | null): boolean {
+    const { core, config, observer, indexOf, site: { server, replication } } = this.#environment;
+    if (server.hold === null && !server.applierFails || server.applied === server.relay.length) {
+      return false;
+    }
+    const unapplied = config.positions.subtract(server.position.text(), server.executed.text());
+    const replacement = core.relayLogReplacement(config, state, unapplied);
+    // A delayed applier runs, so its relay log survives a change of the source.
+    const survives = server.hold === "delayed" || wanted?.source === server.receiver.source;
+    if (survives && replacement !== "diverged") return false;
+    replication.stopReceiver(server);
+    if (replacement === null) return true;
+    const leader = state.role === "follower" ? state.leader : null;
+    observer.deletesRelayLog(
+      server.index,
+      leader === null ? wanted?.source ?? -1 : indexOf(leader.id),
+    );
+    server.emptyRelayLog();
+    // The agent polls before it continues.
+    return true;
   }
 
   #wanted(): Wanted | null {

@@ -19,7 +19,9 @@ import {
   drawRestarts,
   type Fault,
 } from "./faults.ts";
-import { type Flaws, noFlaws } from "./flaws.ts";
+import { Adoption } from "./adoption.ts";
+import { Release } from "./release.ts";
+import type { Flaws } from "./flaws.ts";
 import { Coordinator, type CoordinatorContext } from "./bootstrap.ts";
 import { drawMajority, ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { Hosts } from "./hosts.ts";
@@ -46,13 +48,15 @@ import { nameOf } from "./view.ts";
 
 export interface RunOptions {
   readonly core?: Core;
-  readonly flaws?: Partial<Flaws>;
+  readonly flaws?: Flaws;
   /** Changes the settings of every node, for injected bugs. */
   readonly configure?: (config: Config) => Config;
   /** Replaces the drawn timing. */
   readonly timing?: Partial<Config>;
   /** Draws targeted faults instead of a mix, for injected bugs. */
   readonly aim?: (random: Random) => readonly Fault[];
+  /** Draws faults in addition to the mix. */
+  readonly moreFaults?: (random: Random) => readonly Fault[];
   /** Fixes part of the cluster's shape, for injected bugs. */
   readonly shape?: Partial<Shape>;
   /** Three servers that lose their received transactions at every restart. */
@@ -69,6 +73,16 @@ export interface RunOptions {
   readonly unmanagedAcknowledger?: boolean;
   /** From this time the primary must stay. Only the faults lose messages. */
   readonly stableFromMs?: number;
+  /** Only the faults lose messages. */
+  readonly lossless?: boolean;
+  /** False awaits every write of the state file, as the model did when older seeds were recorded. */
+  readonly backgroundWrites?: boolean;
+  /** The bootstrap of a fresh cluster keeps the first host as its primary. */
+  readonly adopts?: boolean;
+  /** False if operators rebuild no replica. */
+  readonly rebuilds?: boolean;
+  /** The faults may leave no cluster, so only safety is checked. */
+  readonly dissolves?: boolean;
   /** Continues the run once the cluster has recovered from its faults. */
   readonly afterRecovery?: (cluster: SimCluster) => void;
   /** Replaces the drawn faults, for shrinking. */
@@ -106,6 +120,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     ...drawLateAnswers(Random.aside(seed, 7), faultWorld),
     ...drawPauses(Random.aside(seed, 23), faultWorld),
     ...drawRestarts(Random.aside(seed, 41), faultWorld),
+    ...options.moreFaults?.(Random.aside(seed, 43)) ?? [],
     ...drawWitnessChanges(late, shape, faultsEndMs),
     ...shape.lost.length > 0 ? [] : drawLooseness(Random.aside(seed, 13), faultWorld),
     ...shape.lost.length > 0 ? [] : drawForgetting(Random.aside(seed, 17), faultWorld),
@@ -115,6 +130,8 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
   const world = build(random, shape, { ...options, faults, seed });
   const { clock, checkers, hosts, agents, servers } = world;
   const forcedFailover = new ForcedFailover(world, majority);
+  const release = new Release(world, options.core ?? realCore);
+  hosts.onRelease = (at) => release.run(at);
   let violation: Violation | null = null;
   try {
     for (const agent of agents) clock.after(random.between(0, 200), () => agent.boot());
@@ -128,8 +145,9 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
       forcedFailover.demandKnown();
     };
     const founded = agents.some((agent) => agent.disk.membership !== null);
+    if (options.dissolves) clock.run(faultsEndMs + lookAgainMs);
     // Operators who name different nodes may block each other's bootstrap.
-    if (founded || !world.contested) untilAlive(clock, lives);
+    else if (founded || !world.contested) untilAlive(clock, lives);
     options.afterRecovery?.(world);
   } catch (error) {
     violation = broken(error);
@@ -175,11 +193,11 @@ function build(
   options: RunOptions & { readonly faults: readonly Fault[]; readonly seed: number },
 ): Built {
   const clock = new Clock();
-  const flaws = { ...noFlaws, ...options.flaws };
+  const { flaws = {}, core = realCore, backgroundWrites = true } = options;
   const rewinds = options.rewinds ?? Random.aside(options.seed, 17).chance(0.5);
   const network = new Network(drawMood(random), random.fork());
   const servers = drawServers(random, shape, { ...options, flaws });
-  if (options.stableFromMs !== undefined) network.heal();
+  if (options.lossless || options.stableFromMs !== undefined) network.heal();
   for (const server of servers) server.unmanagedAcknowledger = !!options.unmanagedAcknowledger;
   if (shape.rivals) makeRivals(servers);
   const replication = new Replication(servers, { clock, network, random: random.fork() });
@@ -190,17 +208,8 @@ function build(
   const kernels = Random.aside(options.seed, 9);
   const addresses = watchTime(checkers, { clock, random: kernels, agents, servers }, options);
   const lateAnswers = new LateAnswers(clock, Random.aside(options.seed, 8));
-  const cluster = {
-    clock,
-    random: random.fork(),
-    network,
-    lateAnswers,
-    servers,
-    replication,
-    agents,
-    addresses,
-    trace,
-  };
+  const links = { network, lateAnswers, replication };
+  const cluster = { clock, random: random.fork(), ...links, servers, agents, addresses, trace };
   const hosts = new Hosts(cluster, options.faults);
   checkers.onAnswered = (index, request, refused) => hosts.answered(index, request, refused);
   checkers.onRecorded = (index, disk) => hosts.recorded(index, disk);
@@ -213,7 +222,8 @@ function build(
     const environment: Environment = {
       clock,
       random: random.fork(),
-      core: options.core ?? realCore,
+      core,
+      backgroundWrites,
       config: configs[server.index] as Config,
       site: { server, replication, clock, random: random.fork(), flaws, fenceMs: 200, rewinds },
       address: addresses[server.index] as HostAddress,
@@ -232,8 +242,10 @@ function build(
   }
   const writers = servers.filter((server) => !hasNoServer(shape, server.index));
   drawClients(random, clock, writers).forEach((client) => client.run());
-  const contested = shape.fresh && foundings(random, shape, { clock, random, network, agents });
-  if (!shape.rivals) watchInvalid(clock, agents, { servers, hosts });
+  const adoption = options.adopts && { adoption: new Adoption({ ...cluster, hosts, flaws }) };
+  const contested = shape.fresh &&
+    startBootstraps(random, shape, { ...cluster, random, ...adoption });
+  if (options.rebuilds ?? !shape.rivals) watchInvalid(clock, agents, { servers, hosts });
   return { clock, network, checkers, hosts, agents, servers, contested };
 }
 
@@ -296,11 +308,11 @@ function watchTime(
  * One operator bootstraps all nodes, and sometimes a second one does too. True if they name
  * different nodes.
  */
-function foundings(random: Random, shape: Shape, world: CoordinatorContext): boolean {
+function startBootstraps(random: Random, shape: Shape, world: CoordinatorContext): boolean {
   const members = initialMembers(shape);
   const at = random.below(shape.founders);
   new Coordinator(world, { at, members, untilMs: Infinity }).run();
-  if (!random.chance(0.4)) return false;
+  if (world.adoption || !random.chance(0.4)) return false;
   const fewer = random.chance(0.5) ? members : members.filter((member) => member.kind === "voter");
   const list = fewer.length > 2 && random.chance(0.5) ? fewer.slice(1) : fewer;
   const second = list[random.below(list.length)];
@@ -395,7 +407,9 @@ function watchInvalid(
     const donor = world.servers[leader?.index ?? -1];
     for (const agent of agents) {
       const { index, state } = agent;
-      const invalid = state?.role === "follower" && state.invalid !== null;
+      const invalid = state?.role === "follower" &&
+        (state.invalid !== null ||
+          !agent.isWitness && !donor?.canServe(world.servers[index] as FakeServer));
       const waited = clock.now - (since.get(index) ?? clock.now) >= 800;
       if (!invalid || !donor?.alive) {
         since.delete(index);

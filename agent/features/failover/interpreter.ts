@@ -8,7 +8,7 @@ import type { Message } from "../../../raft/message.ts";
 import { ackers, replicaOf, replicas } from "../../../raft/quorum.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
-import { sameRun } from "../../../raft/restart.ts";
+import { sameRun } from "../../../raft/uncertain.ts";
 import type { Position, Replica } from "../../../raft/types.ts";
 import { drainAndDemote, type Traffic } from "../clients/traffic.ts";
 import { hookEnvironment, type LeaderChecks, LeaderHooks, Vetoed } from "./leader_hooks.ts";

@@ -10,7 +10,7 @@ import { quorum, replicas } from "../../../raft/quorum.ts";
 import { isHeld, relayLogReplacement } from "../../../raft/held.ts";
 import { format } from "../../../mysql/gtid.ts";
 import { position } from "../../base/schemas/positions.ts";
-import { mayDiscardRelayLog } from "../../../raft/receipt.ts";
+import { mayDiscardRelayLog } from "../../../raft/uncertain.ts";
 import type { ServerView } from "../../../raft/types.ts";
 import { acknowledgementsAwaited, CommittedRecord } from "./committed_record.ts";
 import type { ApplierSizing } from "./applier_sizing.ts";

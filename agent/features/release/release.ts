@@ -6,13 +6,8 @@ import * as v from "valibot";
 import { messageOf } from "../../../lib/message_of.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { freshDurable } from "../../../raft/types.ts";
-import {
-  detachRefusal,
-  guardMethods,
-  memberBlocker,
-  quorumRefusal,
-  shownAfterRelease,
-} from "./release_guard.ts";
+import { detachRefusal, memberBlocker, quorumRefusal } from "../../../raft/release.ts";
+import { guardMethods, shownAfterRelease } from "./release_guard.ts";
 import {
   type ChangeReport,
   type Inspection,

@@ -4,7 +4,7 @@ import { isOperatorDelay } from "../../../mysql/plans/plan_throttle.ts";
 import { describe, reasonOf } from "../../../raft/describe.ts";
 import { pauseRefusal } from "../../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters } from "../../../raft/quorum.ts";
-import { certainAfterRestart } from "../../../raft/restart.ts";
+import { certainAfterRestart } from "../../../raft/uncertain.ts";
 import type { State } from "../../../raft/state.ts";
 import { chain } from "../../../raft/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../../raft/eligibility.ts";

@@ -10,7 +10,8 @@ import { count, type GtidSet } from "../../../mysql/gtid.ts";
 import { relayLogFile, relayLogLost } from "../../../mysql/binary_log/relay_log.ts";
 import type { Setting } from "../../../mysql/sql/sysvars.ts";
 import { whyIneligible } from "../../../mysql/eligibility.ts";
-import type { Reason } from "../../../raft/reason.ts";
+import { delaySecondsOf, describeHolds } from "../../../mysql/replication/operator_holds.ts";
+import type { Cause, Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import {
   type Incarnation,
@@ -50,7 +51,6 @@ export interface ViewContext {
 /** The view of a server that responded. */
 export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
   const { replication } = facts;
-  const reasons = whyIneligible(facts, "stand");
   const left = unapplied(facts);
   return {
     health: context.blocked ? "blocked" : "alive",
@@ -61,9 +61,7 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
     purged: position(facts.purged),
     superWritable: !facts.superReadOnly,
     writable: acceptsWrites(facts),
-    ineligible: reasons.length === 0
-      ? context.unfit
-      : [...reasons, ...(context.unfit === null ? [] : [reasonMessage(context.unfit)])].join("; "),
+    ineligible: ineligibility(facts, context.unfit),
     receivingFrom: replication?.receiver === "running" && !context.sourceLost
       ? `${replication.sourceHost}:${replication.sourcePort}`
       : null,
@@ -82,6 +80,22 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
     processRestartForgets: processForgets(facts),
     hostRestartForgets: processForgets(facts) ?? hostForgets(facts),
   };
+}
+
+/** The Raft core recognizes a replica that does not apply by the reason's name; see `raft/held.ts`. */
+function ineligibility(facts: ServerFacts, own: Reason | null): Cause | null {
+  const causes = [...whyIneligible(facts, "stand"), ...own === null ? [] : [own]];
+  const [first] = causes;
+  if (first === undefined) return null;
+  const because = causes.length === 1 ? first : causes.map(reasonMessage).join("; ");
+  if (describeHolds(facts) !== null) return { name: "replication_held", because };
+  const { replication } = facts;
+  if (replication !== null && applierHasFailed(replication) && relayLogLost(facts) === null) {
+    return { name: "applier_failed", because };
+  }
+  // A delay counts as harmless for the failure tolerance, so it must be the only obstacle.
+  const seconds = delaySecondsOf(facts);
+  return seconds > 0 && causes.length === 1 ? { name: "replica_delayed", seconds } : because;
 }
 
 function relayLogOf(facts: ServerFacts): RelayLog | null {

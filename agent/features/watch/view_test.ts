@@ -84,3 +84,11 @@ Deno.test("unsafe replica settings count before they are applied", () => {
   // It is left out, and the server has 1.
   assert.equal(told("innodb_flush_log_at_trx_commit=0"), null);
 });
+
+Deno.test("a replica counts as delayed only if nothing else makes it ineligible", () => {
+  const delayed = followerWith({ replication: { delaySeconds: 60 } });
+  assert.deepEqual(viewOf(delayed, context).ineligible, { name: "replica_delayed", seconds: 60 });
+  assert.match(String(viewOf({ ...delayed, serverId: 0 }, context).ineligible), /server_id.*DELAY/);
+  const stopping = { ...context, unfit: { name: "agent_stopping" } } as const;
+  assert.match(String(viewOf(delayed, stopping).ineligible), /DELAY.*stopping/);
+});

@@ -1,0 +1,198 @@
+/** Injected bugs in the rules that only the fault profiles reach. */
+import type { Effect } from "../../raft/effect.ts";
+import { EMPTY_POSITION } from "../../raft/types.ts";
+import type { CheckerName } from "./checkers.ts";
+import { type Core, realCore } from "./core.ts";
+import type { Flaws } from "./flaws.ts";
+import type { InjectedBug } from "./injected.ts";
+import {
+  onEffect,
+  onMessage,
+  withDisk,
+  withEvents,
+  withoutWaitAfterRestart,
+  withState,
+} from "./injected_core.ts";
+import { compactPositions } from "./transactions.ts";
+import { profiles } from "./profiles.ts";
+
+interface ProfileBug {
+  readonly name: string;
+  readonly profile: keyof typeof profiles;
+  readonly core?: Partial<Core>;
+  readonly flaws?: Flaws;
+  readonly foundBy: readonly CheckerName[];
+}
+
+const lostWrite = ["acknowledgedIsKept"] as const;
+const twoPrimaries = ["oneAcknowledger", "acknowledgedIsKept"] as const;
+
+const bugs: readonly ProfileBug[] = [
+  {
+    name: "a candidate ignores the commit record",
+    profile: "reverted",
+    core: onMessage("preVoteReply", ({ committed: _, ...reply }) => reply),
+    foundBy: lostWrite,
+  },
+  {
+    name: "a restarted candidate does not wait for all commit records",
+    profile: "reverted",
+    core: withoutWaitAfterRestart(realCore),
+    foundBy: lostWrite,
+  },
+  {
+    name: "a restart forgets the commit record",
+    profile: "revertedAndRestarted",
+    core: withDisk(({ committed: _, ...disk }) => disk),
+    foundBy: lostWrite,
+  },
+  {
+    name: "a candidate forgets a commit record that it lacks",
+    profile: "revertedAndUnreachable",
+    core: withState((state, _, { id }) => {
+      const { committed: __, ...durable } = state.durable;
+      return durable.lastLeader?.id === id ? state : { ...state, durable };
+    }),
+    foundBy: lostWrite,
+  },
+  {
+    name: "a server that lost its own transactions follows as usual",
+    profile: "revertedFormerPrimary",
+    core: onMessage("heartbeat", (heartbeat, { state: { server } }) => {
+      const { subtract, ofOrigin } = compactPositions;
+      const { base } = heartbeat;
+      const lost = ofOrigin(subtract(base.position, server.position), server.origin);
+      return { ...heartbeat, base: { ...base, position: subtract(base.position, lost) } };
+    }),
+    foundBy: ["liveness"],
+  },
+  {
+    name: "a held replica always acknowledges",
+    profile: "heldAhead",
+    core: onMessage(
+      "heartbeat",
+      (heartbeat) => ({ ...heartbeat, forHeld: { spare: false, purged: EMPTY_POSITION } }),
+    ),
+    foundBy: ["liveness"],
+  },
+  {
+    name: "the vote of a held replica covers its whole relay log",
+    profile: "heldAhead",
+    core: withEvents((event) => {
+      if (event.kind !== "server") return event;
+      const { acknowledged: _, ...view } = event.view;
+      return { ...event, view };
+    }),
+    foundBy: ["liveness"],
+  },
+  {
+    name: "the vote of a held replica omits what it acknowledged",
+    profile: "heldAcknowledges",
+    core: withEvents((event, { server: { acknowledged } }) =>
+      event.kind === "server" && acknowledged
+        ? { ...event, view: { ...event.view, acknowledged } }
+        : event
+    ),
+    foundBy: [...lostWrite, "relayLogKept"],
+  },
+  {
+    name: "a relay log is deleted before a leader is elected",
+    profile: "heldAcknowledges",
+    core: { relayLogReplacement: () => "needed" },
+    foundBy: ["relayLogKept"],
+  },
+  {
+    name: "a relay log is deleted although the primary has purged its transactions",
+    profile: "heldAndPurged",
+    core: onMessage("heartbeat", ({ forHeld, ...heartbeat }) => ({
+      ...heartbeat,
+      ...forHeld && { forHeld: { ...forHeld, purged: EMPTY_POSITION } },
+    })),
+    foundBy: ["relayLogKept"],
+  },
+  {
+    name: "a relay log is deleted although a forced failover gave up its writes",
+    profile: "heldAndEvicted",
+    core: {
+      relayLogReplacement(config, state, unapplied) {
+        const durable = { ...state.durable, membership: null };
+        return realCore.relayLogReplacement(config, { ...state, durable }, unapplied);
+      },
+    },
+    foundBy: ["relayLogKept"],
+  },
+  {
+    name: "a primary with purged logs does not yield to a member that has them",
+    profile: "purgedPrimary",
+    core: onMessage("heartbeatReply", ({ purged: _, ...reply }) => reply),
+    foundBy: ["liveness"],
+  },
+  {
+    name: "replicas campaign before they have heard the adopted primary",
+    profile: "adoptionWithLag",
+    core: withState((state, _, { id }) => {
+      const { adoptedPrimary = id } = state.durable.membership ?? {};
+      return adoptedPrimary === id
+        ? state
+        : { ...state, durable: { ...state.durable, bootstrap: null } };
+    }),
+    foundBy: [...twoPrimaries, "oneLeaderATerm"],
+  },
+  {
+    name: "an adopted primary leads before its commits are replicated",
+    profile: "adoptionWithLag",
+    flaws: { adoptsUnprotected: true },
+    foundBy: lostWrite,
+  },
+  {
+    name: "the quorum of a release counts members instead of voters",
+    profile: "releaseWithIdle",
+    core: {
+      quorumRefusal: ({ plan }, released) =>
+        realCore.quorumRefusal({ plan, voters: plan.members }, released),
+    },
+    foundBy: twoPrimaries,
+  },
+  {
+    name: "a voter of a later term is released",
+    profile: "releaseAfterElection",
+    core: {
+      detachRefusal: (self, state, plan) =>
+        realCore.detachRefusal(self, state, { ...plan, term: Infinity }),
+    },
+    foundBy: twoPrimaries,
+  },
+  {
+    name: "every state is written in the background",
+    profile: "slowDisks",
+    core: onEffect("persist", (effect): Effect => ({ ...effect, background: true })),
+    foundBy: ["recordBeforeWord"],
+  },
+  {
+    name: "a background write completes after a later one",
+    profile: "slowDisks",
+    flaws: { writesUnordered: true },
+    foundBy: ["durableNeverGoesBack"],
+  },
+  {
+    name: "heartbeats wait for a background write",
+    profile: "stalledDisks",
+    core: onEffect("persist", ({ background: _, ...effect }) => effect),
+    foundBy: ["primaryStays"],
+  },
+  {
+    name: "a shutdown without replicas confirms waiting commits",
+    profile: "shutdown",
+    flaws: { shutdownUnguarded: true },
+    foundBy: lostWrite,
+  },
+];
+
+export const profileBugs: readonly InjectedBug[] = bugs.map((
+  { name, profile, core, flaws = {}, foundBy },
+) => ({
+  name,
+  options: { ...profiles[profile], core: { ...realCore, ...core }, flaws },
+  foundBy,
+  seedsMax: 100,
+}));

@@ -1,0 +1,180 @@
+/**
+ * Fault profiles for the rules that the general mix does not reach. The unmodified core must pass each
+ * one, and injected_profiles.ts shows that it does so because of the rule.
+ */
+import { drawFaults, type Fault, type FaultKind } from "./faults.ts";
+import { fault } from "./injected_faults.ts";
+import type { Random } from "./random.ts";
+import type { Shape } from "./shape.ts";
+import type { RunOptions } from "./world.ts";
+
+type Draw = (random: Random) => readonly Fault[];
+
+const [a, b, c, d, e] = [0, 1, 2, 3, 4] as const;
+/** Longer than any run. */
+const forever = 60_000;
+
+/** The same fault on several hosts, during `[from, until)`. */
+function on(
+  nodes: readonly number[],
+  kind: FaultKind,
+  [at, until = at]: readonly [number, number?],
+): Fault[] {
+  return nodes.map((node) => fault(kind, { at, node, forMs: until - at }));
+}
+
+/** The other agents start late, so host a is the primary from 3.5 s on. Nothing else fails except as drawn. */
+function scripted(draw: Draw, shape: Partial<Shape> = {}): RunOptions {
+  return {
+    shape: { hosts: 3, founders: 3, idle: [], careful: true, ...shape },
+    lossless: true,
+    backgroundWrites: true,
+    priorities: false,
+    forcesFailover: false,
+    aim: (
+      random,
+    ) => [
+      ...on([b, c, d, e].slice(0, (shape.hosts ?? 3) - 1), "agentCrash", [210, 580]),
+      ...draw(random),
+    ],
+  };
+}
+
+/** The general mix of faults on any cluster, with more of these kinds. They end with the fault phase. */
+function mixed(kinds: readonly FaultKind[]): RunOptions {
+  return {
+    forcesFailover: false,
+    moreFaults: (random) =>
+      Array.from({ length: 2 + random.below(5) }, () => {
+        const at = random.between(1500, 10_000);
+        return on([random.below(7)], random.pick(kinds), [at, random.between(at, 12_000)]);
+      }).flat(),
+  };
+}
+
+/** Both replicas are reverted, and then the primary's server is down for several election timeouts. */
+function revertedReplicas(more: Draw): RunOptions {
+  return scripted((random) => [
+    ...on([b, c], "revertSnapshot", [random.between(3500, 4000), 6000]),
+    ...on([a], "serverCrash", [6300, 11_500]),
+    ...more(random),
+  ]);
+}
+
+/** A release is interrupted after the primary's agent has left, and operators resume failovers. */
+function interruptedRelease(more: Draw, shape?: Partial<Shape>): RunOptions {
+  const when = { at: 0, on: "releaseStep", count: 1 } as const;
+  const draw: Draw = (random) => [
+    ...on([a], "release", [4000]),
+    ...on([b, c], "agentCrash", [0, 1000]).map((crash) => ({ ...crash, when })),
+    ...on([a], "pause", [5500]),
+    ...more(random),
+  ];
+  return { ...scripted(draw, shape), dissolves: true };
+}
+
+function adoption(aim: Draw, hosts = 3): RunOptions {
+  const shape = { hosts, founders: hosts, idle: [], fresh: true };
+  return { shape, aim, adopts: true, priorities: false, forcesFailover: false };
+}
+
+function anyHold(random: Random): FaultKind {
+  return random.pick(["holdApplier", "delayApplier"]);
+}
+
+export const profiles = {
+  reverted: revertedReplicas(() => []),
+  /** The record must come from the state file. */
+  revertedAndRestarted: revertedReplicas(() => on([a], "agentCrash", [6250, 6400])),
+  /** The former leader's agent answers the first pre-votes only. */
+  revertedAndUnreachable: revertedReplicas(() => on([a], "agentCrash", [9000, 11_500])),
+  /** A former primary is reverted to a time before its last writes. */
+  revertedFormerPrimary: scripted((random) => [
+    ...on([a], "revertSnapshot", [3500, random.between(6000, 7000)]),
+    ...on([b], "takeover", [4500]),
+  ]),
+
+  holds: mixed(["holdApplier", "delayApplier"]),
+  /** The primary is lost just after only the held replica could receive. The hold never ends. */
+  heldAhead: scripted((random) => [
+    ...on([b], anyHold(random), [3500, forever]),
+    ...on([c], "isolate", [9000, 9200]),
+    ...on([a], "powerLoss", [9150, forever]),
+  ], { lost: [a] }),
+  /** The primary fails while the held replica acknowledges, or is about to. */
+  heldAcknowledges: scripted((random) => {
+    const failsAt = random.between(7050, 8000);
+    return [
+      ...on([b], anyHold(random), [3500, 11_000]),
+      ...on([c], "serverCrash", [7000, failsAt - 40]),
+      ...on([a], random.pick(["serverCrash", "bothCrash"]), [failsAt, 11_500]),
+    ];
+  }),
+  /** The next primary has purged what the held replica has not applied. */
+  heldAndPurged: scripted(() => [
+    ...on([b], "holdApplier", [3500, 11_500]),
+    ...on([c], "purgeLogs", [4500]),
+    ...on([a], "powerLoss", [5000, 11_500]),
+  ]),
+  /** A forced failover gives up writes that are in the relay log of a replica, which is added again. */
+  heldAndEvicted: scripted(() => [
+    ...on([b], "holdApplier", [3500, forever]),
+    ...on([c], "isolate", [3500, 5500]),
+    ...on([a], "powerLoss", [5400, forever]),
+    ...on([b], "powerLoss", [5400, 8500]),
+    ...on([c], "giveUp", [7000]),
+    ...on([b], "add", [10_000]),
+  ], { lost: [a] }),
+
+  purges: mixed(["purgeLogs"]),
+  /** Commits need host c, which can replicate from b but not from the primary. */
+  purgedPrimary: {
+    ...scripted(() => [
+      ...on([c], "powerLoss", [3500, 5500]),
+      ...on([a], "purgeLogs", [5000]),
+      ...on([d, e], "powerLoss", [7000, forever]),
+    ], { hosts: 5, founders: 5, lost: [d, e] }),
+    rebuilds: false,
+  },
+
+  /** The general mix, moved into the time of the adoption. */
+  adoptions: adoption(
+    (random) => drawFaults(random, { nodes: 5, changes: false, untilMs: 3000 }),
+    5,
+  ),
+  /** The replicas stall before the last step of an adoption, and the primary fails after it. */
+  adoptionWithLag: adoption((random) => {
+    const when = { at: 0, on: "adoptStep", count: 1 } as const;
+    const afterMs = random.between(150, 400);
+    return [
+      ...on([b, c], "serverHang", [0, 450]).map((hang) => ({ ...hang, when })),
+      ...on([a], "powerLoss", [0, 6000]).map((loss) => ({ ...loss, when: { ...when, afterMs } })),
+    ];
+  }),
+
+  releases: { ...mixed(["release", "release", "pause"]), dissolves: true },
+  /** Only an idle member leaves with the primary. */
+  releaseWithIdle: interruptedRelease(() => [], { hosts: 4, idle: [d] }),
+  /** The command is repeated after an election, and reaches one of its voters. */
+  releaseAfterElection: interruptedRelease((random) => [
+    ...on([random.pick([b, c])], "cutOneWay", [4500, forever]).map((cut) => ({ ...cut, other: a })),
+    ...on([a], "release", [random.between(6000, 11_000)]),
+  ]),
+
+  slowDisks: { ...mixed(["slowDisk", "takeover", "restart"]), backgroundWrites: true },
+  /** Every disk stalls for longer than the lease. */
+  stalledDisks: {
+    ...scripted(() => on([a, b, c], "stalledDisk", [6000, 11_000])),
+    stableFromMs: 6000,
+  },
+
+  /** A primary without replicas is shut down, and they return without it. */
+  shutdown: scripted((random) => {
+    const at = random.between(4150, 5000);
+    return [
+      ...on([b, c], "serverCrash", [4000, 7000]),
+      ...on([a], "serverShutdown", [at]),
+      ...on([a], "powerLoss", [at + 1500, 11_500]),
+    ];
+  }),
+} satisfies Record<string, RunOptions>;
