@@ -112,7 +112,7 @@ export async function readInventory(
 ): Promise<Inventory> {
   const [self = {}] = await ask("SELECT CURRENT_USER() AS account, VERSION() AS version");
   const read = parseVersion(text(self, "version"));
-  if (!read.ok) throw new Error(read.because);
+  if (!read.ok) throw new Error(read.reason);
   const rows: Row[] = [];
   for (const sql of dictionaryQueries(read.version, { complete })) rows.push(...await ask(sql));
   const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));

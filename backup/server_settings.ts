@@ -89,7 +89,7 @@ export async function observeSettings(
   earlier?: ObservedSettings,
 ): Promise<ObservedSettings> {
   const read = parseVersion(text((await query("SELECT VERSION() AS version"))[0] ?? {}, "version"));
-  if (!read.ok) throw new Error(read.because);
+  if (!read.ok) throw new Error(read.reason);
   const queries = settingsQueries(read.version);
   const pairs = async (sql: string | null) =>
     (sql === null ? [] : await query(sql)).map((row) =>

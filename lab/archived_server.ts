@@ -157,5 +157,5 @@ export class ArchivedServer implements AsyncDisposable {
 }
 
 export async function labRestoreHost(mysqld: string): Promise<RestoreHost> {
-  return restoreHost(mysqld, await readVariables({ mysqld, words: ["--no-defaults"] }));
+  return restoreHost(mysqld, await readVariables({ mysqld, args: ["--no-defaults"] }));
 }

@@ -33,7 +33,7 @@ import type { ServerFacts } from "./facts/facts.ts";
 import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
 import type { Session } from "./plans/plan_fence.ts";
 import { runFence } from "./operations/fence.ts";
-import { freezeOnce, ReplicaReconciler, runPreparation } from "./operations/replica.ts";
+import { ReplicaReconciler, runPreparation, stopAndReadPosition } from "./operations/replica.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/login_probe.ts";
 import { killOtherAgents } from "./client/orphaned_sessions.ts";
@@ -68,7 +68,7 @@ export class MysqlDatabase implements AsyncDisposable {
   /** The donor side of a clone. */
   readonly cloning: CloneDonor;
   /** Temporary accounts and login probes, which verify the logins that a failover needs. */
-  readonly trials: TemporaryAccounts;
+  readonly temporaryAccounts: TemporaryAccounts;
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
   readonly #settings: DatabaseSettings;
@@ -102,7 +102,7 @@ export class MysqlDatabase implements AsyncDisposable {
       unfenced: () => this.#unfenced.signal,
       queued: (name, statements) =>
         this.#executor.change(name, {}, (runner) => runner.run(statements)),
-      facts: () => this.#executor.readFacts("look"),
+      facts: () => this.#executor.readFacts("poll"),
     };
     const { endpoint: { user: agentUser }, replication: { user: replicationUser } } = settings;
     this.administration = new Administration({ ...parts, agentUser, replicationUser });
@@ -113,7 +113,7 @@ export class MysqlDatabase implements AsyncDisposable {
         {},
         async (runner) => work(runner, await this.#executor.readFacts("work")),
       );
-    this.trials = new TemporaryAccounts({ ...settings, ...parts, changed });
+    this.temporaryAccounts = new TemporaryAccounts({ ...settings, ...parts, changed });
     const adopting = {
       ...parts,
       changed,
@@ -133,14 +133,14 @@ export class MysqlDatabase implements AsyncDisposable {
   async poll(deadlineMs: number): Promise<PollResult> {
     const late = () => timeoutError("read the server status", deadlineMs);
     const parts = { sessions: this.#sessions, log: this.#executor.log };
-    const poll = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
+    const poll = { ...parts, begunAt: performance.now(), beganDuringLogin: isLoggingIn(parts) };
     try {
-      const facts = await within(deadlineMs, this.#executor.readFacts("look", deadlineMs), late);
+      const facts = await within(deadlineMs, this.#executor.readFacts("poll", deadlineMs), late);
       this.#lastPoll = facts;
       this.#sessions.warm();
       this.#executor.guard.update(facts, poll.begunAt);
       const stalled = this.#sessions.stalls.since(poll.begunAt);
-      const connection = await this.#sessions.get("look");
+      const connection = await this.#sessions.get("poll");
       const logins = await readPendingLogins(facts, connection, this.#settings.statementMs);
       return { kind: "seen", facts, stalled, ...logins };
     } catch (error) {
@@ -152,22 +152,24 @@ export class MysqlDatabase implements AsyncDisposable {
    * Waits up to `untilMs` to receive the GTID set `until`, stops the receiver, and returns the
    * executed plus retrieved GTID set. Fences a writable server first.
    */
-  async freeze(request: { readonly until: string; readonly untilMs: number }): Promise<string> {
+  async stopReceiver(
+    request: { readonly until: string; readonly untilMs: number },
+  ): Promise<string> {
     const endsAt = this.#settings.now() + request.untilMs;
     const target = { ...request, endsAt, lastPoll: () => this.#lastPoll };
-    const stop = (runner: StatementRunner) => freezeOnce(this.#executor, runner, target);
+    const stop = (runner: StatementRunner) => stopAndReadPosition(this.#executor, runner, target);
     const attempt = () => this.#executor.change("stop the receiver", {}, stop);
     const first = await attempt();
     if (first.kind === "stopped") return first.set;
     const fenced = await this.fence(this.#settings.fenceMs);
     if (fenced.kind === "mustKill") {
       throw new Error(
-        `Cannot stop the receiver: ${first.because}; fencing by SQL failed: ${fenced.because}`,
+        `Cannot stop the receiver: ${first.reason}; fencing by SQL failed: ${fenced.reason}`,
       );
     }
     const second = await attempt();
     if (second.kind === "stopped") return second.set;
-    throw new Error(`Cannot stop the receiver: ${second.because}`);
+    throw new Error(`Cannot stop the receiver: ${second.reason}`);
   }
 
   /** Promotes the server to primary for a term, and verifies the result. */
@@ -176,10 +178,10 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   async #promote(request: PromoteRequest, scope: LeaderScope): Promise<void> {
-    const patience: CommitTimeout = { kind: "unbounded", progress: request.progress };
+    const commitTimeout: CommitTimeout = { kind: "unbounded", progress: request.progress };
     this.#replica.invalidateSysvars();
     this.#accounts.forget();
-    await this.#executor.change("promote", { patience, scope }, async (runner) => {
+    await this.#executor.change("promote", { commitTimeout, scope }, async (runner) => {
       const work = await this.#sessions.get("work");
       const run = () => this.#executor.readFacts("work");
       await runPromotion({
@@ -193,13 +195,13 @@ export class MysqlDatabase implements AsyncDisposable {
           k: request.k,
           leaderSysvars: this.#settings.leaderSysvars,
           leaderSysvarsApplied: false,
-          staysClosed: request.staysClosed ?? false,
+          staysReadOnly: request.staysReadOnly ?? false,
           replicationAccounts: this.#accounts.wanted(request.replicas),
           xaPending: 0,
         },
         accounts: this.#accounts,
         lastFacts: this.#executor.lastFacts,
-        look: () => runner.guarded(work, { what: "read the server status", run }),
+        poll: () => runner.guarded(work, { what: "read the server status", run }),
         statementMs: this.#settings.statementMs,
       });
     });
@@ -229,7 +231,7 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Closes the sessions that have tried to write on this read-only server, and returns them. */
   async closeRejectedWriters(): Promise<readonly Session[]> {
-    const connection = await this.#sessions.get("look");
+    const connection = await this.#sessions.get("poll");
     return await closeRejectedWriters({ ...this.#drainParts(), connection, check: () => {} });
   }
 
@@ -238,7 +240,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * waits for the ack receiver thread, which the candidate's disconnect wakes up, and the new
    * primary may need this server's acknowledgements immediately. Never rejects.
    */
-  async release(): Promise<void> {
+  async disableSemiSync(): Promise<void> {
     try {
       await this.#executor.change("turn semi-sync off", {}, async (runner) => {
         const facts = await this.#executor.readFacts("work");
@@ -261,14 +263,14 @@ export class MysqlDatabase implements AsyncDisposable {
    * term markers. Fences a server that keeps committing without acknowledgements.
    */
   async reconcilePrimary(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
-    this.#isPrimary = goal.staysClosed !== true;
+    this.#isPrimary = goal.staysReadOnly !== true;
     const fresh = this.#executor.isFresh(facts);
     const known = this.#accounts.knows(goal.replicas);
     if (known && fresh && isReconciled(facts, goal, this.#events)) return this.#events.round;
     if (this.#executor.queue.busyWith !== null) return busy(this.#executor.queue.busyWith);
-    let because: string | null = null;
-    const warn = (message: string) => void (because = message);
-    const { mustClose, ...round } = await this.#executor.change(
+    let reason: string | null = null;
+    const warn = (message: string) => void (reason = message);
+    const { mustFence, ...round } = await this.#executor.change(
       "reconcile",
       { warn },
       async (runner, signal) => {
@@ -277,17 +279,17 @@ export class MysqlDatabase implements AsyncDisposable {
         return await reconcile(parts, seen);
       },
     );
-    if (mustClose) await this.fence(this.#settings.fenceMs);
-    return { ...round, because: round.because ?? because };
+    if (mustFence) await this.fence(this.#settings.fenceMs);
+    return { ...round, reason: round.reason ?? reason };
   }
 
   /**
    * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */
   async setWaitCount(request: WaitCountChange, scope: LeaderScope): Promise<void> {
-    const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
-    await this.#executor.change("set the wait count", { patience, scope }, async (runner) => {
-      if (request.cutOff !== null) this.#accounts.forget();
+    const commitTimeout: CommitTimeout = { kind: "unbounded", progress: () => {} };
+    await this.#executor.change("set the wait count", { commitTimeout, scope }, async (runner) => {
+      if (request.revoked !== null) this.#accounts.forget();
       await changeWaitCount(this.#executor, runner, request);
     });
   }
@@ -315,7 +317,7 @@ export class MysqlDatabase implements AsyncDisposable {
     await this.#executor.change("prepare", {}, async (runner) => {
       await killOtherAgents(this.#sessions, this.#settings.statementMs);
       if (leads) return await runner.run(persistReadOnly(await this.#executor.readFacts("work")));
-      await this.trials.sweep(runner);
+      await this.temporaryAccounts.sweep(runner);
       await runPreparation(this.#executor, runner);
       this.#replica.prepared();
     });
@@ -350,7 +352,7 @@ export class MysqlDatabase implements AsyncDisposable {
     // An agent that switches over in order to exit does not poll again, so throttling is removed
     // here.
     const unthrottle = async () =>
-      await this.throttleCommits(0, await this.#executor.readFacts("look"));
+      await this.throttleCommits(0, await this.#executor.readFacts("poll"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
     await Promise.all([this.finish(), this.#executor.guard.close()]);
     this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));

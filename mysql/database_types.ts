@@ -29,7 +29,7 @@ export interface DatabaseSettings {
   readonly connectMs: number;
   /** Timeout for a statement that normally takes a millisecond. */
   readonly statementMs: number;
-  /** Timeout for a fence that `freeze` or `reconcilePrimary` starts. */
+  /** Timeout for a fence that `stopReceiver` or `reconcilePrimary` starts. */
   readonly fenceMs: number;
   /** What a fence does with commits that wait for an acknowledgement; "released" by default. */
   readonly waiting?: Waiting;
@@ -44,7 +44,7 @@ export interface DatabaseSettings {
   /** Outside a cluster, max_connections is never raised. */
   readonly isMember?: () => boolean;
   /** Called when the server rejects an operator-configured setting, or runs out of connections. */
-  readonly warn?: (sentence: string) => void;
+  readonly warn?: (message: string) => void;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
 }
@@ -71,8 +71,8 @@ export interface SuccessfulPoll extends Partial<PendingLogins> {
 export interface FailedPoll {
   readonly kind: "failed";
   /** The last two are timeouts: behind a statement of the agent, or in a login without a greeting. */
-  readonly reason: DatabaseErrorKind | "stalled" | "entering";
-  readonly because: string;
+  readonly reason: DatabaseErrorKind | "stalled" | "loggingIn";
+  readonly message: string;
 }
 
 export interface PromoteRequest {
@@ -82,17 +82,17 @@ export interface PromoteRequest {
   /**
    * The GTID set reported to the voters. It must be executed before the server becomes writable.
    */
-  readonly held: string;
+  readonly promised: string;
   /** The nodes that need a replication account, including this one. */
   readonly replicas: readonly ReplicaName[];
   /** Resolves when the server may become writable. No replicated write happens before that. */
   readonly allowed?: Promise<void>;
   /** Performs every step except the last: read_only stays ON. */
-  readonly staysClosed?: boolean;
+  readonly staysReadOnly?: boolean;
   /** Called once clients can write, before the final verification. */
-  readonly admitted?: () => void;
+  readonly onWritable?: () => void;
   /** Receives one message per step. */
-  readonly progress: (sentence: string) => void;
+  readonly progress: (message: string) => void;
 }
 
 export interface Following {
@@ -115,7 +115,7 @@ export interface Following {
 export interface Round {
   /** Nothing was left to do. */
   readonly settled: boolean;
-  readonly because: string | null;
+  readonly reason: string | null;
   /** A log message if an external change to the primary was reverted. */
   readonly corrected?: string;
 }
@@ -128,7 +128,7 @@ export interface LeaderScope {
    * Checked before each statement: whether the elected mysqld process is still running. After a
    * pause, the agent may be connected to a restarted server, which must not be made writable.
    */
-  readonly entitled: () => boolean;
+  readonly isElectedProcess: () => boolean;
 }
 
 /** The desired state of the primary. */
@@ -140,7 +140,7 @@ export interface PrimaryGoal {
   /** The nodes that need a replication account. */
   readonly replicas: readonly ReplicaName[];
   /** A read-only leader that only holds the data for a successor. Only accounts are maintained. */
-  readonly staysClosed?: boolean;
+  readonly staysReadOnly?: boolean;
 }
 
 export type FenceResult =
@@ -149,4 +149,4 @@ export type FenceResult =
    * SQL cannot fence this server in time, so it needs SIGKILL. `answers`: the server was
    * responsive.
    */
-  | { readonly kind: "mustKill"; readonly because: string; readonly answers?: true };
+  | { readonly kind: "mustKill"; readonly reason: string; readonly answers?: true };

@@ -14,7 +14,7 @@ export type Purpose = "manage" | "stand" | "lead";
 
 /** An unmet requirement. It has the shape of a check result in agent/features/checks/. */
 export interface SettingMismatch {
-  readonly sentence: string;
+  readonly message: string;
   readonly fix: string;
   /** The my.cnf line that fixes it, if there is one. */
   readonly line: SettingLine | null;
@@ -53,8 +53,8 @@ export function needRestart(facts: ServerFacts): readonly string[] {
   return settingMismatches(facts).filter(({ line }) => names.test(line?.name ?? "")).map(describe);
 }
 
-function describe({ sentence, fix }: SettingMismatch): string {
-  return `${sentence}: ${fix}`;
+function describe({ message, fix }: SettingMismatch): string {
+  return `${message}: ${fix}`;
 }
 
 /** The unmet requirements for membership. */
@@ -67,7 +67,7 @@ const attributesBytesMin = 128;
 
 function* requiredVariables(facts: ServerFacts): Iterable<SettingMismatch> {
   const mustBeOn = (name: string, present = "OFF", then = " and restart") => ({
-    sentence: `${name} is ${present} and must be ON`,
+    message: `${name} is ${present} and must be ON`,
     fix: `set ${name}=ON in my.cnf${then}`,
     line: { name, value: "ON" },
   });
@@ -87,16 +87,16 @@ function* requiredVariables(facts: ServerFacts): Iterable<SettingMismatch> {
   if (!facts.performanceSchema) yield mustBeOn("performance_schema");
   else if (bytes >= 0 && bytes < attributesBytesMin) {
     const name = "performance_schema_session_connect_attrs_size";
-    const sentence = `${name} is ${bytes} and must be ${attributesBytesMin} or more, to identify ` +
+    const message = `${name} is ${bytes} and must be ${attributesBytesMin} or more, to identify ` +
       "the sessions of a previous agent";
-    yield { sentence, fix: `set ${name}=512 in my.cnf and restart`, line: { name, value: "512" } };
+    yield { message, fix: `set ${name}=512 in my.cnf and restart`, line: { name, value: "512" } };
   }
 }
 
 function* otherRequirements(facts: ServerFacts): Iterable<SettingMismatch> {
   if (facts.serverId === 0) yield manual("server_id is 0", "set a unique server_id in my.cnf");
   const lacking = privilegesLacking(facts.privileges);
-  if (lacking !== null) yield manual(lacking.because, lacking.remedy);
+  if (lacking !== null) yield manual(lacking.reason, lacking.remedy);
   yield* filtered(facts);
   const channels = facts.otherChannels.map((name) => `"${name}"`).join(", ");
   if (channels === "") return;
@@ -107,12 +107,12 @@ function* otherRequirements(facts: ServerFacts): Iterable<SettingMismatch> {
 }
 
 export function filtered({ filters }: ServerFacts): readonly SettingMismatch[] {
-  const sentence = `replication filters skip transactions (${filters.join(", ")})`;
-  return filters.length === 0 ? [] : [manual(sentence, "remove them from my.cnf")];
+  const message = `replication filters skip transactions (${filters.join(", ")})`;
+  return filters.length === 0 ? [] : [manual(message, "remove them from my.cnf")];
 }
 
-function manual(sentence: string, fix: string): SettingMismatch {
-  return { sentence, fix, line: null };
+function manual(message: string, fix: string): SettingMismatch {
+  return { message, fix, line: null };
 }
 
 function* electionBlockers(facts: ServerFacts): Iterable<string> {
@@ -137,6 +137,6 @@ function* unsafeForWrites({ durability, semiSyncSource: source }: ServerFacts): 
   }
   if (source.installed && source.waitPoint !== "AFTER_SYNC") {
     yield `the semi-sync wait point is ${source.waitPoint} and must be AFTER_SYNC: ` +
-      `SET GLOBAL rpl_semi_sync_${source.words}_wait_point = AFTER_SYNC`;
+      `SET GLOBAL rpl_semi_sync_${source.spelling}_wait_point = AFTER_SYNC`;
   }
 }

@@ -12,7 +12,7 @@ export interface Version {
 /** A version, or why the server cannot be managed. */
 export type VersionRead =
   | { readonly ok: true; readonly version: Version }
-  | { readonly ok: false; readonly because: string };
+  | { readonly ok: false; readonly reason: string };
 
 /** The first release with both WAIT_FOR_EXECUTED_GTID_SET and super_read_only. */
 const oldest = [5, 7, 9] as const;
@@ -42,7 +42,7 @@ export function parseVersion(text: string): VersionRead {
 /** @throws {SyntaxError} if xenon does not support this server. */
 export function requireVersion(text: string): Version {
   const read = parseVersion(text);
-  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
+  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.reason}`);
   return read.version;
 }
 
@@ -60,6 +60,6 @@ export function atLeast(version: Version, ...wanted: readonly [number, number, n
   return version.patch >= patch;
 }
 
-function refuse(because: string): VersionRead {
-  return { ok: false, because };
+function refuse(reason: string): VersionRead {
+  return { ok: false, reason };
 }

@@ -32,7 +32,7 @@ for (const [text, wanted] of refused) {
   Deno.test(`parseVersion() refuses "${text}" with a reason`, () => {
     const result = parseVersion(text);
     assert.ok(!result.ok);
-    assert.match(result.because, wanted);
+    assert.match(result.reason, wanted);
   });
 }
 

@@ -127,7 +127,7 @@ export class Node implements RunningNode {
       notes: [...operations.notes(), rewind.note, throttle.note(watch.facts), publisher.note]
         .filter((note) => note !== null),
       publish: publisher.status,
-      troubles: health.troubles,
+      troubles: health.warnings,
       suspect: this.#parts.suspicion.current,
       memory: store.current.memory,
       jobs: jobs(),
@@ -229,7 +229,7 @@ export class Node implements RunningNode {
         healthWarning: health.heartbeatWarning,
         suspect: this.#parts.suspicion.current !== null,
         unappliedMs,
-        unmanagedAcknowledger: health.troubles.some(({ name }) => name === "outsider_acknowledges"),
+        unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
       },
     });
     if (facts === null) return;

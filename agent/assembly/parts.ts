@@ -186,7 +186,7 @@ export class NodeParts {
     return new MembershipCalls({
       ...this.#context,
       source: protocol.source,
-      trials: protocol.witness ? null : database.trials,
+      temporaryAccounts: protocol.witness ? null : database.temporaryAccounts,
       nodeInfo: () => this.nodeInfo(),
       deliverLocally: (envelope) => this.exchanges.ask(envelope),
       leader: () => leaderOf(protocol, this.loop.state),

@@ -27,7 +27,6 @@ import { openMetrics } from "../features/metrics/service.ts";
 import { Reload } from "../features/reload/reload.ts";
 import { settingMethods } from "../features/reload/set_setting.ts";
 import { Security } from "../transport/tls/security.ts";
-
 import { openServices } from "./build.ts";
 import { listen } from "./listen.ts";
 import { runUntilSignal } from "./signals.ts";
@@ -128,6 +127,6 @@ function logWarnings(config: RunningConfig, log: Log, warnings: readonly string[
   for (const warning of warnings) log.write("warning", warning, {});
   // Startup does not wait for systemd's answer.
   void checkAutoStart(config).then((problem) => {
-    if (problem !== null) log.write("warning", `${problem.because}; ${problem.remedy}`, {});
+    if (problem !== null) log.write("warning", `${problem.reason}; ${problem.remedy}`, {});
   });
 }

@@ -33,7 +33,7 @@ export type Logins = Pick<MysqlLogins, "agent" | "replica">;
 /** The local MySQL server. Every call has a deadline, and errors have messages for operators. */
 export type Database = Omit<
   MysqlDatabase,
-  "administration" | "cloning" | "trials" | "logins" | "adopting"
+  "administration" | "cloning" | "temporaryAccounts" | "logins" | "adopting"
 >;
 
 /** Identifies a mysqld process. */
@@ -66,7 +66,7 @@ export interface Server {
    * Describes a foreign server that the last `identify` found in the data directory or at the
    * address, or null. The agent must not touch that server or start a second one.
    */
-  stranger?(): string | null;
+  foreignServer?(): string | null;
   /** Synchronous and well under a millisecond, so it can run every 20 ms. */
   checkProcess(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
   /** Whether the process is a systemd unit's main process `pid`, or a descendant of it. */

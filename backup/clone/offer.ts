@@ -68,7 +68,7 @@ export function readOffer(
  */
 export function versionProblem(donor: string, joiner: Version): string | null {
   const read = parseVersion(donor);
-  if (!read.ok) return read.because;
+  if (!read.ok) return read.reason;
   const { version } = read;
   const both = `the donor runs ${release(version)} and this host ${release(joiner)}`;
   if (![version, joiner].every((one) => has(one, "the plugin clone"))) {

@@ -181,7 +181,7 @@ export class Sending {
         await ask("SELECT CURRENT_USER() AS account, VERSION() AS version"),
       );
       const read = parseVersion(text(row, "version"));
-      if (!read.ok) return [read.because];
+      if (!read.ok) return [read.reason];
       const account = text(row, "account");
       return missingGrants({ grants: lines.map(String), account, version: read.version });
     } catch (error) {

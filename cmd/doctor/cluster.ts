@@ -3,6 +3,7 @@ import {
   backupCheckNames,
   type Checkup,
   type Finding,
+  fromJson,
   lastChoices,
   passed,
 } from "../../agent/base/schemas/checks.ts";
@@ -64,11 +65,11 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
         // The member read its clock at some time during the call.
         const readAt = Math.min(Math.max(checkup.date, sentAt), local.world.date());
         const member = { id, checkup, aheadMs: checkup.date - readAt };
-        return { id, member, findings: checkup.findings };
+        return { id, member, findings: checkup.findings.map(fromJson) };
       }
-      const sentence = `its agent did not check its host: ${answer.failed.because}`;
+      const message = `its agent did not check its host: ${answer.failed.because}`;
       const fix = "upgrade the agent, or run xenon doctor there";
-      return { id, member: [], findings: [{ name: "agent_older", sentence, fix }] };
+      return { id, member: [], findings: [{ name: "agent_older", message, fix }] };
     }),
   );
   const members: readonly Member[] = [
@@ -90,7 +91,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ...nodes.flatMap((node) => on(node.id, healthWarnings(node, covered(node.id)))),
       ...remote.flatMap(({ id, findings }) => on(id, findings)),
       ...on("", [...compareCheckups(members), ...preflight, ...ssh]),
-      ...on("", repositoryLines(view).map((sentence) => ({ name: "repository_state", sentence }))),
+      ...on("", repositoryLines(view).map((message) => ({ name: "repository_state", message }))),
     ],
     unreachable: nodes.flatMap((node) =>
       "ok" in node ? [] : adviceFor(node).map(({ name, sentence: fix }) => {
@@ -98,7 +99,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
           node: node.id,
           severity: "error",
           name,
-          sentence: node.failed.because,
+          message: node.failed.because,
           fix,
         } as const;
       })
@@ -112,15 +113,17 @@ function healthWarnings(
   covered: readonly string[],
 ): readonly Finding<string>[] {
   if ("failed" in node) return [];
-  return adviceFor(node).filter(({ name }) => !covered.includes(name)).map(({ name, sentence }) => {
-    return {
-      severity: lastChoices.has(name) || backupCheckNames.some((one) => one === name)
-        ? "warning"
-        : "error",
-      name,
-      sentence,
-    };
-  });
+  return adviceFor(node).filter(({ name }) => !covered.includes(name)).map(fromJson).map(
+    ({ name, message }) => {
+      return {
+        severity: lastChoices.has(name) || backupCheckNames.some((one) => one === name)
+          ? "warning"
+          : "error",
+        name,
+        message,
+      };
+    },
+  );
 }
 
 /** Empty if it could not run, for example on an older agent. */
@@ -140,9 +143,9 @@ async function runPreflight(
   const name = "member_unreached";
   const findings = [
     ...answer.ok.unlike.map(({ setting: about, ...conflict }): Finding<string> => {
-      return { ...conflict, about, severity: isTiming({ about }) ? "warning" : "error" };
+      return { ...fromJson(conflict), about, severity: isTiming({ about }) ? "warning" : "error" };
     }),
-    ...answer.ok.unreached.map((sentence) => ({ name, sentence })),
+    ...answer.ok.unreached.map((message) => ({ name, message })),
   ];
   const reached = passed("every member can log in to the MySQL of every other");
   return findings.length > 0 ? findings : [{ name, ...reached }];
@@ -163,7 +166,7 @@ async function checkSsh(
       const results = problems.length === 0
         ? [passed(`${from} can send data to ${to} over ssh`)]
         : problems.map((problem) => ({
-          sentence: `${from} cannot send data to ${to}: ${problem}`,
+          message: `${from} cannot send data to ${to}: ${problem}`,
         }));
       return results.map((one): Finding => ({ ...one, name: "copy_way", about: `${from} ${to}` }));
     })

@@ -33,12 +33,12 @@ export function observedFindings(
 ): readonly Finding[] {
   const isEmpty = topologyOf([node]).servers[0]?.empty ?? true;
   return [
-    { name: "observing", sentence: observing },
+    { name: "observing", message: observing },
     ...isEmpty ? findings : findings.map(beforeAdoption),
     ...node.managers.map(({ name, advice }): Finding => ({
       name: "other_manager",
       about: name,
-      sentence: `${name} is running, and would compete with xenon after an adoption`,
+      message: `${name} is running, and would compete with xenon after an adoption`,
       fix: advice,
     })),
   ];

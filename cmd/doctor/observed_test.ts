@@ -10,7 +10,7 @@ function setting(about: string): Finding {
     severity: "error",
     name: "setting",
     about,
-    sentence: "",
+    message: "",
     fix: "",
     restart: true,
     autoFix,

@@ -87,8 +87,8 @@ async function readConfig(
   programs: Programs,
 ): Promise<{ readonly config: Config | null; readonly findings: readonly Finding[] }> {
   if (found === null) {
-    const sentence = "the agent has no configuration yet, so the checks use detected settings";
-    const findings = [{ name: "config_missing", sentence, fix: "xenon init" }] as const;
+    const message = "the agent has no configuration yet, so the checks use detected settings";
+    const findings = [{ name: "config_missing", message, fix: "xenon init" }] as const;
     return { config: await firstConfig(await programs.openSetup()), findings };
   }
   const read = readConfigText(found.text);
@@ -98,7 +98,7 @@ async function readConfig(
   const findings = findingsOf(read, { problems, warnings }).map((one): Finding => ({
     name: one.severity === "problem" ? "config_wrong" : "config_doubtful",
     about: one.key,
-    sentence: one.line === 0 ? one.sentence : describeConfigMessage(found.path, one),
+    message: one.line === 0 ? one.sentence : describeConfigMessage(found.path, one),
   }));
   if (read.kind === "wrong") return { config: null, findings };
   const valid = passed(`the agent would start with ${found.path}`, found.path);

@@ -1,5 +1,5 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
-import { type Finding, severities, toJson } from "../../agent/base/schemas/checks.ts";
+import { type Finding, fromJson, severities, toJson } from "../../agent/base/schemas/checks.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Facts } from "../output/facts.ts";
@@ -27,7 +27,9 @@ export function shownFindings(report: Report): Facts {
   const counts = failed.map((severity) => plural(of(severity).length, severity)).join(", ");
   const lines = [
     counts === "" ? `No problems found: ${passed}` : `${counts}; ${passed}`,
-    ...listed.flatMap((severity) => ["", titles[severity], ...linesOf(of(severity), report)]),
+    ...listed.flatMap((
+      severity,
+    ) => ["", titles[severity], ...linesOf(of(severity).map(fromJson), report)]),
     ...report.next.length > 0 ? ["", ...report.next] : [],
   ];
   return {
@@ -38,7 +40,7 @@ export function shownFindings(report: Report): Facts {
         return [severity, node, name, about, sentence, fix ?? ""];
       }),
     },
-    value: { good: !needsWork(rows), findings: failed.flatMap(of), checks: of("good") },
+    value: { good: !needsWork(report.findings), findings: failed.flatMap(of), checks: of("good") },
   };
 }
 
@@ -51,12 +53,12 @@ export function needsWork(findings: readonly Finding<string>[]): boolean {
 function linesOf(listed: readonly NodeFinding[], { findings, columns }: Report): readonly string[] {
   const nodesOf = (list: readonly NodeFinding[]) => list.map(({ node }) => node).filter(Boolean);
   const hosts = new Set(nodesOf(findings)).size;
-  const groups = Map.groupBy(listed, ({ sentence, fix }) => `${sentence}\n${fix}`);
+  const groups = Map.groupBy(listed, ({ message, fix }) => `${message}\n${fix}`);
   return [...groups.values()].flatMap((group) => {
-    const [nodes, { sentence = "", fix = null } = {}] = [nodesOf(group), group[0]];
+    const [nodes, { message = "", fix = null } = {}] = [nodesOf(group), group[0]];
     const all = hosts === 2 ? "both hosts" : `all ${hosts} hosts`;
     const where = nodes.length === hosts ? all : nodes.join(" and ");
-    const text = hosts < 2 || where === "" ? sentence : `${where}: ${sentence}`;
+    const text = hosts < 2 || where === "" ? message : `${where}: ${message}`;
     // The fix is never wrapped, so that it can be copied.
     return [
       ...columns === null ? [`  ${text}`] : wrap(text, columns, "  "),

@@ -58,7 +58,7 @@ async function welcome({ socket, port }: MysqlLocation, login: MysqlLogin): Prom
   const { because, errorNumber } = visited;
   if (errorNumber === unknownVariable) {
     const version = await versionAt({ ...login, ...place });
-    if (!version.ok) return { kind: "foreign", because: version.because };
+    if (!version.ok) return { kind: "foreign", because: version.reason };
   }
   return { kind: errorNumber > 0 ? "refused" : "silent", because };
 }

@@ -132,8 +132,8 @@ async function hostFor(
   // Another installation than the configured one must not get that one's plugins and paths.
   const place = config === null || mysqld !== undefined ? null : await readServerLocation(config);
   const program = place?.mysqld ?? await findMysqld(mysqld, world);
-  const words = place === null ? [] : [`--defaults-file=${place.defaultsFile}`];
-  return restoreHost(program, await readVariables({ mysqld: program, words }));
+  const args = place === null ? [] : [`--defaults-file=${place.defaultsFile}`];
+  return restoreHost(program, await readVariables({ mysqld: program, args }));
 }
 
 /** Beside production the server stays small. An empty host has memory to spare. */

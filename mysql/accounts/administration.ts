@@ -127,7 +127,7 @@ export class Administration {
   /** Uses the polling connection, because blocked clients may have taken all others. */
   async readLock(): Promise<ReadLock | null> {
     const { sessions, statementMs } = this.#parts;
-    const connection = await sessions.get("look");
+    const connection = await sessions.get("poll");
     return await findReadLock((sql) => connection.query(sql, { deadlineMs: statementMs() }));
   }
 
@@ -254,7 +254,7 @@ export class Administration {
       sessions,
       statementMs: statementMs(),
       signal,
-      patience: { kind: "bounded", deadlineMs: changeMs },
+      commitTimeout: { kind: "bounded", deadlineMs: changeMs },
       warn: () => {},
     });
   }
@@ -265,7 +265,7 @@ function requirePlan(
   plan: AccountPlan,
 ): AccountPlan & { readonly kind: "run" } {
   if (plan.kind === "run") return plan;
-  throw new Error(`Cannot change ${shownAccount(request)}: ${plan.because}`);
+  throw new Error(`Cannot change ${shownAccount(request)}: ${plan.reason}`);
 }
 
 /** The GTID set of a file's Previous_gtids event. */

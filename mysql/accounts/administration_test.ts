@@ -14,7 +14,7 @@ const wishes: readonly AccountRequest[] = [
   { kind: "password", ...account, password },
   { kind: "drop", ...account },
 ];
-const because = /: writes wait for 1 acknowledgement and 0 replicas are connected: bring a replica/;
+const reason = /: writes wait for 1 acknowledgement and 0 replicas are connected: bring a replica/;
 
 /** A primary with this many acknowledging replicas, which records the changes sent to it. */
 function openServer(clients: number, { found = 1 } = {}) {
@@ -50,14 +50,14 @@ function openServer(clients: number, { found = 1 } = {}) {
   };
 }
 
-for (const wish of wishes) {
-  const found = wish.kind === "create" ? 0 : 1;
-  Deno.test(`an account change (${wish.kind}) starts only if it can be acknowledged`, async () => {
+for (const request of wishes) {
+  const found = request.kind === "create" ? 0 : 1;
+  Deno.test(`an account change (${request.kind}) starts only if it can be acknowledged`, async () => {
     const alone = openServer(0, { found });
-    await assert.rejects(alone.administration.changeAccount(wish), because);
+    await assert.rejects(alone.administration.changeAccount(request), reason);
     assert.deepEqual(alone.sent, [], "it locks everybody out");
     const followed = openServer(1, { found });
-    await followed.administration.changeAccount(wish);
+    await followed.administration.changeAccount(request);
     assert.notDeepEqual(followed.sent, []);
   });
 }

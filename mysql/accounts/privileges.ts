@@ -75,11 +75,11 @@ const globalGrant = /^GRANT (.+?) ON \*\.\* TO (.+?)(?: (?:WITH|IDENTIFIED|REQUI
 /** The missing privileges and the GRANT for them; null if none are missing. */
 export function privilegesLacking(
   { account, missing }: PrivilegeFacts,
-): { readonly because: string; readonly remedy: string } | null {
+): { readonly reason: string; readonly remedy: string } | null {
   if (missing.length === 0) return null;
   const names = missing.join(", ");
   return {
-    because: `the agent's account ${account} lacks ${names}, so it cannot prepare ` +
+    reason: `the agent's account ${account} lacks ${names}, so it cannot prepare ` +
       "or fence its server",
     remedy: `GRANT ${names} ON *.* TO ${account}, and restart the agent`,
   };
@@ -88,10 +88,10 @@ export function privilegesLacking(
 /** A warning if the optional SYSTEM_USER privilege is missing; otherwise null. */
 export function fenceCosts(
   { account, sparesSystemUsers }: PrivilegeFacts,
-): { readonly because: string; readonly remedy: string } | null {
+): { readonly reason: string; readonly remedy: string } | null {
   if (sparesSystemUsers !== true) return null;
   return {
-    because: `the agent's account ${account} lacks SYSTEM_USER, so a fence has to kill mysqld ` +
+    reason: `the agent's account ${account} lacks SYSTEM_USER, so a fence has to kill mysqld ` +
       "if an account such as root is logged in",
     remedy: `GRANT SYSTEM_USER ON *.* TO ${account}, and restart the agent`,
   };

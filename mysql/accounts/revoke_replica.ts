@@ -66,8 +66,8 @@ export async function revokeReplica(
   const rows = accountRows(await connection.query(accountsQuery(accounts), { deadlineMs }));
   const sessions = await sessionsOf(connection, deadlineMs);
   const stay = staying.map((one) => replicationAccount(user, one));
-  const because = stillShared({ rows, sessions, user, stay, k });
-  if (because !== null) throw new Error(`Cannot remove ${replica.id}: ${because}`);
+  const reason = stillShared({ rows, sessions, user, stay, k });
+  if (reason !== null) throw new Error(`Cannot remove ${replica.id}: ${reason}`);
   await parts.run(lockAccounts(rows));
   await endSessions(parts, accounts);
 }

@@ -64,11 +64,11 @@ export class TemporaryAccounts {
    *
    * @throws {Error} with the reason, such as a password that the server's policy refuses.
    */
-  async admit(
+  async create(
     { member, existing = false }: { readonly member: boolean; readonly existing?: boolean },
   ): Promise<string | null> {
-    const because = whyNoPassword(this.#parts.replication.password);
-    if (because !== null) throw new Error(`replication.passwd: ${because}`);
+    const reason = whyNoPassword(this.#parts.replication.password);
+    if (reason !== null) throw new Error(`replication.passwd: ${reason}`);
     return await this.#parts.changed("create a temporary account", async (runner, facts) => {
       if (member && (facts.readOnly || existing)) return await this.#presentAccount();
       // Setting super_read_only again would have to wait for the statement that the applier is running.
@@ -88,7 +88,7 @@ export class TemporaryAccounts {
   }
 
   /** Drops an account that `admit` created, and ignores any other. */
-  async dismiss(user: string): Promise<void> {
+  async drop(user: string): Promise<void> {
     if (!this.#present.has(user)) return;
     await this.#parts.changed(
       "drop a temporary account",

@@ -49,7 +49,7 @@ export interface AccountFacts {
 
 /** The statements of a change, and those that undo a partial one. */
 export type AccountPlan =
-  | { readonly kind: "refuse"; readonly because: string }
+  | { readonly kind: "refuse"; readonly reason: string }
   | {
     readonly kind: "run";
     readonly first: Statement;
@@ -139,9 +139,9 @@ export function parsePrivileges(text: string): readonly string[] {
 
 /** The statements for a request, or why it is refused. */
 export function planAccount(request: AccountRequest, seen: AccountFacts): AccountPlan {
-  const because = nameProblem(request, seen.isOwn) ?? passwordProblem(request) ??
+  const reason = nameProblem(request, seen.isOwn) ?? passwordProblem(request) ??
     grantProblem(request) ?? existenceProblem(request, seen.exists);
-  if (because !== undefined) return { kind: "refuse", because };
+  if (reason !== undefined) return { kind: "refuse", reason };
   const account = quoteAccount(request.user, request.host);
   const shown = shownAccount(request);
   const drop = change(`DROP USER ${account}`, `drop the account ${shown}`);

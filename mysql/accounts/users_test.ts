@@ -31,7 +31,7 @@ function some(database: string, table: string, privileges: readonly string[] = [
 }
 
 function sqlOf(plan: AccountPlan): readonly string[] {
-  if (plan.kind === "refuse") throw new Error(`refused: ${plan.because}`);
+  if (plan.kind === "refuse") throw new Error(`refused: ${plan.reason}`);
   return [plan.first, ...plan.rest].map(({ sql }) => sql);
 }
 
@@ -54,9 +54,9 @@ const made: readonly (readonly [AccountRequest, readonly string[]])[] = [
   ]],
 ];
 
-for (const [wish, wanted] of made) {
+for (const [request, wanted] of made) {
   Deno.test(`planAccount() writes ${wanted.join("; ")}`, () => {
-    assert.deepEqual(sqlOf(planAccount(wish, free)), wanted);
+    assert.deepEqual(sqlOf(planAccount(request, free)), wanted);
   });
 }
 
@@ -69,8 +69,8 @@ Deno.test("planAccount() changes and drops an account that exists", () => {
 });
 
 Deno.test("a statement with a password is secret, and its description omits the password", () => {
-  for (const wish of [creation(), { ...creation(), kind: "password" } as AccountRequest]) {
-    const plan = planAccount(wish, { ...free, exists: wish.kind === "password" });
+  for (const request of [creation(), { ...creation(), kind: "password" } as AccountRequest]) {
+    const plan = planAccount(request, { ...free, exists: request.kind === "password" });
     assert.ok(plan.kind === "run" && plan.first.secret);
     assert.ok(!JSON.stringify({ ...plan, first: plan.first.what }).includes("secret word"));
   }
@@ -96,19 +96,19 @@ const refused: readonly (readonly [string, AccountRequest, RegExp])[] = [
   ["no privilege", creation(some("db", "*", [])), /no privilege is named/],
 ];
 
-for (const [name, wish, because] of refused) {
+for (const [name, request, reason] of refused) {
   Deno.test(`planAccount() refuses ${name}`, () => {
-    const plan = planAccount(wish, { ...free, exists: wish.kind !== "create" });
+    const plan = planAccount(request, { ...free, exists: request.kind !== "create" });
     assert.ok(plan.kind === "refuse", "it must be refused");
-    assert.match(plan.because, because);
+    assert.match(plan.reason, reason);
   });
 }
 
 Deno.test("planAccount() refuses to create an existing account or change a missing one", () => {
   const again = planAccount(creation(), taken);
-  assert.deepEqual(again, { kind: "refuse", because: 'the account "app"@"%" already exists' });
+  assert.deepEqual(again, { kind: "refuse", reason: 'the account "app"@"%" already exists' });
   const gone = planAccount({ kind: "drop", user: "app", host: "h" }, free);
-  assert.deepEqual(gone, { kind: "refuse", because: 'there is no account "app"@"h"' });
+  assert.deepEqual(gone, { kind: "refuse", reason: 'there is no account "app"@"h"' });
 });
 
 Deno.test("parsePrivileges() accepts known privileges in any case, and a trailing comma", () => {
@@ -125,8 +125,8 @@ Deno.test("no name or password can escape its quotes", () => {
   let accepted = 0;
   fc.assert(
     fc.property(nasty, host, nasty, (user, where, password) => {
-      const wish = creation({ user, host: where, password, ...some(user, "*") });
-      const plan = planAccount(wish, free);
+      const request = creation({ user, host: where, password, ...some(user, "*") });
+      const plan = planAccount(request, free);
       if (plan.kind === "refuse") return;
       accepted++;
       const literal = "'(?:[^'\\\\]|''|\\\\\\\\)*'";

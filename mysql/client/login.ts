@@ -175,17 +175,17 @@ const remedies: ReadonlyMap<number, string> = new Map([
 
 /** The error message with its number and remedy. */
 export function refusalOf(error: DatabaseError): string {
-  const { because, remedy } = explainRefusal(error);
-  return `${because}: ${remedy}`;
+  const { reason, remedy } = explainRefusal(error);
+  return `${reason}: ${remedy}`;
 }
 
 /** The same in two parts. */
 export function explainRefusal(
   error: DatabaseError,
-): { readonly because: string; readonly remedy: string } {
+): { readonly reason: string; readonly remedy: string } {
   const number = error.errno > 0 ? ` (error ${error.errno})` : "";
   return {
-    because: `${error.message}${number}`,
+    reason: `${error.message}${number}`,
     remedy: `${loginAdvice(error)}${clientHostAdvice(error)}`,
   };
 }

@@ -17,25 +17,25 @@ export interface ConnectionState {
 export interface PollState extends ConnectionState {
   readonly begunAt: number;
   /** It started while a login was waiting for the server's greeting. */
-  readonly entered: boolean;
+  readonly beganDuringLogin: boolean;
 }
 
 /** Whether a poll depends on a login that is waiting for the server's greeting. */
 export function isLoggingIn({ sessions, log }: ConnectionState): boolean {
-  return sessions.awaitsGreeting("look") ||
+  return sessions.awaitsGreeting("poll") ||
     (log.awaitsFirstResult && sessions.awaitsGreeting("log"));
 }
 
 export function explainPollFailure(error: unknown, poll: PollState): FailedPoll {
-  const { sessions, begunAt, entered } = poll;
-  const failed = { kind: "failed", because: messageOf(error) } as const;
+  const { sessions, begunAt, beganDuringLogin } = poll;
+  const failed = { kind: "failed", message: messageOf(error) } as const;
   if (!(error instanceof DatabaseError)) return { ...failed, reason: "sql" };
-  if (error.kind === "denied") return { ...failed, reason: "denied", because: refusalOf(error) };
+  if (error.kind === "denied") return { ...failed, reason: "denied", message: refusalOf(error) };
   if (error.kind === "unreachable") {
-    return { ...failed, reason: "unreachable", because: unreachableReason(error) };
+    return { ...failed, reason: "unreachable", message: unreachableReason(error) };
   }
   if (error.kind !== "timeout") return { ...failed, reason: error.kind };
   if (sessions.stalls.since(begunAt)) return { ...failed, reason: "stalled" };
   // A slow login may have left no time for the queries.
-  return { ...failed, reason: entered || isLoggingIn(poll) ? "entering" : "timeout" };
+  return { ...failed, reason: beganDuringLogin || isLoggingIn(poll) ? "loggingIn" : "timeout" };
 }

@@ -16,12 +16,12 @@ import { helpUntil, within } from "../../lib/real_clock.ts";
 import { ConnectionLimit, tooManyConnections } from "./connection_limit.ts";
 
 /**
- * "look" polls the status. "log" reads the binary log position, which can block. "work" runs the
+ * "poll" polls the status. "log" reads the binary log position, which can block. "work" runs the
  * change queue. "request" sets super_read_only and "release" turns semi-sync off; both can block,
  * while "fence" polls and kills. "spare" is the next connection that `fresh` returns. Only
  * "request" accepts several statements in one query.
  */
-export type SessionName = "look" | "log" | "work" | "request" | "release" | "fence" | "spare";
+export type SessionName = "poll" | "log" | "work" | "request" | "release" | "fence" | "spare";
 
 export interface SessionSettings {
   readonly endpoint: Endpoint;
@@ -46,7 +46,7 @@ const names: readonly SessionName[] = [
   "request",
   "release",
   "work",
-  "look",
+  "poll",
   "log",
   "spare",
 ];
@@ -319,7 +319,7 @@ export class Sessions implements AsyncDisposable {
    * Concurrent callers share one attempt. False if no room was made.
    */
   makeRoom(): Promise<boolean> {
-    const connection = this.openNow("look") ??
+    const connection = this.openNow("poll") ??
       [...this.#kept.values()].find(({ usable }) => usable);
     if (connection === undefined) return Promise.resolve(false);
     return this.#makingRoom ??= this.#limit.makeRoom(connection)

@@ -18,7 +18,7 @@ Deno.test("a slow login continues in the background, and no second one starts", 
     using time = new FrozenTime();
     await using sessions = new Sessions({ endpoint, connectMs });
     for (let tries = 0; tries < 5; tries++) {
-      const login = tries < 4 ? sessions.get("look") : sessions.fresh();
+      const login = tries < 4 ? sessions.get("poll") : sessions.fresh();
       const rejected = assert.rejects(login, { kind: "timeout", message: /within 25 ms/ });
       await until(() => held.length > 0);
       await time.advance(connectMs);

@@ -26,7 +26,7 @@ const loginsQuery = "SELECT " +
 /** What the logins in progress mean for commits that wait for an acknowledgement. */
 export interface PendingLogins {
   /** A client, probably a replica, is in a slow login. */
-  readonly replicasEnter: boolean;
+  readonly replicasLoggingIn: boolean;
   /** An account change blocks all logins, and waits for a replica that has yet to log in. */
   readonly deadlocked: boolean;
 }
@@ -37,10 +37,10 @@ export async function readPendingLogins(
   connection: Connection,
   deadlineMs: number,
 ): Promise<PendingLogins> {
-  if (semiSyncSource.waitSessions === 0) return { replicasEnter: false, deadlocked: false };
+  if (semiSyncSource.waitSessions === 0) return { replicasLoggingIn: false, deadlocked: false };
   const [row = {}] = await connection.query(loginsQuery, { deadlineMs });
   return {
-    replicasEnter: integer(row, "entering") > 0,
+    replicasLoggingIn: integer(row, "loggingIn") > 0,
     deadlocked: integer(row, "locked") > 0 && semiSyncSource.clients < semiSyncSource.waitForCount,
   };
 }

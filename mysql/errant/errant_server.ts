@@ -82,7 +82,7 @@ export class ErrantServer {
       sessions,
       statementMs: statementMs(),
       signal: unfenced(),
-      patience: { kind: "bounded", deadlineMs: commitMs },
+      commitTimeout: { kind: "bounded", deadlineMs: commitMs },
       warn: () => {},
     });
     await runner.run(statements);

@@ -72,7 +72,7 @@ export interface ServerFacts extends ServerStatus {
    * While the position query is blocked, a token that changes whenever the binary log grows. Null
    * if it is not blocked or the files are inaccessible.
    */
-  readonly binlogHeld: string | null;
+  readonly blockedBinlogToken: string | null;
   readonly uptimeSeconds: number;
   /** When mysqld started, in Unix seconds. */
   readonly startedAt?: number;
@@ -94,7 +94,7 @@ export interface OperatorHolds {
 /** Semi-sync on the source side. The settings are defaults if the plugin is not installed. */
 export interface SemiSyncSourceFacts {
   readonly installed: boolean;
-  readonly words: SemiSyncNames;
+  readonly spelling: SemiSyncNames;
   readonly enabled: boolean;
   readonly waitForCount: number;
   readonly timeoutMs: number;
@@ -112,7 +112,7 @@ export interface SemiSyncSourceFacts {
 export interface SemiSyncReplicaFacts {
   readonly installed: boolean;
   /** The spelling of its variables; absent if it matches the source plugin's. */
-  readonly words?: SemiSyncNames;
+  readonly spelling?: SemiSyncNames;
   readonly enabled: boolean;
   readonly status: boolean;
 }
@@ -197,7 +197,7 @@ export interface DurabilityFacts {
 }
 
 /** The executed plus retrieved GTID set. It excludes a primary's waiting commits. */
-export function heldSet(facts: ServerFacts): GtidSet {
+export function executedAndReceived(facts: ServerFacts): GtidSet {
   return union(parse(facts.executed), parse(facts.received));
 }
 
@@ -205,6 +205,6 @@ export function heldSet(facts: ServerFacts): GtidSet {
 export function dialectOfFacts(
   facts: Pick<ServerFacts, "version" | "semiSyncSource" | "semiSyncReplica">,
 ): Dialect {
-  const { words } = facts.semiSyncSource;
-  return dialectOf(facts.version, words, facts.semiSyncReplica.words ?? words);
+  const { spelling } = facts.semiSyncSource;
+  return dialectOf(facts.version, spelling, facts.semiSyncReplica.spelling ?? spelling);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { dialectOf } from "../sql/dialect.ts";
 import { factQueries, type FactRows, readFacts } from "./poll.ts";
-import { dialectOfFacts, heldSet } from "./facts.ts";
+import { dialectOfFacts, executedAndReceived } from "./facts.ts";
 import { formatLine } from "../gtid.ts";
 import { parseVersion } from "../version.ts";
 
@@ -92,7 +92,7 @@ Deno.test("readFacts() decodes a complete poll", () => {
   assert.deepEqual(facts.filters, []);
   assert.deepEqual(facts.semiSyncSource, {
     installed: true,
-    words: "source",
+    spelling: "source",
     enabled: true,
     waitForCount: 2,
     timeoutMs: 4_294_967_295,
@@ -122,8 +122,8 @@ Deno.test("readFacts() splits gtid_owned, which has no separator between sources
   assert.equal(facts.owned, `${other}:9,${uuid}:4:5,${uuid}:tag:7`);
 });
 
-Deno.test("heldSet() joins executed and received", () => {
-  assert.equal(formatLine(heldSet(readFacts(rows))), `${uuid}:1-3,${other}:1-9`);
+Deno.test("executedAndReceived() joins executed and received", () => {
+  assert.equal(formatLine(executedAndReceived(readFacts(rows))), `${uuid}:1-3,${other}:1-9`);
 });
 
 Deno.test("readFacts() sees a server without plugins, source and binary log", () => {
@@ -159,7 +159,7 @@ Deno.test("readFacts() reads the old names of 5.7", () => {
     binaryLog: rows.binaryLog,
   });
   assert.equal(facts.replication?.sourceHost, "10.0.0.2");
-  assert.equal(facts.semiSyncSource.words, "master");
+  assert.equal(facts.semiSyncSource.spelling, "master");
   assert.equal(facts.semiSyncSource.waitForCount, 2);
 });
 

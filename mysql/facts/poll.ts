@@ -184,7 +184,7 @@ export function readFacts(rows: FactRows): ServerFacts {
     logErrorVerbosity: integer(settings, "log_error_verbosity"),
     commitDelayMicros: integer(settings, "binlog_group_commit_sync_delay"),
     privileges: allPrivileges,
-    binlogHeld: null,
+    blockedBinlogToken: null,
     uptimeSeconds,
     ...names.has("now") ? { startedAt: Number(names.get("now")) - uptimeSeconds } : {},
   };
@@ -267,7 +267,7 @@ function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
   return {
     semiSyncSource: {
       installed: names.has(source.enabled),
-      words: dialect.semiSyncNames,
+      spelling: dialect.semiSyncNames,
       enabled: flagOf(value(source.enabled)),
       waitForCount: Number(value(source.waitCount) || 1),
       timeoutMs: Number(value(source.timeout) || 10_000),
@@ -281,7 +281,7 @@ function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
       installed: names.has(replica.enabled),
       ...(ofReplica === undefined || ofReplica === dialect.semiSyncNames
         ? {}
-        : { words: ofReplica }),
+        : { spelling: ofReplica }),
       enabled: flagOf(value(replica.enabled)),
       status: flagOf(value(replica.status)),
     },

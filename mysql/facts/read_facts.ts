@@ -58,7 +58,10 @@ export async function pollServer(
   await sessions?.threads?.detectKill(corrected, query);
   const facts = await withWorker(sessions?.threads?.observe(corrected, mark) ?? corrected, query);
   if (!facts.logBin || facts.binlogEnd !== null) return facts;
-  return { ...facts, binlogHeld: await log.held(text(settings[0] ?? {}, "log_bin_basename", "")) };
+  return {
+    ...facts,
+    blockedBinlogToken: await log.held(text(settings[0] ?? {}, "log_bin_basename", "")),
+  };
 }
 
 /** A LIKE pattern scans all variables, which takes longer than the rest of the poll. */

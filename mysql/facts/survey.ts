@@ -15,7 +15,7 @@ export interface Survey {
   readonly facts: ServerFacts;
   /** As SHOW GLOBAL VARIABLES has them. */
   readonly variables: ServerVariables;
-  readonly door: ListenAddress;
+  readonly listenAddress: ListenAddress;
   /** Variables at their compiled-in default; empty if the version does not report that. */
   readonly untouched: ReadonlySet<string>;
   /** Variables set by SET PERSIST. */
@@ -74,7 +74,7 @@ export async function survey(connection: Connection, deadlineMs: number): Promis
   return {
     facts: { ...facts, privileges: missingPrivileges(grants, facts.version) },
     variables: new Map(variables),
-    door: await readListenAddress(ask),
+    listenAddress: await readListenAddress(ask),
     untouched: from("COMPILED"),
     persisted: from("PERSISTED"),
     // A missing privilege is reported separately.

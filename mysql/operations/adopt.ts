@@ -132,7 +132,7 @@ export class AdoptingPrimary {
 
 /** False if the plan had nothing left to do. */
 async function runPlan(runner: StatementRunner, plan: Plan): Promise<boolean> {
-  if (plan.kind === "refuse") throw new Error(plan.because);
+  if (plan.kind === "refuse") throw new Error(plan.reason);
   if (plan.kind === "run") await runner.run(plan.statements);
   return plan.kind === "run";
 }
@@ -181,7 +181,7 @@ export class AdoptingReplica {
   async attach(following: Attachment): Promise<void> {
     const login = await this.#parts.logins.replica({ ...following, user: null });
     if (login.kind === "failed") {
-      throw new Error(`its replication account cannot log in at the primary: ${login.because}`);
+      throw new Error(`its replication account cannot log in at the primary: ${login.reason}`);
     }
     const former = await this.#formerSource();
     try {
@@ -225,13 +225,13 @@ export class AdoptingReplica {
     const time = new TimeLeft(connectMs);
     while (true) {
       const facts = await this.#parts.facts();
-      const { settled, because } = await this.#parts.follow(following, facts);
+      const { settled, reason } = await this.#parts.follow(following, facts);
       if (settled && facts.replication?.receiver === "running") return;
       if (time.over) {
-        const why = facts.replication?.receiverError || because || "no error is reported";
+        const why = facts.replication?.receiverError || reason || "no error is reported";
         throw new Error(`its receiver does not connect to the primary: ${why}`);
       }
-      if (facts.replication?.receiver !== "stopped" || because !== null) await pause(pollMs);
+      if (facts.replication?.receiver !== "stopped" || reason !== null) await pause(pollMs);
     }
   }
 

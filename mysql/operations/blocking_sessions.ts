@@ -26,7 +26,7 @@ export interface BlockingSessionsParts {
   readonly version: Version;
   readonly deadlineMs: number;
   /** Reports killed sessions. */
-  readonly report: (sentence: string) => void;
+  readonly report: (message: string) => void;
 }
 
 /** How long a killed session may take to release its locks. */

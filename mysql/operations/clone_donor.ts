@@ -95,7 +95,7 @@ export class CloneDonor {
       sessions,
       statementMs: statementMs(),
       signal,
-      patience: { kind: "bounded", deadlineMs: accountChangeMs },
+      commitTimeout: { kind: "bounded", deadlineMs: accountChangeMs },
       warn: () => {},
     });
     await runner.run(accountStatements(account));

@@ -84,7 +84,7 @@ export class DemoteRequest {
 /** The facts for a fence, and the server's spelling of the semi-sync variables. */
 export interface DemoteSnapshot {
   readonly seen: FenceFacts;
-  readonly words: SemiSyncNames;
+  readonly spelling: SemiSyncNames;
 }
 
 /** Exact names use the index; a LIKE pattern would scan all variables. */
@@ -126,7 +126,7 @@ export async function readDemoteSnapshot(
   const isOn = (name: RegExp) =>
     switches.some((one) => name.test(text(one, "name")) && flagOf(text(one, "value")));
   return {
-    words: older ? "master" : "source",
+    spelling: older ? "master" : "source",
     seen: {
       superReadOnly: flag(row, "super_read_only"),
       readOnly: flag(row, "read_only"),
@@ -156,7 +156,7 @@ export interface DemoteParts extends Omit<DrainParts, "connection" | "check"> {
   readonly request: DemoteRequest;
   readonly signal: AbortSignal;
   /** Whether the same mysqld process is still running. A restarted one is never made writable. */
-  readonly entitled: () => boolean;
+  readonly isElectedProcess: () => boolean;
   readonly deadlineMs: number;
 }
 
@@ -197,9 +197,9 @@ export async function demote(parts: DemoteParts): Promise<string> {
     if (sessionsOpen && request.state === "completed") {
       sessionsOpen = false;
       const closing = { ...draining, connection: await sessions.get("request") };
-      const because = await closeSessions(closing, request.sessions, time).catch(messageOf);
-      if (because !== null) {
-        action = { kind: "giveUp", because };
+      const reason = await closeSessions(closing, request.sessions, time).catch(messageOf);
+      if (reason !== null) {
+        action = { kind: "giveUp", reason };
         break;
       }
     }
@@ -207,9 +207,9 @@ export async function demote(parts: DemoteParts): Promise<string> {
     action = planDemote(seen, time.over);
   }
   if (action.kind === "done") return seen.executed;
-  if (!wasWritable) throw new Error(`Cannot demote the primary: ${action.because}`);
+  if (!wasWritable) throw new Error(`Cannot demote the primary: ${action.reason}`);
   await undoDemote(parts, connection);
-  throw new Error(`Cannot demote the primary: ${action.because}; it is writable again`);
+  throw new Error(`Cannot demote the primary: ${action.reason}; it is writable again`);
 }
 
 /** The server stays writable throughout. */
@@ -220,8 +220,8 @@ async function drain(draining: DrainParts, { drain, deadlineMs }: DemoteParts): 
   const time = new TimeLeft(drain.timeoutMs);
   await drain.holdConnections();
   if (await awaitTransactions(draining, time)) return;
-  const because = await awaitStatements(draining, new TimeLeft(deadlineMs));
-  if (because !== null) throw new Error(`Cannot demote the primary: ${because}`);
+  const reason = await awaitStatements(draining, new TimeLeft(deadlineMs));
+  if (reason !== null) throw new Error(`Cannot demote the primary: ${reason}`);
 }
 
 /**
@@ -282,7 +282,7 @@ async function undoDemote(parts: DemoteParts, connection: Connection): Promise<v
 
 /** Throws if a fence has started or the server has restarted. */
 function throwIfSuperseded(parts: DemoteParts): void {
-  if (!parts.entitled()) throw new Error("Cannot demote the primary: it was restarted");
+  if (!parts.isElectedProcess()) throw new Error("Cannot demote the primary: it was restarted");
   if (!parts.signal.aborted) return;
   throw new Error("Cannot demote the primary: it is being fenced", {
     cause: parts.signal.reason,

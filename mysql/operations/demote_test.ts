@@ -37,7 +37,7 @@ class Server {
       drain: { timeoutMs: 10, holdConnections, onReadOnly: () => {} },
       request: new DemoteRequest(),
       signal: new AbortController().signal,
-      entitled: () => true,
+      isElectedProcess: () => true,
       warn: assert.fail,
       statementMs: 1_000,
       deadlineMs: 200,

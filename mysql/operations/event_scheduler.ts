@@ -58,7 +58,7 @@ export class EventScheduler {
 
   /** The reconciliation result, with a warning about events whose intended state is unknown. */
   get round(): Round {
-    return { settled: true, because: this.#unknown };
+    return { settled: true, reason: this.#unknown };
   }
 
   /**

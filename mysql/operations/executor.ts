@@ -41,15 +41,19 @@ export class Executor {
   /** Runs an operation in the queue, once all abandoned statements are confirmed dead. */
   change<T>(
     name: string,
-    options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: LeaderScope },
+    options: Partial<Pick<RunnerOptions, "commitTimeout" | "warn">> & {
+      readonly scope?: LeaderScope;
+    },
     operation: (runner: StatementRunner, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { scope, ...rest } = options;
     return this.queue.run(name, async (queueSignal) => {
       const signal = AbortSignal.any([queueSignal, ...scope === undefined ? [] : [scope.signal]]);
-      const entitled = scope === undefined ? {} : { entitled: scope.entitled };
+      const isElectedProcess = scope === undefined
+        ? {}
+        : { isElectedProcess: scope.isElectedProcess };
       await killOrphanedSessions(this.sessions, this.settings.statementMs);
-      await using runner = this.runner({ ...rest, ...entitled, signal });
+      await using runner = this.runner({ ...rest, ...isElectedProcess, signal });
       return await operation(runner, signal);
     });
   }
@@ -60,7 +64,7 @@ export class Executor {
     return new StatementRunner({
       sessions: this.sessions,
       statementMs,
-      patience: { kind: "bounded", deadlineMs: reconcileCommitMs },
+      commitTimeout: { kind: "bounded", deadlineMs: reconcileCommitMs },
       warn,
       ...(timing === undefined ? {} : { timing }),
       ...options,
@@ -68,13 +72,13 @@ export class Executor {
   }
 
   /** Reads all facts over the polling connection, or over that of the queue. */
-  async readFacts(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
+  async readFacts(name: "poll" | "work", deadlineMs?: number): Promise<ServerFacts> {
     const readAt = this.queue.changes;
     const connection = await this.sessions.get(name, deadlineMs);
     const from = { connection, log: this.log, sessions: this.sessions };
     const pollMs = deadlineMs ?? this.settings.statementMs;
     const read = await this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
-    const seen = name === "look" && this.queue.workedSince(readAt)
+    const seen = name === "poll" && this.queue.workedSince(readAt)
       ? isReadOnlyForClients(read)
       : read;
     const facts = { ...seen, privileges: missingPrivileges(this.sessions.grants, seen.version) };

@@ -43,7 +43,7 @@ export async function runFence(parts: FenceParts): Promise<FenceResult> {
   try {
     return await fenceRun.run();
   } catch (error) {
-    return { kind: "mustKill", because: messageOf(error) };
+    return { kind: "mustKill", reason: messageOf(error) };
   }
 }
 
@@ -73,20 +73,20 @@ class FenceRun {
       const idle = this.#noOrphans && this.#parts.wasPrimary !== true;
       if (first && idle && isAlreadyReadOnly(found.seen)) return { kind: "closed" };
       if (first && !seesSessions(this.#parts.sessions.grants)) {
-        return { kind: "mustKill", because: noProcessPrivilege };
+        return { kind: "mustKill", reason: noProcessPrivilege };
       }
       const ended = await this.#act(connection, found);
       if (ended !== null) return ended;
     }
     return {
       kind: "mustKill",
-      because: `it was not read-only within ${this.#parts.deadlineMs} ms`,
+      reason: `it was not read-only within ${this.#parts.deadlineMs} ms`,
     };
   }
 
   async #act(
     connection: Connection,
-    found: { readonly seen: FenceFacts; readonly words: SemiSyncNames },
+    found: { readonly seen: FenceFacts; readonly spelling: SemiSyncNames },
   ): Promise<FenceResult | null> {
     const noOrphansBefore = this.#noOrphans;
     this.#noOrphans = this.#checkOrphans(found.seen);
@@ -94,7 +94,7 @@ class FenceRun {
     this.#memory = step.memory;
     for (const action of step.actions) {
       if (action.kind === "mustKillServer") {
-        return { kind: "mustKill", because: action.because, answers: true };
+        return { kind: "mustKill", reason: action.reason, answers: true };
       }
       if (action.kind === "done") {
         // An abandoned statement could have changed the variable after it was read.
@@ -102,12 +102,12 @@ class FenceRun {
         if (!action.admitClients) await this.#keepClientsOut(connection);
         return { kind: "closed" };
       }
-      await this.#do(connection, action, found.words);
+      await this.#do(connection, action, found.spelling);
     }
     return null;
   }
 
-  async #do(connection: Connection, action: FenceAction, words: SemiSyncNames): Promise<void> {
+  async #do(connection: Connection, action: FenceAction, spelling: SemiSyncNames): Promise<void> {
     const { request } = this.#parts;
     switch (action.kind) {
       case "requestSuperReadOnly":
@@ -117,7 +117,7 @@ class FenceRun {
         for (const id of action.ids) this.#killed.add(id);
         return;
       case "semiSyncOff":
-        return await this.#semiSyncOff(words);
+        return await this.#semiSyncOff(spelling);
       case "listFully":
         await connection.query(fenceSql.listFully, { deadlineMs: this.#time.leftMs });
         return;
@@ -133,12 +133,12 @@ class FenceRun {
    * ack receiver thread wakes up, after up to a second, and blocks all variable reads until then.
    * Killing the dump threads would wake it, but was seen to break other clients' logins.
    */
-  async #semiSyncOff(words: SemiSyncNames): Promise<void> {
+  async #semiSyncOff(spelling: SemiSyncNames): Promise<void> {
     // No client can receive a commit confirmation any more, so the fence's deadline is met. The
     // rest is cleanup.
     this.#time = new TimeLeft(Math.max(releaseMs, this.#time.leftMs));
     const release = await this.#connection("release");
-    const sql = `SET GLOBAL rpl_semi_sync_${words}_enabled = OFF`;
+    const sql = `SET GLOBAL rpl_semi_sync_${spelling}_enabled = OFF`;
     const run = () => release.query(sql, { deadlineMs: this.#time.leftMs });
     await this.#parts.sessions.stalls.during(run);
   }

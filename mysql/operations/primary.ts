@@ -34,7 +34,7 @@ export interface ReconcileParts {
 
 export interface ReconcileResult extends Round {
   /** The server commits without acknowledgements, and that could not be fixed. */
-  readonly mustClose: boolean;
+  readonly mustFence: boolean;
 }
 
 /** Whether nothing is left to do, apart from accounts, which the caller checks. */
@@ -44,7 +44,7 @@ export function isReconciled(
   events: Pick<EventScheduler, "isDue">,
 ): boolean {
   if (reconcilePrimary(facts, goal.k).kind !== "done") return false;
-  return goal.staysClosed === true ||
+  return goal.staysReadOnly === true ||
     !events.isDue(goal.term) && cleanupPlan(facts, goal).kind === "done";
 }
 
@@ -60,23 +60,23 @@ export async function reconcile(
 ): Promise<ReconcileResult> {
   const { runner, goal, accounts, events } = parts;
   const settingsPlan = reconcilePrimary(facts, goal.k);
-  if (settingsPlan.kind === "refuse") return unsettled({ because: settingsPlan.because });
+  if (settingsPlan.kind === "refuse") return unsettled({ reason: settingsPlan.reason });
   // The round ends here: the next poll shows whether an account change could be acknowledged. This
   // must come first, because LOCK INSTANCE FOR BACKUP can block account changes for hours.
   if (settingsPlan.kind === "run") {
     return await restoreSettings(parts, { plan: settingsPlan, facts });
   }
   if (!accounts.knows(goal.replicas)) await accounts.make(runner, { ...goal, facts });
-  if (goal.staysClosed === true) return { settled: true, because: null, mustClose: false };
+  if (goal.staysReadOnly === true) return { settled: true, reason: null, mustFence: false };
   const cleanup = cleanupPlan(facts, goal);
-  if (cleanup.kind === "refuse") return unsettled({ because: cleanup.because });
+  if (cleanup.kind === "refuse") return unsettled({ reason: cleanup.reason });
   if (cleanup.kind === "run") {
     await runner.run(cleanup.statements);
     return unsettled({});
   }
   const [account = null] = goal.replicas.map((replica) => accounts.nameOf(replica)).sort();
   await events.keep(runner, { facts, term: goal.term, account });
-  return { ...events.round, mustClose: false };
+  return { ...events.round, mustFence: false };
 }
 
 /**
@@ -96,7 +96,7 @@ async function restoreSettings(
     if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, goal.k)) throw error;
     const corrected =
       `Fencing the primary because it commits without replica acknowledgements: ${error.message}`;
-    return unsettled({ corrected, mustClose: true });
+    return unsettled({ corrected, mustFence: true });
   }
   const all = plan.statements.map(({ what }) => what).join(", ");
   return unsettled({ corrected: `Reverted an external change to the primary's settings: ${all}` });
@@ -107,27 +107,27 @@ function cleanupPlan(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Pl
 }
 
 function unsettled(changes: Partial<ReconcileResult>): ReconcileResult {
-  return { settled: false, because: null, mustClose: false, ...changes };
+  return { settled: false, reason: null, mustFence: false, ...changes };
 }
 
 /** The new wait count, and a replica whose acknowledgements must no longer count. */
 export interface WaitCountChange {
   readonly k: number;
-  readonly cutOff: ReplicaRevocation | null;
+  readonly revoked: ReplicaRevocation | null;
 }
 
 /** Changes the semi-sync wait count. Resolves when a commit is acknowledged under it. */
 export async function changeWaitCount(
   executor: Executor,
   runner: StatementRunner,
-  { k, cutOff: revoked }: WaitCountChange,
+  { k, revoked }: WaitCountChange,
 ): Promise<void> {
   const { statementMs, replication: { user } } = executor.settings;
   const facts = await executor.readFacts("work");
   const work = await executor.sessions.get("work");
   const plan = reconcilePrimary(facts, k);
   if (plan.kind === "refuse") {
-    throw new Error(`Cannot set the semi-sync wait count: ${plan.because}`);
+    throw new Error(`Cannot set the semi-sync wait count: ${plan.reason}`);
   }
   if (revoked !== null) {
     const run = (statements: readonly Statement[]) => runner.run(statements);
@@ -154,7 +154,7 @@ export async function commitNoop(
     pollServer({ connection, log }, deadlineMs)
   );
   const plan = noopCommit(facts, purposeUuid(facts.serverUuid));
-  if (plan.kind === "refuse") throw new Error(`Cannot run a no-op commit: ${plan.because}`);
+  if (plan.kind === "refuse") throw new Error(`Cannot run a no-op commit: ${plan.reason}`);
   const signal = AbortSignal.any([AbortSignal.timeout(deadlineMs), unfenced]);
   await using runner = executor.runner({ signal });
   if (plan.kind === "run") await runner.run(plan.statements);
@@ -167,7 +167,7 @@ export async function raiseConnections(
 ): Promise<number | null> {
   const limits = { deadlineMs: request.deadlineMs };
   // Use an existing connection, since a new one might be refused.
-  const connection = await sessions.get("look");
+  const connection = await sessions.get("poll");
   const [row] = await connection.query(connectionsQuery, limits);
   const seen = connectionsOf(row ?? {});
   const plan = raiseConnectionLimit(seen, request.more);

@@ -43,13 +43,13 @@ export interface PromotionParts {
   /**
    * The GTID set reported to the voters. It must be executed before the server becomes writable.
    */
-  readonly held: string;
+  readonly promised: string;
   /** Resolves when the server may become writable. */
   readonly allowed?: Promise<void> | undefined;
-  readonly admitted?: (() => void) | undefined;
+  readonly onWritable?: (() => void) | undefined;
   readonly lastFacts: ServerFacts | null;
-  readonly look: () => Promise<ServerFacts>;
-  readonly progress: (sentence: string) => void;
+  readonly poll: () => Promise<ServerFacts>;
+  readonly progress: (message: string) => void;
   readonly statementMs: number;
 }
 
@@ -64,16 +64,16 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
   runner.prepareMarker();
   // The voters are already connecting, so this cannot wait for a poll.
   if (parts.lastFacts !== null) await rotate(parts, parts.lastFacts);
-  const [first, present] = await Promise.all([parts.look(), withPresentAccounts(parts)]);
+  const [first, present] = await Promise.all([parts.poll(), withPresentAccounts(parts)]);
   let facts = first;
   let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;
   for (let rounds = 0; rounds < roundsMax;) {
     const plan = promote(facts, goal);
-    if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.because}`);
-    if (plan.kind === "done") return requireHeld(parts, facts);
+    if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.reason}`);
+    if (plan.kind === "done") return requirePromised(parts, facts);
     if (!isDraining(plan)) {
-      requireHeld(parts, facts);
+      requirePromised(parts, facts);
       if (!drained) await clearServerLocks(parts, facts);
       drained = true;
     }
@@ -86,7 +86,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     if (hasStep(plan, "stopReplica")) await stopApplier(parts, { plan, facts });
     else if (isWaiting(plan)) await runner.run(plan.statements);
     else await runKillingBlockers(parts, { plan, facts });
-    if (hasStep(plan, "makeWritable")) parts.admitted?.();
+    if (hasStep(plan, "makeWritable")) parts.onWritable?.();
     goal = afterRun(goal, plan.statements);
     if (hasStep(plan, "setPassword")) {
       goal = accountsMade(parts, facts, goal);
@@ -94,7 +94,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
       runner.prepareMarker();
     }
     const before = facts;
-    facts = hasStep(plan, "commitEmpty") ? withMarker(facts, goal) : await parts.look();
+    facts = hasStep(plan, "commitEmpty") ? withMarker(facts, goal) : await parts.poll();
     if (isWaiting(plan) && facts.executed === before.executed) await killBlockers(parts, facts);
   }
   throw new Error(`Cannot promote: the server is still read-only after ${roundsMax} rounds`);
@@ -225,10 +225,10 @@ function isWaiting(plan: Plan & { readonly kind: "run" }): boolean {
 }
 
 /** The votes were granted for this GTID set. Promoting with less would lose transactions. */
-function requireHeld(parts: PromotionParts, facts: ServerFacts): void {
+function requirePromised(parts: PromotionParts, facts: ServerFacts): void {
   const executed = parse(facts.executed);
-  const missing = subtract(parse(parts.held), executed);
-  if (contains(executed, parse(parts.held))) return;
+  const missing = subtract(parse(parts.promised), executed);
+  if (contains(executed, parse(parts.promised))) return;
   throw new Error(
     `Cannot promote: the server has not executed the GTID set reported to the voters; it lacks ` +
       `"${format(missing).slice(0, 200)}"`,

@@ -4,7 +4,7 @@
  */
 import { DatabaseError } from "../client/client_error.ts";
 import { shortPoll } from "../facts/poll.ts";
-import { heldSet, type ServerFacts } from "../facts/facts.ts";
+import { executedAndReceived, type ServerFacts } from "../facts/facts.ts";
 import { partialTransactionQuery } from "../replication/partial_transaction.ts";
 import { serverLocksQuery } from "../plans/plan_blocking_sessions.ts";
 import { preparePlan } from "../plans/plan_prepare.ts";
@@ -20,7 +20,7 @@ import { contains, format, parse } from "../gtid.ts";
 import { relayLogEmptied } from "../binary_log/relay_log.ts";
 import { refresh } from "../facts/read_facts.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { freeze } from "../plans/plan_apply.ts";
+import { stopForVote } from "../plans/plan_apply.ts";
 
 /**
  * Prepares a replica for a fast failover. `plan_prepare.ts` makes the decisions.
@@ -30,7 +30,7 @@ import { freeze } from "../plans/plan_apply.ts";
 export async function runPreparation(executor: Executor, runner: StatementRunner): Promise<void> {
   const facts = await executor.readFacts("work");
   const plan = preparePlan(facts);
-  if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.because}`);
+  if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.reason}`);
   if (plan.kind === "run") await runner.run(plan.statements);
   await warmUp(executor, runner, facts);
 }
@@ -110,7 +110,7 @@ export class ReplicaReconciler {
         ? own
         : await this.#accounts.login(request.replica, seen);
       const plan = this.#channel.plan(request, seen, user);
-      if (plan.kind === "refuse") return { settled: false, because: plan.because };
+      if (plan.kind === "refuse") return { settled: false, reason: plan.reason };
       if (sysvarsDue) {
         await runner.run(followerSysvars.statements);
         this.#appliedSysvars = sqlOf(followerSysvars);
@@ -120,15 +120,15 @@ export class ReplicaReconciler {
         if (request.source !== null) this.#channel.recordApplied(plan, { ...request.source, user });
       }
       for (const message of warnings) this.#settings.warn?.(message);
-      return { settled: plan.kind === "done", because: warnings[0] ?? null };
+      return { settled: plan.kind === "done", reason: warnings[0] ?? null };
     });
   }
 }
 
 /** "writable": the server is writable and must be fenced first. */
-export type FreezeResult =
+export type StopResult =
   | { readonly kind: "stopped"; readonly set: string }
-  | { readonly kind: "writable"; readonly because: string };
+  | { readonly kind: "writable"; readonly reason: string };
 
 const receivedPollMs = 3;
 
@@ -138,7 +138,7 @@ const receivedPollMs = 3;
  *
  * @throws {Error} if the set does not arrive or the receiver does not stop.
  */
-export async function freezeOnce(
+export async function stopAndReadPosition(
   executor: Executor,
   runner: StatementRunner,
   request: {
@@ -146,7 +146,7 @@ export async function freezeOnce(
     readonly endsAt: number;
     readonly lastPoll: () => ServerFacts | null;
   },
-): Promise<FreezeResult> {
+): Promise<StopResult> {
   const { sessions, log, settings: { statementMs, now } } = executor;
   const work = await sessions.get("work");
   let facts = executor.lastFacts ?? await executor.readFacts("work");
@@ -154,10 +154,10 @@ export async function freezeOnce(
   const run = () => refresh({ connection: work, log }, facts, statementMs);
   const poll = () => runner.guarded(work, { what: "read the replication status", run });
   facts = await poll();
-  const refused = freeze({ ...facts, replication: null });
-  if (refused.kind === "refuse") return { kind: "writable", because: refused.because };
+  const refused = stopForVote({ ...facts, replication: null });
+  if (refused.kind === "refuse") return { kind: "writable", reason: refused.reason };
   const until = parse(request.until);
-  while (!contains(heldSet(facts), until)) {
+  while (!contains(executedAndReceived(facts), until)) {
     const receiver = facts.replication?.receiver ?? "stopped";
     if (receiver === "stopped" || now() >= request.endsAt) {
       const why = receiver === "stopped" ? "the receiver is stopped" : "timed out";
@@ -166,17 +166,17 @@ export async function freezeOnce(
     await pause(receivedPollMs);
     facts = await poll();
   }
-  const plan = freeze(facts);
+  const plan = stopForVote(facts);
   if (plan.kind === "run") {
     await runner.run(plan.statements);
     facts = await poll();
   }
-  if (freeze(facts).kind !== "done") {
+  if (stopForVote(facts).kind !== "done") {
     throw new Error("Cannot stop the receiver: it is still running");
   }
   // The next poll reports this, and the agent then votes as an uncertain voter.
   if (reported !== null && relayLogEmptied(reported, facts)) {
     throw new Error("Cannot report the GTID set: the relay log was just reset outside xenon");
   }
-  return { kind: "stopped", set: format(heldSet(facts)) };
+  return { kind: "stopped", set: format(executedAndReceived(facts)) };
 }

@@ -119,7 +119,7 @@ export class ShutdownGuard {
     this.#dumps.delete(session);
     const limit = { deadlineMs: this.#settings.statementMs };
     // If this fails, the thread has ended already, or does so at its next write.
-    await this.#sessions.openNow("look")?.query(`KILL QUERY ${session.id}`, limit).catch(() => {});
+    await this.#sessions.openNow("poll")?.query(`KILL QUERY ${session.id}`, limit).catch(() => {});
     session.destroy();
   }
 

@@ -22,10 +22,10 @@ export interface RunnerOptions {
   /** On abort, no further statement is sent and the running one is abandoned. */
   readonly signal: AbortSignal;
   /** Checked before each statement; false ends the operation. */
-  readonly entitled?: () => boolean;
+  readonly isElectedProcess?: () => boolean;
   /** Timeout of a quick statement. */
   readonly statementMs: number;
-  readonly patience: CommitTimeout;
+  readonly commitTimeout: CommitTimeout;
   /** Reports the failure of a statement marked `mayFail`. */
   readonly warn: (message: string) => void;
   /** Called with the duration of each statement. */
@@ -74,8 +74,8 @@ export class StatementRunner implements AsyncDisposable {
 
   /** Runs a call on a connection; an abort or a missed deadline abandons that connection. */
   async guarded<T>(connection: Connection, call: GuardedCall<T>): Promise<T> {
-    const { sessions, signal, entitled } = this.#options;
-    if (signal.aborted || entitled?.() === false) throw canceledError(call.what, signal);
+    const { sessions, signal, isElectedProcess } = this.#options;
+    if (signal.aborted || isElectedProcess?.() === false) throw canceledError(call.what, signal);
     const abandon = () => sessions.abandon(connection, call.waits === true ? "waits" : "runs");
     signal.addEventListener("abort", abandon, { once: true });
     try {
@@ -117,24 +117,26 @@ export class StatementRunner implements AsyncDisposable {
   }
 
   async #send(connection: Connection, next: Statement): Promise<void> {
-    const { patience } = this.#options;
-    if (next.deadline !== "acknowledged" || patience.kind === "bounded") {
+    const { commitTimeout } = this.#options;
+    if (next.deadline !== "acknowledged" || commitTimeout.kind === "bounded") {
       await connection.query(next.sql, { deadlineMs: this.#deadlineMs(next.deadline) });
       return;
     }
-    patience.progress(next.what);
+    commitTimeout.progress(next.what);
     const sliceMs = waitSliceSeconds * 1_000;
     using _slices = new Periodic({
       clock: { after },
-      run: () => patience.progress(`still waiting: ${next.what}`),
+      run: () => commitTimeout.progress(`still waiting: ${next.what}`),
       intervalMs: sliceMs,
     }).start();
     await connection.query(next.sql, { deadlineMs: longestMs });
   }
 
   #deadlineMs(deadline: Deadline): number {
-    const { patience, statementMs } = this.#options;
-    if (deadline === "acknowledged" && patience.kind === "bounded") return patience.deadlineMs;
+    const { commitTimeout, statementMs } = this.#options;
+    if (deadline === "acknowledged" && commitTimeout.kind === "bounded") {
+      return commitTimeout.deadlineMs;
+    }
     return deadline === "quick" ? statementMs : deadlinesMs[deadline];
   }
 

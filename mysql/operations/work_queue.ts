@@ -84,9 +84,9 @@ export class WorkQueue {
 }
 
 /** The result for a caller that does not wait for the queue. */
-export function busy(name: string): { readonly settled: false; readonly because: string } {
-  return { settled: false, because: `the server is busy: ${name}` };
+export function busy(name: string): { readonly settled: false; readonly reason: string } {
+  return { settled: false, reason: `the server is busy: ${name}` };
 }
 
 /** The result if nothing needed to be done. */
-export const settledRound = { settled: true, because: null } as const;
+export const settledRound = { settled: true, reason: null } as const;

@@ -10,7 +10,7 @@
 export type Plan =
   | { readonly kind: "done" }
   | { readonly kind: "run"; readonly statements: readonly Statement[] }
-  | { readonly kind: "refuse"; readonly because: string };
+  | { readonly kind: "refuse"; readonly reason: string };
 
 /** The timeout class of a statement. After a timeout the statement is killed and confirmed gone. */
 export type Deadline =
@@ -104,8 +104,8 @@ export function run(...statements: readonly Statement[]): Plan {
 }
 
 /** A plan that cannot proceed. The reason has no final period. */
-export function refuse(because: string): Plan {
-  return { kind: "refuse", because };
+export function refuse(reason: string): Plan {
+  return { kind: "refuse", reason };
 }
 
 /** Whether the plan runs a statement of this kind. */

@@ -48,7 +48,7 @@ export function applierFailed(replication: ReplicationFacts): string {
  * then reads its GTID set. "done" means that the given facts were read with the receiver stopped. A
  * writable server must be fenced first.
  */
-export function freeze(facts: ServerFacts): Plan {
+export function stopForVote(facts: ServerFacts): Plan {
   if (!facts.superReadOnly || !facts.readOnly) {
     return refuse("super_read_only is OFF and must be ON before a vote: fence the server first");
   }

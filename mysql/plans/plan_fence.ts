@@ -75,7 +75,7 @@ export type FenceAction =
   | { readonly kind: "kill"; readonly ids: readonly number[] }
   | { readonly kind: "semiSyncOff" }
   /** Poll again. */
-  | { readonly kind: "wait"; readonly because: string }
+  | { readonly kind: "wait"; readonly reason: string }
   /**
    * The server is read-only with no waiting commit, so its GTID set is final. If `admitClients` is
    * false, prepared XA transactions exist, and offline_mode must keep clients out until they are
@@ -83,7 +83,7 @@ export type FenceAction =
    */
   | { readonly kind: "done"; readonly admitClients: boolean }
   /** SQL cannot fence this server safely; it needs SIGKILL. */
-  | { readonly kind: "mustKillServer"; readonly because: string };
+  | { readonly kind: "mustKillServer"; readonly reason: string };
 
 /** The next actions, in order, and the new memory. */
 export interface FenceStep {
@@ -190,12 +190,11 @@ function xProtocolAction(older: readonly FenceSession[], seen: FenceFacts): Fenc
   if (working.some(({ state }) => commitState.test(state))) {
     return {
       kind: "mustKillServer",
-      because:
-        "an X Protocol client is waiting in a commit, and KILL does not close its connection",
+      reason: "an X Protocol client is waiting in a commit, and KILL does not close its connection",
     };
   }
   if (working.length === 0) return null;
-  return { kind: "wait", because: "a killed X Protocol statement is still running" };
+  return { kind: "wait", reason: "a killed X Protocol statement is still running" };
 }
 
 /** Waiting for its own acknowledgement, or behind a commit that does. */
@@ -212,7 +211,7 @@ function isIdlePlugin({ command, state, info }: FenceSession): boolean {
 
 const waitForReadOnly: FenceAction = {
   kind: "wait",
-  because: "super_read_only is not ON yet",
+  reason: "super_read_only is not ON yet",
 };
 
 /**
@@ -231,13 +230,13 @@ function rewindAction(
   if (ownsOwn || by.clients.some(({ state }) => commitState.test(state))) {
     return {
       kind: "mustKillServer",
-      because:
+      reason:
         "unacknowledged commits are waiting, and they can be rewound only if mysqld is killed",
     };
   }
   return by.staying.every(isIdlePlugin)
     ? null
-    : { kind: "wait", because: "killed statements are still running" };
+    : { kind: "wait", reason: "killed statements are still running" };
 }
 
 /** The last steps, once no session from before super_read_only can receive a confirmation. */
@@ -245,7 +244,7 @@ function finalAction(seen: FenceFacts): FenceAction {
   if (seen.semiSyncSourceEnabled && seen.xaPending > 0) {
     return {
       kind: "mustKillServer",
-      because: `${plural(seen.xaPending, "prepared XA transaction")} could still be committed, ` +
+      reason: `${plural(seen.xaPending, "prepared XA transaction")} could still be committed, ` +
         "because XA COMMIT ignores super_read_only",
     };
   }
@@ -253,7 +252,7 @@ function finalAction(seen: FenceFacts): FenceAction {
   if (isReadOnly(seen) && seen.owned === "") {
     return { kind: "done", admitClients: seen.xaPending === 0 };
   }
-  return { kind: "wait", because: "super_read_only is waiting for the last commits" };
+  return { kind: "wait", reason: "super_read_only is waiting for the last commits" };
 }
 
 /** While the request is pending only super_read_only reads ON; read_only follows on completion. */
@@ -266,10 +265,10 @@ function isReadOnly(
 /** The next action of a switchover's demotion. */
 export type DemoteAction =
   | { readonly kind: "requestSuperReadOnly" }
-  | { readonly kind: "wait"; readonly because: string }
+  | { readonly kind: "wait"; readonly reason: string }
   | { readonly kind: "done" }
   /** Run `planUndoDemote`; the primary stays the primary. */
-  | { readonly kind: "giveUp"; readonly because: string };
+  | { readonly kind: "giveUp"; readonly reason: string };
 
 /** A demotion kills no session, so it needs no session list. */
 export type DemoteFacts = Pick<
@@ -285,12 +284,12 @@ export type DemoteFacts = Pick<
  * clients.
  */
 export function planDemote(seen: DemoteFacts, outOfTime: boolean): DemoteAction {
-  if (seen.xaPending > 0) return { kind: "giveUp", because: xaPendingReason(seen.xaPending) };
+  if (seen.xaPending > 0) return { kind: "giveUp", reason: xaPendingReason(seen.xaPending) };
   if (isReadOnly(seen) && seen.owned === "") return { kind: "done" };
-  const because = "commits are still waiting for a replica's acknowledgement";
-  if (outOfTime) return { kind: "giveUp", because };
+  const reason = "commits are still waiting for a replica's acknowledgement";
+  if (outOfTime) return { kind: "giveUp", reason };
   if (seen.request === "none") return { kind: "requestSuperReadOnly" };
-  return { kind: "wait", because };
+  return { kind: "wait", reason };
 }
 
 export function xaPendingReason(count: number): string {

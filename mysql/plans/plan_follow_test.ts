@@ -10,7 +10,7 @@ import {
   statementsOf,
 } from "../../tests/fakes/mysql_server.ts";
 import { discardRelayLog, follow, type FollowGoal } from "./plan_follow.ts";
-import { freeze } from "./plan_apply.ts";
+import { stopForVote } from "./plan_apply.ts";
 import { hasStep } from "./plan.ts";
 
 const source = { host: "10.0.0.2", port: 3306, user: "repl", password: "secret" } as const;
@@ -194,7 +194,7 @@ const refusals: readonly (readonly [string, ServerFacts, FollowGoal, RegExp])[] 
 for (const [name, facts, goal, wanted] of refusals) {
   Deno.test(`follow() refuses ${name}`, () => {
     const plan = follow(facts, goal);
-    assert.match(plan.kind === "refuse" ? plan.because : plan.kind, wanted);
+    assert.match(plan.kind === "refuse" ? plan.reason : plan.kind, wanted);
   });
 }
 
@@ -222,20 +222,20 @@ Deno.test("follow() retries an applier only after a transient error, and only if
   assert.equal(follow(followerWith({ replication: failed }), resumed).kind, "done");
 });
 
-Deno.test("freeze() stops the receiver, and is done only with facts read after it", () => {
-  const stop = statementsOf(freeze(followerFacts));
+Deno.test("stopForVote() stops the receiver, and is done only with facts read after it", () => {
+  const stop = statementsOf(stopForVote(followerFacts));
   assert.deepEqual(stop.map(({ sql }) => sql), ["STOP REPLICA IO_THREAD FOR CHANNEL ''"]);
   const connecting = followerWith({ replication: { receiver: "connecting" } });
-  assert.equal(statementsOf(freeze(connecting)).length, 1);
-  assert.equal(freeze(execute(modelServer(followerFacts), stop[0]!.sql).facts).kind, "done");
-  assert.equal(freeze(followerWith({ replication: null })).kind, "done");
+  assert.equal(statementsOf(stopForVote(connecting)).length, 1);
+  assert.equal(stopForVote(execute(modelServer(followerFacts), stop[0]!.sql).facts).kind, "done");
+  assert.equal(stopForVote(followerWith({ replication: null })).kind, "done");
 });
 
-Deno.test("freeze() refuses a server that is writable or has waiting commits", () => {
-  assert.equal(freeze(followerWith({ superReadOnly: false })).kind, "refuse");
-  assert.equal(freeze(followerWith({ readOnly: false })).kind, "refuse");
+Deno.test("stopForVote() refuses a server that is writable or has waiting commits", () => {
+  assert.equal(stopForVote(followerWith({ superReadOnly: false })).kind, "refuse");
+  assert.equal(stopForVote(followerWith({ readOnly: false })).kind, "refuse");
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions: 1 };
-  assert.equal(freeze(followerWith({ owned: "x:1", semiSyncSource })).kind, "refuse");
+  assert.equal(stopForVote(followerWith({ owned: "x:1", semiSyncSource })).kind, "refuse");
 });
 
 const torn = {
@@ -257,7 +257,7 @@ Deno.test("follow() resets the channel of a server that lost its relay log at st
 Deno.test("follow() deletes a corrupt relay log only on an uncertain voter", () => {
   const facts = followerWith({ received: pendingWork, replication: torn });
   const certain = follow(facts, elsewhere);
-  assert.ok(certain.kind === "refuse" && /error 13117/.test(certain.because));
+  assert.ok(certain.kind === "refuse" && /error 13117/.test(certain.reason));
   for (const goal of [same, elsewhere]) {
     const { server, ran } = runFollow(modelServer(facts), { ...goal, mayForget: true });
     assert.deepEqual(ran.slice(0, 2), [
@@ -286,7 +286,7 @@ Deno.test("follow() refuses a source host name that the server would truncate", 
   const plan = follow(older, far);
   assert.ok(plan.kind === "refuse");
   assert.match(
-    plan.because,
+    plan.reason,
     /host must have 1 to 60 bytes in MySQL 8\.0\.16: current value is "a+\.lan"$/,
   );
   assert.equal(follow(followerFacts, far).kind, "run");

@@ -59,7 +59,7 @@ export interface PromoteGoal {
   readonly leaderSysvarsApplied: boolean;
   readonly replicationAccounts: readonly ReplicationAccount[];
   /** Everything but the last step: read_only stays ON. */
-  readonly staysClosed: boolean;
+  readonly staysReadOnly: boolean;
   /** The number of prepared XA transactions; read only if offline_mode is ON. */
   readonly xaPending: number;
 }
@@ -77,7 +77,7 @@ export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
   if (reasons.length > 0) return refuse(reasons.join("; "));
   return stopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
     verifySafe(facts, goal) ??
-    (!marked ? mark(facts, goal, marker) : goal.staysClosed ? run() : makeWritable(facts));
+    (!marked ? mark(facts, goal, marker) : goal.staysReadOnly ? run() : makeWritable(facts));
 }
 
 /** Reading this much of a binary log takes about as long as a rotation. */

@@ -34,7 +34,7 @@ const goal: PromoteGoal = {
     return { user, password: "pass'word", ...seen };
   }),
   xaPending: 0,
-  staysClosed: false,
+  staysReadOnly: false,
 };
 
 /** Created by an earlier primary with another password, so replicas are refused. */
@@ -170,7 +170,7 @@ Deno.test("promote() orders its steps: relay log, accounts, semi-sync, settings,
     "write the marker of term 5, acknowledged by 1",
     "make the server writable",
   ]);
-  const closed = runPromotion(modelServer(facts), { ...goal, staysClosed: true });
+  const closed = runPromotion(modelServer(facts), { ...goal, staysReadOnly: true });
   assert.deepEqual(closed.ran, ran.slice(0, -1), "who never takes writes does all but the last");
 });
 
@@ -233,8 +233,8 @@ Deno.test("promote() keeps clients of prepared XA transactions out until the mar
     "make the server writable",
   ]);
   const plan = promote(offline, { ...goal, xaPending: 1 });
-  const because = plan.kind === "refuse" ? plan.because : "";
-  assert.match(because, /offline_mode is ON because of 1 prepared XA .* XA COMMIT or XA ROLLBACK/);
+  const reason = plan.kind === "refuse" ? plan.reason : "";
+  assert.match(reason, /offline_mode is ON because of 1 prepared XA .* XA COMMIT or XA ROLLBACK/);
 });
 
 Deno.test("promote() waits for a marker that hangs, and does not write it twice", () => {
@@ -288,7 +288,7 @@ for (const [name, facts, wanted] of refusals) {
   Deno.test(`promote() refuses ${name}`, () => {
     const plan = promote(facts, goal);
     assert.equal(plan.kind, "refuse");
-    assert.match(plan.kind === "refuse" ? plan.because : "", wanted);
+    assert.match(plan.kind === "refuse" ? plan.reason : "", wanted);
   });
 }
 
@@ -358,7 +358,7 @@ Deno.test("reconcilePlan() refuses a read-only server and keeps unapplied transa
   assert.equal(settle(followerFacts).kind, "refuse");
   const plan = settle(leader({ received: `${sourceUuid}:1-3` }));
   assert.match(
-    plan.kind === "refuse" ? plan.because : "",
+    plan.kind === "refuse" ? plan.reason : "",
     /3 received transactions are not applied/,
   );
 });

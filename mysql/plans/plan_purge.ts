@@ -25,7 +25,7 @@ export interface MemberPosition {
    */
   readonly executed: string | null;
   /** Why its position is not known. */
-  readonly because: string;
+  readonly reason: string;
 }
 
 export interface PurgeFacts {
@@ -48,7 +48,7 @@ export type PurgePlan =
   /** There is nothing to purge. */
   | { readonly kind: "nothing" }
   /** Old files exist, but a member may still need them. */
-  | { readonly kind: "held"; readonly because: string };
+  | { readonly kind: "held"; readonly reason: string };
 
 /** The current file and one spare always stay. */
 const keptMin = 2;
@@ -63,7 +63,7 @@ export function planPurge(facts: PurgeFacts): PurgePlan {
   if (unknown !== undefined) {
     return {
       kind: "held",
-      because: `the position of ${unknown.id} is unknown: ${unknown.because}`,
+      reason: `the position of ${unknown.id} is unknown: ${unknown.reason}`,
     };
   }
   let target = 0;
@@ -104,7 +104,7 @@ function heldAt(facts: PurgeFacts): PurgePlan {
   const lack = needed === null ? null : missing(facts, needed);
   if (lack === null) return { kind: "nothing" };
   const shown = format(lack.lacks).slice(0, shownSetMax);
-  return { kind: "held", because: `${lack.id} has not executed ${shown}` };
+  return { kind: "held", reason: `${lack.id} has not executed ${shown}` };
 }
 
 /** The file system of the binary logs. */

@@ -26,7 +26,7 @@ function members(...executed: readonly (number | null)[]) {
   return executed.map((last, index) => ({
     id: `node${index + 1}`,
     executed: last === null ? null : `${uuid}:1-${last}`,
-    because: "it does not answer",
+    reason: "it does not answer",
   }));
 }
 
@@ -39,14 +39,14 @@ Deno.test("the slowest member decides, to the transaction", () => {
   const at = (last: number) => planPurge(facts({ members: members(45, last, 45) }));
   assert.deepEqual(at(20), { kind: "purge", to: "binlog.000003", files: 2, bytes: 200 });
   assert.deepEqual(at(19), { kind: "purge", to: "binlog.000002", files: 1, bytes: 100 });
-  assert.deepEqual(at(9), { kind: "held", because: `node2 has not executed ${uuid}:10` });
+  assert.deepEqual(at(9), { kind: "held", reason: `node2 has not executed ${uuid}:10` });
 });
 
 Deno.test("a member with an unknown position blocks the purge", () => {
   const plan = planPurge(facts({ members: members(45, null, 45) }));
   assert.deepEqual(plan, {
     kind: "held",
-    because: "the position of node2 is unknown: it does not answer",
+    reason: "the position of node2 is unknown: it does not answer",
   });
 });
 
@@ -58,7 +58,7 @@ Deno.test("with one or two files there is nothing to purge", () => {
 });
 
 Deno.test("transactions that are already purged do not block a purge", () => {
-  const fresh = [{ id: "node1", executed: `${uuid}:21-99`, because: "" }];
+  const fresh = [{ id: "node1", executed: `${uuid}:21-99`, reason: "" }];
   const plan = planPurge(facts({ logs: logs(5, 20), purged: `${uuid}:1-20`, members: fresh }));
   assert.deepEqual(plan, { kind: "purge", to: "binlog.000004", files: 3, bytes: 300 });
 });
@@ -69,7 +69,7 @@ Deno.test("transactions that only this server has are kept, whatever the others 
   const plan = planPurge(facts({ logs: own, errant: `${other}:1` }));
   assert.deepEqual(plan, {
     kind: "held",
-    because: `every other node has not executed ${other}:1`,
+    reason: `every other node has not executed ${other}:1`,
   });
 });
 

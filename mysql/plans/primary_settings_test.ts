@@ -67,15 +67,15 @@ Deno.test("reconcilePrimary() enables warnings, which reveal a shutdown that rel
 });
 
 Deno.test("reconcilePrimary() reinstalls and configures a missing source plugin", () => {
-  for (const [words, other] of [["source", "replica"], ["master", "slave"]] as const) {
-    const gone = leader({ words, installed: false, enabled: false, status: false });
+  for (const [spelling, other] of [["source", "replica"], ["master", "slave"]] as const) {
+    const gone = leader({ spelling, installed: false, enabled: false, status: false });
     assert.deepEqual(sqlOf(gone, 1), [
-      `INSTALL PLUGIN rpl_semi_sync_${words} SONAME 'semisync_${words}.so'`,
-      `SET GLOBAL rpl_semi_sync_${words}_timeout = 4294967295`,
-      `SET GLOBAL rpl_semi_sync_${words}_wait_no_${other} = ON`,
-      `SET GLOBAL rpl_semi_sync_${words}_wait_point = 'AFTER_SYNC'`,
-      `SET GLOBAL rpl_semi_sync_${words}_wait_for_${other}_count = 1`,
-      `SET GLOBAL rpl_semi_sync_${words}_enabled = ON`,
+      `INSTALL PLUGIN rpl_semi_sync_${spelling} SONAME 'semisync_${spelling}.so'`,
+      `SET GLOBAL rpl_semi_sync_${spelling}_timeout = 4294967295`,
+      `SET GLOBAL rpl_semi_sync_${spelling}_wait_no_${other} = ON`,
+      `SET GLOBAL rpl_semi_sync_${spelling}_wait_point = 'AFTER_SYNC'`,
+      `SET GLOBAL rpl_semi_sync_${spelling}_wait_for_${other}_count = 1`,
+      `SET GLOBAL rpl_semi_sync_${spelling}_enabled = ON`,
     ]);
     assert.deepEqual(sqlOf(gone, 0), []);
   }

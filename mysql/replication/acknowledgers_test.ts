@@ -33,7 +33,7 @@ Deno.test("missingAcknowledgers() is null if a commit would not wait", () => {
 });
 
 Deno.test("missingAcknowledgers() gives the required and connected counts, and the remedy", () => {
-  for (const [clients, waitForCount, because] of tooFew) {
-    assert.equal(missingAcknowledgers({ enabled: true, clients, waitForCount }), because);
+  for (const [clients, waitForCount, reason] of tooFew) {
+    assert.equal(missingAcknowledgers({ enabled: true, clients, waitForCount }), reason);
   }
 });

@@ -9,7 +9,7 @@ export interface Candidate {
   readonly pid: number;
   /** Clock ticks after boot. */
   readonly startedAt: number;
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   /**
    * "service": a private mount namespace with the same root, as with PrivateTmp. "container":
    * another root directory or PID namespace.
@@ -33,7 +33,7 @@ export type Choice =
    */
   | { readonly kind: "starting"; readonly pid: number }
   /** A foreign process that uses the data directory and prevents a start. */
-  | { readonly kind: "stranger"; readonly pid: number; readonly because: string }
+  | { readonly kind: "foreignServer"; readonly pid: number; readonly reason: string }
   | { readonly kind: "none" };
 
 /** Options that make mysqld initialize a data directory. */
@@ -42,29 +42,29 @@ const initializeOption = /^--initialize(-insecure)?$/;
 const printOption = /^--(help|validate-config|print-defaults|version)$/;
 
 export function chooseServer(candidates: readonly Candidate[]): Choice {
-  const working = candidates.filter(({ words }) => !words.some((arg) => printOption.test(arg)));
+  const working = candidates.filter(({ args }) => !args.some((arg) => printOption.test(arg)));
   // A second server on the same data only waits for the first one's locks.
   const near = working.filter((one) => one.home !== "container" && !isInitializing(one))
     .toSorted((a, b) => Number(b.named) - Number(a.named) || a.startedAt - b.startedAt);
   const ours = near.find(usesOurDirectory);
   if (ours !== undefined) return { kind: "ours", pid: ours.pid };
-  const stranger = working.find(({ directory }) => directory === "ours");
-  if (stranger === undefined) {
+  const foreignServer = working.find(({ directory }) => directory === "ours");
+  if (foreignServer === undefined) {
     // In another namespace the same path may be a different directory.
     const starting = near.find((one) =>
       one.home === "here" && one.directory === "none" && one.bound
     );
     return starting === undefined ? { kind: "none" } : { kind: "starting", pid: starting.pid };
   }
-  const { pid } = stranger;
-  const because = isInitializing(stranger)
+  const { pid } = foreignServer;
+  const reason = isInitializing(foreignServer)
     ? `process ${pid} is initializing the data directory`
     : `process ${pid} in a container is using the data directory`;
-  return { kind: "stranger", pid, because };
+  return { kind: "foreignServer", pid, reason };
 }
 
-function isInitializing({ words }: Candidate): boolean {
-  return words.some((arg) => initializeOption.test(arg));
+function isInitializing({ args }: Candidate): boolean {
+  return args.some((arg) => initializeOption.test(arg));
 }
 
 function usesOurDirectory({ directory, named, bound }: Candidate): boolean {

@@ -4,7 +4,7 @@ import { type Candidate, chooseServer, serverArguments } from "./choose_process.
 const server: Candidate = {
   pid: 7,
   startedAt: 100,
-  words: ["--defaults-file=/etc/mysql/my.cnf"],
+  args: ["--defaults-file=/etc/mysql/my.cnf"],
   home: "here",
   directory: "ours",
   named: false,
@@ -41,7 +41,7 @@ Deno.test("chooseServer() selects the process in the data directory, whatever th
       ours,
     ],
     ["hidden, and nothing speaks for it", [{ ...server, directory: "hidden" }], none],
-    ["one that only prints its help", [{ ...server, words: ["--verbose", "--help"] }], none],
+    ["one that only prints its help", [{ ...server, args: ["--verbose", "--help"] }], none],
   ];
   for (const [name, candidates, choice] of tables) {
     deepEqual(chooseServer(candidates), choice, name);
@@ -56,14 +56,14 @@ Deno.test("chooseServer() prefers the running server to one that waits for its l
 
 Deno.test("chooseServer() reports a foreign process in the data directory", () => {
   deepEqual(chooseServer([{ ...container, directory: "ours" }]), {
-    kind: "stranger",
+    kind: "foreignServer",
     pid: 8,
-    because: "process 8 in a container is using the data directory",
+    reason: "process 8 in a container is using the data directory",
   });
-  deepEqual(chooseServer([{ ...server, words: ["--initialize-insecure"] }]), {
-    kind: "stranger",
+  deepEqual(chooseServer([{ ...server, args: ["--initialize-insecure"] }]), {
+    kind: "foreignServer",
     pid: 7,
-    because: "process 7 is initializing the data directory",
+    reason: "process 7 is initializing the data directory",
   });
 });
 

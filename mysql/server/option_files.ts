@@ -17,7 +17,7 @@ export interface OptionFiles {
 
 export interface ServerStart {
   /** The command-line arguments. */
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   /** With "8.4" the group [mysqld-8.4] is read too. Null if the version is unknown. */
   readonly series: string | null;
 }
@@ -51,7 +51,7 @@ export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFil
   const found = new Map<string, string | null>();
   const directories: string[] = [];
   const required = new Set<string>();
-  const given = commandLineOptions(start.words);
+  const given = commandLineOptions(start.args);
   const suffix = given.get("defaults-group-suffix") ?? "";
   const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
   const groups = new Set(names.flatMap((name) => [name, name + suffix]));
@@ -70,13 +70,13 @@ function filesOf(given: ServerOptions): readonly string[] {
   return extra === undefined || extra === null ? usualFiles : [...usualFiles, extra];
 }
 
-function commandLineOptions(words: readonly string[]): ServerOptions {
+function commandLineOptions(args: readonly string[]): ServerOptions {
   const options = new Map<string, string | null>();
-  for (const [index, token] of words.entries()) {
+  for (const [index, token] of args.entries()) {
     const match = /^--([\w.-]+)(?:=([^]*))?$/.exec(token);
     if (match === null) continue;
     const name = nameOf(match[1] ?? "");
-    const next = words[index + 1];
+    const next = args[index + 1];
     const value = match[2] ?? (needValue.test(name) && next !== undefined ? next : null);
     keep(options, name, value);
   }

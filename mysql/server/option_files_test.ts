@@ -12,8 +12,8 @@ function disk(files: Readonly<Record<string, string>>): OptionFiles {
   };
 }
 
-function read(files: Readonly<Record<string, string>>, words: readonly string[] = []) {
-  return Object.fromEntries(readServerOptions({ words, series: "8.4" }, disk(files)));
+function read(files: Readonly<Record<string, string>>, args: readonly string[] = []) {
+  return Object.fromEntries(readServerOptions({ args, series: "8.4" }, disk(files)));
 }
 
 Deno.test("readServerOptions() reads the server's groups only, in either spelling", () => {

@@ -24,14 +24,14 @@ export function runningServers(): readonly RunningServer[] {
   for (const { name } of Deno.readDirSync("/proc")) {
     const pid = /^\d+$/.test(name) ? Number(name) : 0;
     const argumentList = pid > 0 ? argumentsOf(pid) : [];
-    const words = serverArguments(argumentList);
-    const stat = words === null ? undefined : readStat(pid);
-    if (words === null || stat === undefined || isEnding(stat)) continue;
+    const args = serverArguments(argumentList);
+    const stat = args === null ? undefined : readStat(pid);
+    if (args === null || stat === undefined || isEnding(stat)) continue;
     if (homeOf(pid) === "container") continue;
     const [program = ""] = argumentList;
-    const file = words.find((arg) => arg.startsWith(defaultsOption));
+    const file = args.find((arg) => arg.startsWith(defaultsOption));
     found.push({
-      ...findStart(words),
+      ...findStart(args),
       pid,
       defaultsFile: file?.slice(defaultsOption.length) ?? null,
       mysqld: /^\/.*\/mysqld$/.test(program) ? program : null,
@@ -57,8 +57,8 @@ export async function findUnit(
 }
 
 function startsIn({ enabled, command }: UnitState, dataDirectory: string): boolean {
-  const words = serverArguments(command);
-  return enabled && words !== null && findStart(words).paths.dataDirectory === dataDirectory;
+  const args = serverArguments(command);
+  return enabled && args !== null && findStart(args).paths.dataDirectory === dataDirectory;
 }
 
 /** The unit whose control group the process is in. */

@@ -84,8 +84,8 @@ export class MysqlServer {
    * Describes a foreign server at this data directory or address, which must not be touched; or
    * null.
    */
-  get stranger(): string | null {
-    return this.#finder.stranger;
+  get foreignServer(): string | null {
+    return this.#finder.foreignServer;
   }
 
   /** The server's paths as it reported them, or else from its option files. */
@@ -95,12 +95,12 @@ export class MysqlServer {
 
   /** The settings of its next start. `mysqld` reads them, because a unit may start a wrapper script. */
   async variables(mysqld: string): Promise<ServerVariables> {
-    return await readVariables({ mysqld, words: (await startOf(this.#settings)).words });
+    return await readVariables({ mysqld, args: (await startOf(this.#settings)).args });
   }
 
   /** Its data, log, redo and undo directories, as the option files name them. */
   async directories(): Promise<readonly string[]> {
-    const { options } = readWritten((await startOf(this.#settings)).words);
+    const { options } = readWritten((await startOf(this.#settings)).args);
     const values = [...options].map(([name, value]) =>
       [name.replaceAll("-", "_"), value ?? ""] as const
     );
@@ -110,7 +110,7 @@ export class MysqlServer {
   }
 
   /** Whether the agent performs every start, and so always passes the read-only options. */
-  get closesItself(): boolean {
+  get startsReadOnly(): boolean {
     return this.#settings.kind === "direct";
   }
 
@@ -291,6 +291,6 @@ export async function versionOf(mysqld: string): Promise<Version> {
   const result = await run([mysqld, "--version"], { deadlineMs: versionMs });
   if (!succeeded(result)) throw new Error(`Cannot use mysqld: ${describeResult(result)}`);
   const read = parseVersion(result.stdoutTail);
-  if (!read.ok) throw new Error(`Cannot use "${mysqld}" as the server: ${read.because}`);
+  if (!read.ok) throw new Error(`Cannot use "${mysqld}" as the server: ${read.reason}`);
   return read.version;
 }

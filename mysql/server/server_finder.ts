@@ -18,7 +18,7 @@ export interface FinderSettings {
   /** Queries the server at the configured address; null if there is no account to do so. */
   readonly ask: (() => Promise<IdentityResult>) | null;
   /** Called if the running server's paths differ from the option files. */
-  readonly warn: (sentence: string) => void;
+  readonly warn: (message: string) => void;
 }
 
 /** The minimum interval between queries. */
@@ -38,7 +38,7 @@ export class ServerFinder {
   #seen: ServerPaths | null = null;
   /** The data directory in the option files, if the running server uses another. */
   #mismatch: string | null = null;
-  #stranger: string | null = null;
+  #foreignServer: string | null = null;
   /** Concurrent searches share one query, because every refused login counts toward a lockout. */
   #querying: Promise<void> | null = null;
 
@@ -47,8 +47,8 @@ export class ServerFinder {
   }
 
   /** Describes a foreign server that the last search found; otherwise null. */
-  get stranger(): string | null {
-    return this.#stranger;
+  get foreignServer(): string | null {
+    return this.#foreignServer;
   }
 
   /** The error log that the server last reported. */
@@ -69,8 +69,8 @@ export class ServerFinder {
   /** The process of this node's server, or null. */
   async find(): Promise<ServerProcess | null> {
     if (performance.now() >= this.#askAt) await this.#query();
-    this.#stranger = this.#remoteServer();
-    if (this.#stranger !== null) return null;
+    this.#foreignServer = this.#remoteServer();
+    if (this.#foreignServer !== null) return null;
     const written = await this.#settings.written();
     const directories = new Map(
       [this.#reported, written, this.#seen].flatMap((paths) =>
@@ -80,11 +80,11 @@ export class ServerFinder {
     for (const paths of directories.values()) {
       const holder = await findServer(paths);
       if (holder === null) continue;
-      if (!("stranger" in holder)) {
+      if (!("foreignServer" in holder)) {
         this.#seen = paths;
         return holder;
       }
-      this.#stranger = `${holder.stranger}, ${JSON.stringify(paths.dataDirectory)}`;
+      this.#foreignServer = `${holder.foreignServer}, ${JSON.stringify(paths.dataDirectory)}`;
     }
     return null;
   }
@@ -98,8 +98,8 @@ export class ServerFinder {
       );
     }
     await this.#query();
-    const because = this.#stranger ?? this.#remoteServer() ?? addressInUse(this.#answer);
-    if (because !== null) throw new Error(`Cannot start mysqld: ${because}`);
+    const reason = this.#foreignServer ?? this.#remoteServer() ?? addressInUse(this.#answer);
+    if (reason !== null) throw new Error(`Cannot start mysqld: ${reason}`);
   }
 
   #query(): Promise<void> {
@@ -149,7 +149,7 @@ function addressInUse(answer: IdentityResult): string | null {
     case "silent":
       return null;
     case "shut":
-      return `another process is already listening at its address: ${answer.because}`;
+      return `another process is already listening at its address: ${answer.reason}`;
     case "server":
       return `a server is already running at ${answer.is.address}`;
   }
@@ -184,7 +184,7 @@ export type IdentityResult =
   /** Nothing is listening. */
   | { readonly kind: "silent" }
   /** Something is listening, but the query failed. */
-  | { readonly kind: "shut"; readonly because: string }
+  | { readonly kind: "shut"; readonly reason: string }
   | { readonly kind: "server"; readonly is: ReportedIdentity };
 
 const askMs = 1_000;
@@ -213,7 +213,7 @@ export async function askServer({ ask, endpoint }: IdentityQueryParts): Promise<
     if (error instanceof DatabaseError && error.kind === "refused") return { kind: "silent" };
     // The error may be a cached refusal, so check whether anything is listening now.
     return await listens(endpoint)
-      ? { kind: "shut", because: messageOf(error) }
+      ? { kind: "shut", reason: messageOf(error) }
       : { kind: "silent" };
   }
 }

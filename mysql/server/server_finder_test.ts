@@ -15,7 +15,7 @@ Deno.test("concurrent searches share one login attempt", async () => {
     ask: async (): Promise<IdentityResult> => {
       logins++;
       await Promise.resolve();
-      return { kind: "shut", because: "Access denied" };
+      return { kind: "shut", reason: "Access denied" };
     },
     warn: assert.fail,
   });

@@ -18,7 +18,7 @@ import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
 /** A server's executable and arguments. */
 export interface StartedBy {
   readonly mysqld: string;
-  readonly words: readonly string[];
+  readonly args: readonly string[];
 }
 
 const helpMs = 10_000;
@@ -34,11 +34,11 @@ type BuiltIn = Pick<ServerHost, "dataDirectory" | "basedir"> & {
 const known = new Map<string, Promise<BuiltIn>>();
 
 /** The paths of a server started this way, from its options and compiled-in defaults. */
-export async function readPaths({ mysqld, words }: StartedBy): Promise<ServerPaths> {
-  const written = readServerOptions({ words, series: null }, files).get("datadir") ?? "";
+export async function readPaths({ mysqld, args }: StartedBy): Promise<ServerPaths> {
+  const written = readServerOptions({ args, series: null }, files).get("datadir") ?? "";
   // mysqld --help takes half a second, so it runs only if the files give no absolute datadir.
   const builtIn = written.startsWith("/") ? packaged : await builtInDefaults(mysqld);
-  return pathsBy(words, builtIn);
+  return pathsBy(args, builtIn);
 }
 
 /**
@@ -48,8 +48,8 @@ export async function readPaths({ mysqld, words }: StartedBy): Promise<ServerPat
 const pathOption =
   /^--(no-defaults$|(defaults-|basedir|datadir|log[-_]|relay[-_]log|innodb[-_])[\w-]*=)/;
 
-function runHelp({ mysqld, words }: StartedBy) {
-  const command = [mysqld, ...words.filter((arg) => pathOption.test(arg)), "--verbose", "--help"];
+function runHelp({ mysqld, args }: StartedBy) {
+  const command = [mysqld, ...args.filter((arg) => pathOption.test(arg)), "--verbose", "--help"];
   return run(command, { deadlineMs: variablesMs });
 }
 
@@ -68,13 +68,13 @@ function seriesIn(help: string): string | null {
 }
 
 /** The settings that the server would start with, from `mysqld --verbose --help`. */
-export async function readVariables({ mysqld, words }: StartedBy): Promise<ServerVariables> {
-  const result = await runHelp({ mysqld, words });
+export async function readVariables({ mysqld, args }: StartedBy): Promise<ServerVariables> {
+  const result = await runHelp({ mysqld, args });
   if (!succeeded(result)) {
     throw new Error(`Cannot read the options of the server: ${describeResult(result)}`);
   }
   const values = new Map(readHelpVariables(result.stdoutTail));
-  const { options } = readWritten(words);
+  const { options } = readWritten(args);
   // A configured index name is relative to the data directory, even if it equals the default name.
   for (const name of ["log_bin_index", "relay_log_index"]) {
     const index = options.get(name.replaceAll("_", "-")) ?? "";
@@ -99,24 +99,24 @@ export interface ServerStart {
 const usualPort = 3306;
 
 /** The plugin libraries that the options load, as written there. */
-export function namedLibraries(words: readonly string[]): string {
-  const options = readServerOptions({ words, series: null }, files);
+export function namedLibraries(args: readonly string[]): string {
+  const options = readServerOptions({ args, series: null }, files);
   return ["plugin-load", "plugin-load-add"].map((name) => options.get(name) ?? "").join(";");
 }
 
 /** The options for this command line, and the included directories. */
-export function readWritten(words: readonly string[]): ReadFiles {
-  return readOptionFiles({ words, series: null }, files);
+export function readWritten(args: readonly string[]): ReadFiles {
+  return readOptionFiles({ args, series: null }, files);
 }
 
 /** Reads only the option files; does not run mysqld. */
-export function findStart(words: readonly string[]): ServerStart {
-  const port = readServerOptions({ words, series: null }, files).get("port");
-  return { paths: pathsBy(words, packaged), port: Number(port ?? usualPort) };
+export function findStart(args: readonly string[]): ServerStart {
+  const port = readServerOptions({ args, series: null }, files).get("port");
+  return { paths: pathsBy(args, packaged), port: Number(port ?? usualPort) };
 }
 
-function pathsBy(words: readonly string[], { series, ...directories }: BuiltIn): ServerPaths {
-  const options = readServerOptions({ words, series }, files);
+function pathsBy(args: readonly string[], { series, ...directories }: BuiltIn): ServerPaths {
+  const options = readServerOptions({ args, series }, files);
   return pathsOf(options, { hostname: Deno.hostname(), ...directories });
 }
 

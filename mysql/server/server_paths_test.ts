@@ -118,9 +118,9 @@ const installed: readonly {
 
 Deno.test("pathsOf() finds the files of a server as it was installed", () => {
   for (const { name, files, command = ["/usr/sbin/mysqld"], paths } of installed) {
-    const words = serverArguments(command);
-    notEqual(words, null, name);
-    const options = readServerOptions({ words: words ?? [], series: null }, {
+    const args = serverArguments(command);
+    notEqual(args, null, name);
+    const options = readServerOptions({ args: args ?? [], series: null }, {
       text: (path) => files[path] ?? null,
       names: (directory) =>
         Object.keys(files).flatMap((path) =>

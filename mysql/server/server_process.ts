@@ -24,8 +24,8 @@ export interface ServerFiles {
   readonly pidFile: string;
 }
 
-/** The process in a data directory. A `stranger` is a foreign process, which prevents a start. */
-export type Holder = ServerProcess | { readonly stranger: string } | null;
+/** The process in a data directory. A `foreignServer` is a foreign process, which prevents a start. */
+export type Holder = ServerProcess | { readonly foreignServer: string } | null;
 
 const retryMs = 5;
 /** How long to wait for a process that is in the middle of exec. */
@@ -43,7 +43,7 @@ export async function findServer(files: ServerFiles): Promise<Holder> {
     const { candidates, undecided } = readCandidates(files);
     const choice = chooseServer(candidates);
     if (choice.kind === "ours") return livingProcess(choice.pid);
-    if (choice.kind === "stranger") return { stranger: choice.because };
+    if (choice.kind === "foreignServer") return { foreignServer: choice.reason };
     if (choice.kind === "starting") {
       if (scannedAt - begunAt >= startingMs) return livingProcess(choice.pid);
       undecidedAt = null;
@@ -134,10 +134,10 @@ function readCandidates(
     if (!/^\d+$/.test(name)) continue;
     const pid = Number(name);
     const argumentList = argumentsOf(pid);
-    const words = serverArguments(argumentList);
-    const stat = words === null && argumentList.join("") !== "" ? undefined : readStat(pid);
+    const args = serverArguments(argumentList);
+    const stat = args === null && argumentList.join("") !== "" ? undefined : readStat(pid);
     if (stat === undefined || isEnding(stat)) continue;
-    if (words === null) {
+    if (args === null) {
       undecided ||= mayBecomeServer(stat);
       continue;
     }
@@ -146,13 +146,13 @@ function readCandidates(
     candidates.push({
       pid,
       startedAt: Number(stat.startTime),
-      words,
+      args,
       home,
       directory,
       named: pid === named,
       // Read its option files only if the working directory is inconclusive.
       bound: (directory === "none" || directory === "hidden") &&
-        findStart(words).paths.dataDirectory === files.dataDirectory,
+        findStart(args).paths.dataDirectory === files.dataDirectory,
     });
   }
   return { candidates, undecided };

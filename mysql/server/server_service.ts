@@ -54,7 +54,7 @@ export async function readJournal(service: string): Promise<string> {
 export function autoStartWarning(
   service: string,
   { enabled, restart }: Pick<UnitState, "enabled" | "restart">,
-): { readonly because: string; readonly remedy: string } | null {
+): { readonly reason: string; readonly remedy: string } | null {
   if (!enabled && restart === "") return null;
   const unit = service.replace(/\.service$/, "");
   const directory = `/etc/systemd/system/${unit}.service.d`;
@@ -68,10 +68,10 @@ export function autoStartWarning(
     ],
     ...enabled ? [`run "systemctl disable ${unit}"`] : [],
   ];
-  const because =
+  const reason =
     `systemd starts ${unit} automatically (${when.join(", ")}), before the agent can ` +
     "rewind unacknowledged transactions: a former primary may then need a rebuild";
-  return { because, remedy: remedy.join(", and ") };
+  return { reason, remedy: remedy.join(", and ") };
 }
 
 /** Requests a start. systemd's start limit is reset, because the agent has its own backoff. */

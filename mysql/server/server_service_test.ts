@@ -4,7 +4,7 @@ import { autoStartWarning } from "./server_service.ts";
 Deno.test("a unit that starts mysqld automatically is reported with the commands to disable that", () => {
   const packaged = autoStartWarning("mysql.service", { enabled: true, restart: "on-failure" });
   assert.match(
-    packaged?.because ?? "",
+    packaged?.reason ?? "",
     /^systemd starts mysql automatically \(Restart=on-failure, at every boot\)/,
   );
   assert.match(

@@ -16,7 +16,7 @@ interface CommonSettings {
   /** Queries the server at the configured address. Without it the option files are trusted. */
   readonly ask?: () => Promise<IdentityResult>;
   /** Called if the running server and its option files disagree. */
-  readonly warn?: (sentence: string) => void;
+  readonly warn?: (message: string) => void;
 }
 
 /** A server that the agent starts itself. */
@@ -51,14 +51,14 @@ export async function writtenPaths(settings: ServerSettings): Promise<ServerPath
 
 /** The command line of the server: that of its unit, or the agent's own. */
 export async function startOf(settings: ServerSettings): Promise<StartedBy> {
-  if (settings.kind === "direct") return { mysqld: settings.mysqld, words: ownArguments(settings) };
+  if (settings.kind === "direct") return { mysqld: settings.mysqld, args: ownArguments(settings) };
   // If systemd cannot be queried, the option files decide.
   const command = await readUnit(settings).then((unit) => unit.command, () => []);
-  const words = serverArguments(command) ?? [];
-  const named = words.some((arg) => arg.startsWith("--defaults-file="));
+  const args = serverArguments(command) ?? [];
+  const named = args.some((arg) => arg.startsWith("--defaults-file="));
   return {
     mysqld: command[0] ?? "mysqld",
-    words: named ? words : [...defaultsFileArguments(settings.defaultsFile ?? null), ...words],
+    args: named ? args : [...defaultsFileArguments(settings.defaultsFile ?? null), ...args],
   };
 }
 

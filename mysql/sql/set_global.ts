@@ -18,7 +18,7 @@ const fixed: Readonly<Record<string, string>> = {
 };
 
 export type SetGlobalPlan =
-  | { readonly kind: "refuse"; readonly because: string }
+  | { readonly kind: "refuse"; readonly reason: string }
   | { readonly kind: "run"; readonly names: readonly string[]; readonly statement: Statement };
 
 /**
@@ -29,8 +29,8 @@ export type SetGlobalPlan =
 export function planSetGlobal(text: string, server: { readonly leads: boolean }): SetGlobalPlan {
   const settings = parse(text);
   for (const setting of settings) {
-    const because = refusal(setting, server.leads);
-    if (because !== undefined) return { kind: "refuse", because };
+    const reason = refusal(setting, server.leads);
+    if (reason !== undefined) return { kind: "refuse", reason };
   }
   const names = settings.map(({ name }) => name);
   const list = settings.map(({ name, value }) => `${quoteVariable(name)} = ${value}`);

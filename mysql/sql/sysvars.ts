@@ -48,9 +48,9 @@ export function parseSysvars(text: string): Sysvars {
     if (entry.trim() === "") continue;
     const setting = parseSetting(entry.trim());
     const { name, value } = setting;
-    const because = refusal(setting);
-    if (because !== null) {
-      dropped.push(`Setting "${name}" is ignored: ${because}`);
+    const reason = refusal(setting);
+    if (reason !== null) {
+      dropped.push(`Setting "${name}" is ignored: ${reason}`);
     } else {
       settings.push(setting);
       const sql = `SET GLOBAL ${quoteVariable(name)} = ${value}`;

@@ -34,7 +34,7 @@ export function serverWith(
   return {
     facts: seen,
     variables,
-    door: { port: 3306, bindAddress: "*", skipNetworking: false, files: {} },
+    listenAddress: { port: 3306, bindAddress: "*", skipNetworking: false, files: {} },
     untouched: new Set(),
     persisted: new Set(),
     namedAccounts: [],

@@ -64,7 +64,7 @@ export const followerFacts: ServerFacts = {
   otherChannels: [],
   semiSyncSource: {
     installed: true,
-    words: "source",
+    spelling: "source",
     enabled: false,
     waitForCount: 1,
     timeoutMs: 10_000,
@@ -111,7 +111,7 @@ export const followerFacts: ServerFacts = {
   commitDelayMicros: 0,
   privileges: { account: "", missing: [] },
   binlogEnd: { file: "binlog.000001", position: 4 },
-  binlogHeld: null,
+  blockedBinlogToken: null,
   uptimeSeconds: 60,
 };
 
@@ -142,7 +142,7 @@ export function followerWith(
 
 /** The statements of a plan, none when it is done; a refusal fails the test. */
 export function statementsOf(plan: Plan): readonly Statement[] {
-  if (plan.kind === "refuse") throw new Error(`Plan refuses: ${plan.because}`);
+  if (plan.kind === "refuse") throw new Error(`Plan refuses: ${plan.reason}`);
   return plan.kind === "run" ? plan.statements : [];
 }
 

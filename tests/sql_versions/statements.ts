@@ -103,7 +103,7 @@ function newServer(version: Version, { semiSyncNames }: Dialect): ServerFacts {
   const { semiSyncSource } = followerWith({});
   return followerWith({
     version,
-    semiSyncSource: { ...semiSyncSource, installed: false, words: semiSyncNames },
+    semiSyncSource: { ...semiSyncSource, installed: false, spelling: semiSyncNames },
     semiSyncReplica: { installed: false, enabled: false, status: false },
     replication: null,
   });

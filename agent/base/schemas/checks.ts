@@ -109,7 +109,7 @@ export const lastChoices: ReadonlySet<string> = new Set<CheckName>([
 export interface Finding<Name extends string = CheckName> {
   readonly name: Name;
   /** What was found, and its impact. */
-  readonly sentence: string;
+  readonly message: string;
   /** What to change or run. */
   readonly fix?: string | null;
   /** Overrides the severity in the registry. */
@@ -134,20 +134,25 @@ export type SettingFix =
 /** A finding whose name the caller adds. */
 export type Result = Omit<Finding, "name">;
 
-export function passed(sentence: string, about = ""): Result {
-  return { severity: "good", sentence, about };
+export function passed(message: string, about = ""): Result {
+  return { severity: "good", message, about };
 }
 
 /** The message and the fix on one line, for status, logs and refusals. */
-export function describe({ sentence, fix }: Result): string {
-  return fix ? `${sentence}: ${fix}` : sentence;
+export function describe({ message, fix }: Result): string {
+  return fix ? `${message}: ${fix}` : message;
 }
 
 /** A finding as it appears in JSON. Its name may come from a newer agent. */
-export function toJson({ name, sentence, ...rest }: Finding<string>) {
+export function toJson({ name, message, ...rest }: Finding<string>) {
   const usual = Object.hasOwn(checks, name) ? checks[name as CheckName][0] : "error";
   const { severity = usual, about = "", fix = null, restart = false } = rest;
-  return { severity, name, about, sentence, fix, restart };
+  return { severity, name, about, sentence: message, fix, restart };
+}
+
+/** Translates the released key `sentence` of a received finding. */
+export function fromJson<Json extends { readonly sentence: string }>({ sentence, ...rest }: Json) {
+  return { ...rest, message: sentence };
 }
 
 // The results of `node.checkup` (the host checks) and `cluster.examine` (the preflight).

@@ -21,10 +21,10 @@ export function backupWarnings(
 ): readonly Finding[] {
   if (repository === null) return [];
   if (committed === null) {
-    const sentence = `this node cannot use the backup repository: ${accessError}`;
+    const message = `this node cannot use the backup repository: ${accessError}`;
     return accessError === null
       ? []
-      : [{ name: "repository_unusable", sentence, countsAt: Infinity }];
+      : [{ name: "repository_unusable", message, countsAt: Infinity }];
   }
   const { error, lagSeconds, overview, location } = repository;
   const limitSeconds = Math.round((archiveIntervalMs + lagToleranceMs) / 1_000);
@@ -43,9 +43,7 @@ export function backupWarnings(
     ...ofStorage(repository),
     ...overview === null ? [] : ofContents(overview, now),
   ];
-  return found.flatMap(([name, sentence]) =>
-    sentence ? [{ name, sentence, countsAt: Infinity }] : []
-  );
+  return found.flatMap(([name, message]) => message ? [{ name, message, countsAt: Infinity }] : []);
 }
 
 function ofStorage({ location, maintenance, overview }: RepositoryStatus) {

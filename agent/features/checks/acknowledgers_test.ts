@@ -26,8 +26,8 @@ function named(
   const durations = new Durations<number>();
   checkAcknowledgers(sessions, members, { durations, at: 0 });
   return checkAcknowledgers(sessions, members, { durations, at: 1000 * seconds }).map((
-    { sentence },
-  ) => /replica (\S+)/.exec(sentence)?.[1] ?? "");
+    { message },
+  ) => /replica (\S+)/.exec(message)?.[1] ?? "");
 }
 
 Deno.test("an unmanaged semi-sync replica is reported with the fix", () => {

@@ -68,10 +68,10 @@ const cases: Readonly<Record<string, readonly [Traits, RegExp]>> = {
   ],
 };
 
-for (const [name, [other, sentence]] of Object.entries(cases)) {
+for (const [name, [other, message]] of Object.entries(cases)) {
   Deno.test(`findConflicts() names both nodes and the fix: ${name}`, () => {
     const found = findConflicts([first, other]);
-    assert.ok(found.some((one) => sentence.test(describe(one))), JSON.stringify(found));
+    assert.ok(found.some((one) => message.test(describe(one))), JSON.stringify(found));
   });
 }
 

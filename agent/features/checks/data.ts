@@ -17,11 +17,11 @@ import { remedies } from "./remedies.ts";
 export function* checkData(config: Config, state: State, purged: string): Iterable<Finding> {
   if (state.role === "leader") return yield* checkReplicas(config, state);
   if (hasReusedGtids(state.durable)) {
-    const sentence = "writes since the reset of its GTID history may exist ONLY ON THIS SERVER, " +
+    const message = "writes since the reset of its GTID history may exist ONLY ON THIS SERVER, " +
       "because replicas skip reused GTIDs";
     const fix = 'run "xenon mysql rebuildme --force", which saves them to files, then apply the ' +
       "missing ones to the primary as new transactions";
-    return yield { name: "only_copy", sentence, fix };
+    return yield { name: "only_copy", message, fix };
   }
   if (state.role !== "follower" || state.invalid?.kind !== "extra") return;
   const { positions } = config;
@@ -29,14 +29,14 @@ export function* checkData(config: Config, state: State, purged: string): Iterab
   const acknowledged = acknowledgedPart(config, state.durable, set);
   const unlogged = positions.subtract(set, positions.subtract(set, position(purged)));
   if (acknowledged !== EMPTY_POSITION) {
-    const sentence = `a rebuild would remove the only copy of ${shortened(acknowledged)}`;
+    const message = `a rebuild would remove the only copy of ${shortened(acknowledged)}`;
     const fix = "copy these acknowledged transactions to the primary first";
-    yield { name: "only_copy", sentence, fix };
+    yield { name: "only_copy", message, fix };
   } else if (unlogged !== EMPTY_POSITION) {
-    const sentence = `ONLY THIS SERVER has the data of ${shortened(unlogged)}, which is in no ` +
+    const message = `ONLY THIS SERVER has the data of ${shortened(unlogged)}, which is in no ` +
       "binary log, for example after loading a dump with SET GTID_PURGED";
     const fix = "before a rebuild, dump it with --set-gtid-purged=OFF and load it into the primary";
-    yield { name: "only_copy", sentence, fix };
+    yield { name: "only_copy", message, fix };
   }
 }
 
@@ -54,16 +54,16 @@ function* checkReplicas(config: Config, state: Leader): Iterable<Finding> {
   for (const id of replicas) {
     const gap = gapToOthers(config, state, id);
     if (gap === null || unreplicableSet(config, state, id) !== EMPTY_POSITION) continue;
-    const sentence = `${id} could not replicate from ${gap.source} after a failover, because it ` +
+    const message = `${id} could not replicate from ${gap.source} after a failover, because it ` +
       "lacks transactions that are not in the binary log there";
-    yield { name: "transactions_out_of_reach", sentence, fix: "let it catch up" };
+    yield { name: "transactions_out_of_reach", message, fix: "let it catch up" };
   }
 }
 
 export function purgedOnPrimary(replicas: string, set: Position, primary: string): Finding {
-  const sentence = `${replicas} can never get ${shortened(set)} by replication, because it is in ` +
+  const message = `${replicas} can never get ${shortened(set)} by replication, because it is in ` +
     `gtid_purged on ${primary}`;
-  return { name: "transactions_out_of_reach", sentence, fix: remedies.rebuild(primary) };
+  return { name: "transactions_out_of_reach", message, fix: remedies.rebuild(primary) };
 }
 
 function shortened(set: Position): string {

@@ -39,7 +39,7 @@ export class Health {
   }
 
   /** Each message includes its fix. MySQL's own error replaces a comparison with the same result. */
-  get troubles(): readonly Finding[] {
+  get warnings(): readonly Finding[] {
     const own = new Set(this.#bySource.get("server")?.map(({ name }) => name));
     return [...this.#bySource].flatMap(([source, findings]) =>
       source === "members" ? findings.filter(({ name }) => !own.has(name)) : findings
@@ -49,15 +49,15 @@ export class Health {
   /** The name that heartbeat replies carry: the first that counts, otherwise one of `lastChoices`. */
   get heartbeatWarning(): string | null {
     const now = this.#options.clock.now();
-    const { troubles } = this;
-    const first = troubles.find(({ countsAt = 0 }) => now >= countsAt) ??
-      troubles.find(({ name }) => lastChoices.has(name));
+    const { warnings } = this;
+    const first = warnings.find(({ countsAt = 0 }) => now >= countsAt) ??
+      warnings.find(({ name }) => lastChoices.has(name));
     return first?.name ?? null;
   }
 
   /** Why a switchover to this node must wait for other servers to be upgraded, if it must. */
   get upgradeBlocker(): string | null {
-    return this.troubles.find(({ name }) => name === "newer_than_others")?.sentence ?? null;
+    return this.warnings.find(({ name }) => name === "newer_than_others")?.message ?? null;
   }
 
   /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
@@ -92,16 +92,16 @@ export class Health {
 
   /** Replaces the earlier findings of this source, and logs the new ones. */
   found(source: string, findings: readonly Finding[]): void {
-    const warnings = findings.map((one) => ({ ...one, sentence: describe(one), fix: null }));
+    const warnings = findings.map((one) => ({ ...one, message: describe(one), fix: null }));
     this.#bySource.set(source, warnings);
     const { clock, log } = this.#options;
-    for (const { name, sentence, countsAt } of warnings) {
-      const last = this.#logged.get(sentence) ?? -Infinity;
-      this.#logged.delete(sentence);
-      this.#logged.set(sentence, clock.now());
+    for (const { name, message, countsAt } of warnings) {
+      const last = this.#logged.get(message) ?? -Infinity;
+      this.#logged.delete(message);
+      this.#logged.set(message, clock.now());
       if (clock.now() - last < relogMs) continue;
       const prefix = countsAt === Infinity ? "Health warning" : "The next failover is at risk";
-      log.write("warning", `${prefix}: ${sentence}`, { trouble: name });
+      log.write("warning", `${prefix}: ${message}`, { trouble: name });
       const [oldest = ""] = this.#logged.keys();
       if (this.#logged.size > loggedMax) this.#logged.delete(oldest);
     }

@@ -14,10 +14,10 @@ Deno.test("a warning is logged once, and again when it comes back much later", a
   const clock = new FakeClock();
   const lines: string[] = [];
   const log = {
-    write: (level: string, sentence: string) => void lines.push(`${level} ${sentence}`),
+    write: (level: string, message: string) => void lines.push(`${level} ${message}`),
   };
   const health = healthOf(clock, log);
-  const trouble = { name: "receiver_stopped", sentence: "stopped", fix: "start it" } as const;
+  const trouble = { name: "receiver_stopped", message: "stopped", fix: "start it" } as const;
   for (const present of [true, true, false, true]) {
     health.found("server", present ? [trouble] : []);
     assert.equal(health.heartbeatWarning, present ? "receiver_stopped" : null);
@@ -33,8 +33,8 @@ Deno.test("a rolling change is reported at once, and counts only later", async (
   const clock = new FakeClock();
   const health = healthOf(clock);
   const countsAt = clock.now() + 1_000;
-  health.found("members", [{ name: "settings_differ", sentence: "[vip] differs", countsAt }]);
-  assert.equal(health.troubles.length, 1);
+  health.found("members", [{ name: "settings_differ", message: "[vip] differs", countsAt }]);
+  assert.equal(health.warnings.length, 1);
   assert.equal(health.heartbeatWarning, null);
   await clock.advance(1_000);
   assert.equal(health.heartbeatWarning, "settings_differ");
@@ -42,9 +42,9 @@ Deno.test("a rolling change is reported at once, and counts only later", async (
 
 Deno.test("MySQL's own error replaces the same finding from a comparison", () => {
   const health = healthOf(new FakeClock());
-  const own = { name: "server_id_twice", sentence: "13117" } as const;
-  health.found("members", [{ name: "server_id_twice", sentence: "a and b" }]);
-  assert.deepEqual(health.troubles.map(({ sentence }) => sentence), ["a and b"]);
+  const own = { name: "server_id_twice", message: "13117" } as const;
+  health.found("members", [{ name: "server_id_twice", message: "a and b" }]);
+  assert.deepEqual(health.warnings.map(({ message }) => message), ["a and b"]);
   health.found("server", [own]);
-  assert.deepEqual(health.troubles.map(({ sentence }) => sentence), [own.sentence]);
+  assert.deepEqual(health.warnings.map(({ message }) => message), [own.message]);
 });

@@ -51,7 +51,7 @@ const serverChecks: Checks<LoggedIn> = {
       const nearest = kind === "unknown" && nearestName(about, [...server.variables.keys()]);
       const problem = kind === "unknown" ? "is unknown" : "has an invalid value";
       return {
-        sentence: `the option ${about} ${problem}, so MySQL would not start again`,
+        message: `the option ${about} ${problem}, so MySQL would not start again`,
         fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${file} or an included file`,
         about,
       };
@@ -64,22 +64,22 @@ const serverChecks: Checks<LoggedIn> = {
   replica_skips_changes: ({ server }) => checkSkipSettings(server.facts),
   privilege_missing: ({ server }) =>
     checkFencePrivilege(server.facts) ?? passed("the agent's account has all privileges"),
-  server_unreachable({ config, reachable, server: { door } }) {
-    const port = wrongPort(door, config.mysql.port);
+  server_unreachable({ config, reachable, server: { listenAddress } }) {
+    const port = wrongPort(listenAddress, config.mysql.port);
     if (port !== null || reachable === null) return port;
     const address = formatEndpoint(config.mysql.advertised);
     if (reachable) return passed(`MySQL accepts connections at ${address}`);
-    const sentence = `MySQL accepts no connections at ${address}, which other nodes use`;
+    const message = `MySQL accepts no connections at ${address}, which other nodes use`;
     if (config.mysql.advertise !== null) {
       // Some NAT devices do not forward connections from the inside.
       const fix = "check mysql.advertise and the port forward from another host";
-      return { sentence, fix, severity: "warning" };
+      return { message, fix, severity: "warning" };
     }
-    return { sentence, fix: `${remedies.network()} (now ${door.bindAddress})` };
+    return { message, fix: `${remedies.network()} (now ${listenAddress.bindAddress})` };
   },
   semi_sync_missing: ({ semiSync }) =>
     semiSync ? passed("the semi-sync plugins are available") : {
-      sentence: "the semi-sync plugins are not in plugin_dir, so commits cannot wait for a replica",
+      message: "the semi-sync plugins are not in plugin_dir, so commits cannot wait for a replica",
       fix: "install the complete MySQL package",
     },
   copy_tool: checkCopyTool,
@@ -91,28 +91,28 @@ const serverChecks: Checks<LoggedIn> = {
     if (rewind.kind === "elsewhere") {
       const { used, configured } = rewind;
       return {
-        sentence: `${impact}: MySQL writes ${used}, but its option files give ${configured}`,
+        message: `${impact}: MySQL writes ${used}, but its option files give ${configured}`,
         fix: `set log_bin = ${used} in the option file, or correct [mysql] defaults-file`,
       };
     }
-    const sentence = `${impact}: ${rewind.because}`;
-    if (rewind.kind === "unsupported") return { sentence, severity: "note" };
+    const message = `${impact}: ${rewind.reason}`;
+    if (rewind.kind === "unsupported") return { message, severity: "note" };
     const fix = "run xenon as root or as the owner of MySQL's files";
-    return rewind.kind === "inaccessible" ? { sentence, fix } : { sentence };
+    return rewind.kind === "inaccessible" ? { message, fix } : { message };
   },
   keyless_tables({ server }) {
     const about = server.keylessTables.join(", ");
     if (about === "") return passed("all tables have a key");
-    const sentence = "tables without a key cause replication lag, because replicas scan them " +
+    const message = "tables without a key cause replication lag, because replicas scan them " +
       `for each changed row: ${about}`;
-    return { sentence, fix: "add a primary key to each", about };
+    return { message, fix: "add a primary key to each", about };
   },
   unsafe_engines({ server: { otherEngines: tables } }) {
     const about = tables.map(describeTable).join(", ");
     if (about === "") return null;
-    const sentence = "tables outside InnoDB can differ between servers after a crash or a " +
+    const message = "tables outside InnoDB can differ between servers after a crash or a " +
       `failover, and rebuilds and backups by clone refuse or may omit them: ${about}`;
-    return { sentence, fix: `on the primary: ${tables.map(toInnodb).join("; ")}`, about };
+    return { message, fix: `on the primary: ${tables.map(toInnodb).join("; ")}`, about };
   },
 };
 
@@ -126,13 +126,13 @@ const hostChecks: Checks<HostFacts> = {
   },
   agent_login_failed: ({ login }) =>
     login?.kind === "refused"
-      ? { sentence: `the agent cannot log in to MySQL: ${login.because}`, fix: login.remedy }
+      ? { message: `the agent cannot log in to MySQL: ${login.reason}`, fix: login.remedy }
       : null,
   server_silent({ login, service }) {
     if (login?.kind !== "silent") return null;
     const start = service === null ? "start it" : `systemctl start ${service}`;
     const fix = `${start}, or correct [mysql] socket and port`;
-    return { sentence: `MySQL does not respond: ${login.because}`, fix };
+    return { message: `MySQL does not respond: ${login.reason}`, fix };
   },
   agent_port({ port, config: { rpc: { bindHost, bindPort }, server } }) {
     const endpoint = { host: bindHost, port: bindPort ?? server.endpoint.port };
@@ -141,11 +141,11 @@ const hostChecks: Checks<HostFacts> = {
     if (port === "foreign") {
       const fix = 'set server.endpoint to an address of this host: "ip address" lists them; ' +
         "behind NAT, set rpc.bind instead";
-      return { sentence: `${bindHost} is not an address of this host`, fix, about };
+      return { message: `${bindHost} is not an address of this host`, fix, about };
     }
     const fix = `find it with "ss -ltnp sport = :${endpoint.port}" and stop it, or choose ` +
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
-    return { sentence: `another program listens at ${about}`, fix, about };
+    return { message: `another program listens at ${about}`, fix, about };
   },
   folder_closed({ unwritableDirectories: closedDirectories, blockingProfile, config }) {
     if (closedDirectories.length === 0 && blockingProfile !== null) {
@@ -153,16 +153,16 @@ const hostChecks: Checks<HostFacts> = {
     }
     if (closedDirectories.length === 0) return passed("the agent can write its state and its log");
     return closedDirectories.map(({ key, path }) => ({
-      sentence: `the directory ${path} (${key}) is not writable`,
+      message: `the directory ${path} (${key}) is not writable`,
       fix: `make it writable for the agent, or change ${key}`,
       about: key,
     }));
   },
   clock_free({ clockSynchronized: clockKept }) {
     if (clockKept === null) return null;
-    const sentence = "the clock is not synchronized, so logs of different nodes are hard to " +
+    const message = "the clock is not synchronized, so logs of different nodes are hard to " +
       "compare; elections do not depend on it";
-    return clockKept ? passed("the clock is synchronized") : { sentence, fix: remedies.timeSync };
+    return clockKept ? passed("the clock is synchronized") : { message, fix: remedies.timeSync };
   },
   timing: ({ config }) => checkTiming(config),
   virtual_address(host) {
@@ -171,22 +171,22 @@ const hostChecks: Checks<HostFacts> = {
     const problems = [...virtualIpProblems(host, vip)];
     if (problems.length > 0) return problems.map((one) => ({ ...one, about: vip.address }));
     if (host.refusesClients) return passed(`${vip.address} fits ${vip.interface}`, vip.address);
-    const sentence = `clients that connect while ${vip.address} moves wait for a second or longer`;
+    const message = `clients that connect while ${vip.address} moves wait for a second or longer`;
     const fix = "install the package nftables";
-    return { severity: "warning", sentence, fix, about: vip.address };
+    return { severity: "warning", message, fix, about: vip.address };
   },
   unit_order({ unit, service }) {
     if (unit === null || service === null) return null;
     const about = `${service.replace(/\.service$/, "")}.service`;
     if (unit.after.includes(about)) return passed(`the agent stops before ${about}`, about);
-    const sentence = `at shutdown, ${about} may stop before the agent has switched over`;
-    return { sentence, fix: `add After=${about} to [Unit] (systemctl edit xenon)`, about };
+    const message = `at shutdown, ${about} may stop before the agent has switched over`;
+    return { message, fix: `add After=${about} to [Unit] (systemctl edit xenon)`, about };
   },
   unit_starts({ autoStart, service }) {
     if (autoStart === null) {
       return service ? passed("only the agent starts MySQL", service) : null;
     }
-    return { sentence: autoStart.because, fix: autoStart.remedy, about: service ?? "" };
+    return { message: autoStart.reason, fix: autoStart.remedy, about: service ?? "" };
   },
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };
@@ -195,7 +195,7 @@ function blockedByAppArmor(path: string, profile: string): Result {
   return {
     severity: "warning",
     about: "repository.work-dir",
-    sentence:
+    message:
       `AppArmor does not let mysqld use ${path} (repository.work-dir), so backups and restores fail`,
     fix: `add "${path}/ r," and "${path}/** rwk," to /etc/apparmor.d/local/${profile}, ` +
       `and run: apparmor_parser -r /etc/apparmor.d/${profile}`,
@@ -221,7 +221,7 @@ function checkCopyTool(host: LoggedIn): Result | null {
   const incompatible = xtrabackup === null
     ? null
     : toolVersionProblem(xtrabackup, server.facts.version);
-  if (incompatible !== null) return { sentence: incompatible, about: "xtrabackup" };
+  if (incompatible !== null) return { message: incompatible, about: "xtrabackup" };
   const about = [
     ...xtrabackup === null ? [`${xtrabackupDirectory}/xtrabackup`] : [],
     ...xbstream ? [] : [`${xtrabackupDirectory}/xbstream`],
@@ -231,7 +231,7 @@ function checkCopyTool(host: LoggedIn): Result | null {
   const need = canClone(host, server) ? "[backup] ssh-key is set" : "MySQL has no clone plugin";
   const fix = "install Percona XtraBackup for this MySQL series and openssh-client, or correct " +
     "[backup] xtrabackup-bindir";
-  return { sentence: `XtraBackup is needed because ${need}; missing: ${about}`, fix, about };
+  return { message: `XtraBackup is needed because ${need}; missing: ${about}`, fix, about };
 }
 
 function* virtualIpProblems(
@@ -246,22 +246,22 @@ function* virtualIpProblems(
   );
   if (own.length === 0) {
     const names = [...new Set(addresses.map((one) => one.interface))].join(", ");
-    const sentence = `the interface ${vip.interface} has no address, or does not exist`;
-    yield { sentence, fix: `set vip.interface to one of: ${names}` };
+    const message = `the interface ${vip.interface} has no address, or does not exist`;
+    yield { message, fix: `set vip.interface to one of: ${names}` };
   } else if (!inSubnet && !isIpv6(vip.address)) {
     const subnets = own.map(({ address, prefix }) => `${address}/${prefix}`).join(", ");
-    const sentence = `${vip.address} is outside the subnets of ${vip.interface} (${subnets}), ` +
+    const message = `${vip.address} is outside the subnets of ${vip.interface} (${subnets}), ` +
       "so clients may not reach it";
     const fix = "choose an address in one of those subnets, or add a route for this one";
-    yield { severity: "warning", sentence, fix };
+    yield { severity: "warning", message, fix };
   }
   for (const fix of addressPrograms) {
-    yield { sentence: "a program for the virtual IP is missing", fix };
+    yield { message: "a program for the virtual IP is missing", fix };
   }
   if (unit === null || ["", "root"].includes(unit.user)) return;
   if (["cap_net_admin", "cap_net_raw"].every((name) => unit.capabilities.includes(name))) return;
   yield {
-    sentence: `the unit runs the agent as ${unit.user}, who may not change addresses`,
+    message: `the unit runs the agent as ${unit.user}, who may not change addresses`,
     fix: "add AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW to [Service] (systemctl edit xenon)",
   };
 }

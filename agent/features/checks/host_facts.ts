@@ -30,7 +30,7 @@ export interface HostFacts {
   /** MySQL's systemd unit; null if the agent starts mysqld. */
   readonly service: string | null;
   /** Set if that unit starts MySQL without the agent. */
-  readonly autoStart: { readonly because: string; readonly remedy: string } | null;
+  readonly autoStart: { readonly reason: string; readonly remedy: string } | null;
   /** Null if systemd does not run MySQL. */
   readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */
@@ -50,8 +50,8 @@ export type LoginFacts =
     readonly server: ServerSettingFacts;
     readonly options: OptionFiles;
   }
-  | { readonly kind: "refused"; readonly because: string; readonly remedy: string }
-  | { readonly kind: "silent"; readonly because: string };
+  | { readonly kind: "refused"; readonly reason: string; readonly remedy: string }
+  | { readonly kind: "silent"; readonly reason: string };
 
 export interface ServerSettingFacts extends Survey {
   /** The agent logs in over TCP to a localhost account, which needs name resolution. */
@@ -100,4 +100,4 @@ export type RewindCheck =
   | { readonly kind: "ready"; readonly binaryLog: string }
   /** The option files and the running server disagree about the binary log. */
   | { readonly kind: "elsewhere"; readonly configured: string; readonly used: string }
-  | { readonly kind: "unsupported" | "inaccessible" | "refused"; readonly because: string };
+  | { readonly kind: "unsupported" | "inaccessible" | "refused"; readonly reason: string };

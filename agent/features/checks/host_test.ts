@@ -35,12 +35,12 @@ Deno.test("checkHost() passes a healthy host, and lists the passed checks", () =
 
 const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegExp]>> = {
   "no server": [
-    { login: { kind: "silent", because: "connect ENOENT" } },
+    { login: { kind: "silent", reason: "connect ENOENT" } },
     "error server_silent",
     /^systemctl start mysql, or correct \[mysql\]/,
   ],
   "a refused login": [
-    { login: { kind: "refused", because: "Access denied", remedy: "check mysql.passwd" } },
+    { login: { kind: "refused", reason: "Access denied", remedy: "check mysql.passwd" } },
     "error agent_login_failed",
     /^check mysql\.passwd$/,
   ],
@@ -110,7 +110,7 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
   ],
   "a unit that starts MySQL without the agent": [
     {
-      autoStart: { because: "systemd starts mysql", remedy: 'run "systemctl disable mysql"' },
+      autoStart: { reason: "systemd starts mysql", remedy: 'run "systemctl disable mysql"' },
     },
     "warning unit_starts",
     /systemctl disable mysql/,

@@ -87,28 +87,28 @@ function findingOf({ target: { kind, id }, login, since }: Outcome): Finding {
   const { errorNumber, code = "" } = login;
   const error = errorText(login);
   if (kind === "agent") {
-    const sentence =
+    const message =
       `a new login of the agent to its MySQL fails (${error}); open sessions still work`;
     const fix = wrongPassword.has(errorNumber)
       ? "correct the account or mysql.passwd, which the agent rereads immediately"
       : loginAdvice({ errno: errorNumber, code });
-    return { name: "agent_login_failed", sentence, fix };
+    return { name: "agent_login_failed", message, fix };
   }
   if (kind === "replica" || errorNumber === initConnectFailed) {
-    const sentence = `MySQL on ${id} disconnects replicas because init_connect fails (${error})`;
-    return { name: "init_connect_unsafe", sentence, fix: remedies.initConnect(id) };
+    const message = `MySQL on ${id} disconnects replicas because init_connect fails (${error})`;
+    return { name: "init_connect_unsafe", message, fix: remedies.initConnect(id) };
   }
   const [name, fix] = [
     "replica_login_failed",
     fixOfError(id, login) ?? remedies.network(id),
   ] as const;
   if (wrongPassword.has(errorNumber)) {
-    const sentence = `MySQL on ${id} refuses replication.passwd of this node (${error})`;
-    return { name, sentence, fix, countsAt: since + rollingChangeMs };
+    const message = `MySQL on ${id} refuses replication.passwd of this node (${error})`;
+    return { name, message, fix, countsAt: since + rollingChangeMs };
   }
   return {
     name,
-    sentence: `this server could not replicate from ${id} after a failover (${error})`,
+    message: `this server could not replicate from ${id} after a failover (${error})`,
     fix,
   };
 }
@@ -143,7 +143,7 @@ export interface ProbedNode {
   readonly port: number;
   readonly serverUuid: string;
   /** Null if the server did not report it. */
-  readonly door: ListenAddress | null;
+  readonly listenAddress: ListenAddress | null;
 }
 
 /** The result of one node's probe of another. */
@@ -171,8 +171,8 @@ export function checkConnectivity(
   });
   return [...Map.groupBy(failures, ({ what }) => what)].map(([what, group]) => {
     const from = group.map(({ from }) => from);
-    const sentence = `${from.join(" and ")} ${what}`;
-    return { name: "member_unreached", sentence, from, to: group[0]?.to ?? "" };
+    const message = `${from.join(" and ")} ${what}`;
+    return { name: "member_unreached", message, from, to: group[0]?.to ?? "" };
   });
 }
 
@@ -191,13 +191,14 @@ function loginProblem(node: ProbedNode, login: LoginProbeResult): string | null 
 }
 
 /** Suggests a network problem only if the server's own settings are correct. */
-function connectionFix({ id, host, port, door }: ProbedNode, login: Failed): string {
+function connectionFix({ id, host, port, listenAddress }: ProbedNode, login: Failed): string {
   if (login.greetingMs !== null) return `fix that error on ${id}`;
   if (login.reason === "timeout" && login.connected) return remedies.nameLookups(id);
-  const cause = door && (networkingOff(door, id) ??
-    (isLoopback(host) ? null : loopbackOnly(door, id)) ?? wrongPort(door, port, id));
+  const cause = listenAddress && (networkingOff(listenAddress, id) ??
+    (isLoopback(host) ? null : loopbackOnly(listenAddress, id)) ??
+    wrongPort(listenAddress, port, id));
   if (cause !== null) return describe(cause);
   return `${remedies.network(id)} (now ${
-    door?.bindAddress ?? "unknown"
+    listenAddress?.bindAddress ?? "unknown"
   }), for ${host} port ${port}`;
 }

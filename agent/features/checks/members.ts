@@ -25,8 +25,8 @@ export function findConflicts(nodes: readonly Traits[]): readonly Conflict[] {
 
 type Found = Omit<Conflict, "nodes">;
 
-function differs(about: string, sentence: string, fix: string): Found {
-  return { name: "settings_differ", about, sentence, fix };
+function differs(about: string, message: string, fix: string): Found {
+  return { name: "settings_differ", about, message, fix };
 }
 
 const timingKeys = {
@@ -46,15 +46,15 @@ function* compareConfigs(one: Traits, other: Traits): Iterable<Found> {
     const fix = address
       ? `map ${host} to its network address in /etc/hosts there, then restart its agent`
       : "set server.endpoint there to an address that all nodes reach";
-    const sentence = `${local.id} listens only on loopback${resolved}, and ${remote.id} is remote`;
-    yield differs("server.endpoint", sentence, fix);
+    const message = `${local.id} listens only on loopback${resolved}, and ${remote.id} is remote`;
+    yield differs("server.endpoint", message, fix);
   }
   if (one.config === undefined || other.config === undefined) return;
   for (const [key, field] of Object.entries(timingKeys)) {
     const [first, second] = [one.config[field], other.config[field]];
     if (first === second || first === undefined || second === undefined) continue;
-    const sentence = `${key} is ${first} ms on ${one.id} and ${second} ms on ${other.id}`;
-    yield differs(key, sentence, "set the same value on every node, and restart its agent");
+    const message = `${key} is ${first} ms on ${one.id} and ${second} ms on ${other.id}`;
+    yield differs(key, message, "set the same value on every node, and restart its agent");
   }
   const promotable = (node: Traits) => !node.witness && !node.superIdle && !node.takesNoWrites;
   if (promotable(one) && promotable(other) && one.config.vip !== other.config.vip) {
@@ -69,28 +69,28 @@ function* compareServers(one: Traits, other: Traits): Iterable<Found> {
   if (first === undefined || second === undefined) return;
   const both = `${one.id} and ${other.id} both have`;
   if (first.uuid === second.uuid) {
-    const sentence = `${both} server_uuid ${first.uuid}, probably because a host was cloned`;
+    const message = `${both} server_uuid ${first.uuid}, probably because a host was cloned`;
     const file = second.dataFolder === "" ? undefined : `${second.dataFolder}/auto.cnf`;
     const fix = remedies.serverUuid(other.id, file);
-    yield { name: "server_uuid_twice", about: "server_uuid", sentence, fix };
+    yield { name: "server_uuid_twice", about: "server_uuid", message, fix };
   }
   if (first.serverId === second.serverId) {
-    const [sentence, fix] = [`${both} server_id ${first.serverId}`, remedies.serverId(other.id)];
-    yield { name: "server_id_twice", about: "server_id", sentence, fix };
+    const [message, fix] = [`${both} server_id ${first.serverId}`, remedies.serverId(other.id)];
+    yield { name: "server_id_twice", about: "server_id", message, fix };
   }
   if (first.lowerCaseTableNames !== second.lowerCaseTableNames) {
-    const sentence = `lower_case_table_names is ${first.lowerCaseTableNames} on ${one.id} and ` +
+    const message = `lower_case_table_names is ${first.lowerCaseTableNames} on ${one.id} and ` +
       `${second.lowerCaseTableNames} on ${other.id}`;
     const fix = "initialize one of the two data directories again, with the other server's value";
-    yield differs("lower_case_table_names", sentence, fix);
+    yield differs("lower_case_table_names", message, fix);
   }
   // Either may become the primary. A source may differ by one series, but 5.7 cannot replicate from a newer one.
   const series = [seriesOf(first.version), seriesOf(second.version)];
   const [older, newer] = [Math.min(...series), Math.max(...series)];
   if (newer - older > 1 || older === 0 && newer > 0) {
-    const sentence = `${one.id} runs MySQL ${first.version} and ${other.id} ${second.version}, ` +
+    const message = `${one.id} runs MySQL ${first.version} and ${other.id} ${second.version}, ` +
       "which cannot replicate from each other";
-    yield differs("version", sentence, "upgrade the older one");
+    yield differs("version", message, "upgrade the older one");
   }
 }
 
@@ -138,10 +138,10 @@ export function checkUpgrade(self: Traits, others: readonly Traits[], primary: s
   if (own === undefined || primary === "" || primary === self.id) return [];
   const source = others.find(({ id }) => id === primary)?.server?.version;
   if (seriesOf(own) < seriesOf(source)) {
-    const sentence = `MySQL ${own} replicates from MySQL ${source} on ${primary}, which MySQL ` +
+    const message = `MySQL ${own} replicates from MySQL ${source} on ${primary}, which MySQL ` +
       "supports only for rolling back an upgrade";
     const fix = "upgrade this server next";
-    return [{ name: "older_than_leader", sentence, fix, countsAt: Infinity }];
+    return [{ name: "older_than_leader", message, fix, countsAt: Infinity }];
   }
   if (source !== undefined && !(seriesOf(source) < seriesOf(own))) return [];
   // The primary is upgraded last, after a switchover.
@@ -149,12 +149,12 @@ export function checkUpgrade(self: Traits, others: readonly Traits[], primary: s
     .filter(({ id, server }) => id !== primary && seriesOf(server?.version) < seriesOf(own))
     .map(({ id, server }) => `${id} (${server?.version})`).join(" and ");
   if (older === "") return [];
-  const sentence =
+  const message =
     `if this server were promoted, older servers would replicate from MySQL ${own}, ` +
     "which MySQL does not support";
   return [{
     name: "newer_than_others",
-    sentence,
+    message,
     fix: `upgrade ${older} first`,
     countsAt: Infinity,
   }];
@@ -178,7 +178,7 @@ export function checkAcknowledgers(
   return unmanaged.filter(({ id, ofCluster }) => at - since(id) >= (ofCluster ? 1_200_000 : 5_000))
     .map(({ user, host, serverUuid }) => ({
       name: "outsider_acknowledges",
-      sentence: `the unmanaged replica ${host} (login ${user}, server_uuid ` +
+      message: `the unmanaged replica ${host} (login ${user}, server_uuid ` +
         `${serverUuid || "unknown"}) acknowledges commits, so a failover can lose them`,
       fix: "disable the semi-sync replica plugin there, also in my.cnf, and restart its receiver",
     }));
@@ -197,10 +197,10 @@ export function* compareCheckups(members: readonly Member[]): Iterable<Finding> 
   const fastest = rest.at(-1);
   if (slowest === undefined || fastest === undefined) return;
   const skewMs = fastest.aheadMs - slowest.aheadMs;
-  const sentence = `the clock of ${fastest.id} is ${Math.round(skewMs / 1_000)} s ahead of ` +
+  const message = `the clock of ${fastest.id} is ${Math.round(skewMs / 1_000)} s ahead of ` +
     `${slowest.id}, so timestamps jump at a failover; elections do not depend on it`;
   yield skewMs < 2_000
     ? { name: "clocks_differ", ...passed("the clocks of all members agree") }
-    : { name: "clocks_differ", sentence, fix: remedies.timeSync };
+    : { name: "clocks_differ", message, fix: remedies.timeSync };
   yield* compareVariables(members.map(({ id, checkup: { variables } }) => ({ id, variables })));
 }

@@ -33,7 +33,7 @@ Deno.test("only the node without the virtual IP reports it, once for each other 
   assert.deepEqual(reported(node(1), node(2), without), []);
   const found = reported(without, node(1), node(2));
   assert.deepEqual(found.map(({ name }) => name), ["settings_differ", "settings_differ"]);
-  assert.match(found[0]?.sentence ?? "", /10\.0\.0\.3:8801 has no virtual IP/);
+  assert.match(found[0]?.message ?? "", /10\.0\.0\.3:8801 has no virtual IP/);
 });
 
 Deno.test("a setting that is being changed node by node counts minutes later, timing never", () => {

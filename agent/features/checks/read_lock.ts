@@ -18,7 +18,7 @@ export class ReadLockCheck {
     const kill = holders.map(({ id }) => `KILL ${id}`).join("; ") || "kill it";
     return [{
       name: "global_read_lock",
-      sentence: `FLUSH TABLES WITH READ LOCK by ${who || "an unknown session"} blocks all writes`,
+      message: `FLUSH TABLES WITH READ LOCK by ${who || "an unknown session"} blocks all writes`,
       fix: `run UNLOCK TABLES in that session, or ${kill}`,
       countsAt: Infinity,
     }];

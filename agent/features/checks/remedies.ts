@@ -26,9 +26,7 @@ export const remedies = {
 
 export function diskFull(directory: string): Result {
   return {
-    sentence: `the disk of ${
-      JSON.stringify(directory)
-    } is nearly full, and commits stop when it is`,
+    message: `the disk of ${JSON.stringify(directory)} is nearly full, and commits stop when it is`,
     fix: "free some space there",
   };
 }
@@ -36,7 +34,7 @@ export function diskFull(directory: string): Result {
 export function slowLogin(greetingMs: number, node?: string): Result {
   const seconds = (greetingMs / 1_000).toFixed(1);
   return {
-    sentence: `a new login waits ${seconds} s for MySQL${on(node)}, probably for a DNS lookup`,
+    message: `a new login waits ${seconds} s for MySQL${on(node)}, probably for a DNS lookup`,
     fix: remedies.nameLookups(node),
   };
 }
@@ -45,11 +43,11 @@ export function listensLocally({ bindAddress }: Pick<ListenAddress, "bindAddress
   return bindAddress.split(",").every((one) => isLoopback(one.trim()));
 }
 
-export function loopbackOnly(door: ListenAddress, node?: string): Result | null {
-  if (!listensLocally(door)) return null;
-  const { bindAddress, files } = door;
+export function loopbackOnly(listenAddress: ListenAddress, node?: string): Result | null {
+  if (!listensLocally(listenAddress)) return null;
+  const { bindAddress, files } = listenAddress;
   return {
-    sentence: `bind_address is ${bindAddress}, so no other host can connect`,
+    message: `bind_address is ${bindAddress}, so no other host can connect`,
     fix: `change "bind-address = ${bindAddress}" to "bind-address = *" in ` +
       `${files["bind_address"] ?? "my.cnf"}${on(node)} and restart MySQL`,
   };
@@ -61,7 +59,7 @@ export function networkingOff(
 ): Result | null {
   if (!skipNetworking) return null;
   return {
-    sentence: "skip_networking is ON, so no other host can connect",
+    message: "skip_networking is ON, so no other host can connect",
     fix: `remove skip-networking from ${files["skip_networking"] ?? "my.cnf"}${on(node)} and ` +
       "restart MySQL",
   };
@@ -74,7 +72,7 @@ export function wrongPort(
 ): Result | null {
   if (port === configured) return null;
   return {
-    sentence: `MySQL listens on port ${port}, but other nodes connect to port ${configured}`,
+    message: `MySQL listens on port ${port}, but other nodes connect to port ${configured}`,
     fix: `set port = ${port} in [mysql] of the agent's configuration${on(node)} and restart it` +
       (node === undefined ? "" : "; if it sets mysql.advertise, check the port forward instead"),
     about: "mysql.port",

@@ -44,19 +44,19 @@ export class ReplicationChecks {
       if (duplicate && replication !== null) this.#stoppedAt = at;
     }
     if (at - (this.#since ?? at) >= reconnectMs) {
-      const sentence = "the receiver thread is not running, so this replica acknowledges nothing";
+      const message = "the receiver thread is not running, so this replica acknowledges nothing";
       const fix = `the agent restarts it; if not, check "${
         dialectOfFacts(facts).showReplicaStatus
       }"`;
-      yield this.#error ?? { name: "receiver_stopped", sentence, fix };
+      yield this.#error ?? { name: "receiver_stopped", message, fix };
     }
     if (primary === null || replication === null || !applierHasFailed(replication)) return;
     const { applierErrorNumber, applierError, workerError } = replication;
-    const sentence = `the applier stopped (${
+    const message = `the applier stopped (${
       shown(applierErrorNumber, workerError || applierError)
     })`;
     const start = dialectOfFacts(facts).startReplica.replace(/ FOR .*/, "");
-    yield { name: "applier_stopped", sentence, fix: applierFix(replication, start) };
+    yield { name: "applier_stopped", message, fix: applierFix(replication, start) };
   }
 
   /**
@@ -76,9 +76,9 @@ export class ReplicationChecks {
       : EMPTY_POSITION;
     const since = this.#forgotten.update([missing], at);
     if (missing === EMPTY_POSITION || at - since(missing) < forgottenMs) return [];
-    const sentence = `this server applied ${missing}, but a reset removed those GTIDs from ` +
+    const message = `this server applied ${missing}, but a reset removed those GTIDs from ` +
       "gtid_executed, so it cannot be promoted";
-    return [{ name: "history_forgotten", sentence, fix: remedies.rebuild() }];
+    return [{ name: "history_forgotten", message, fix: remedies.rebuild() }];
   }
 }
 
@@ -93,7 +93,7 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
   const error = shown(number, replication.receiverError);
   const source = formatEndpoint({ host: sourceHost, port: sourcePort });
   const found = (name: Finding["name"], what: string, fix: string) => {
-    return { name, sentence: `${what} (${error})`, fix };
+    return { name, message: `${what} (${error})`, fix };
   };
   if (/equal MySQL server UUID/i.test(error)) {
     const what = "another member has the server_uuid of this server";

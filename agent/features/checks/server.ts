@@ -9,8 +9,8 @@ import type { Finding, Result } from "../../base/schemas/checks.ts";
 
 /** `acknowledges`: the server is a semi-sync replica now. */
 export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterable<Finding> {
-  for (const { sentence, fix } of filtered(facts)) {
-    yield { name: "replica_filtered", sentence, fix };
+  for (const { message, fix } of filtered(facts)) {
+    yield { name: "replica_filtered", message, fix };
   }
   for (const result of checkSkipSettings(facts)) {
     yield { name: "replica_skips_changes", ...result, countsAt: Infinity };
@@ -18,29 +18,29 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
   const plugins = { source: facts.semiSyncSource, replica: facts.semiSyncReplica };
   const missing = Object.entries(plugins).flatMap(([name, one]) => one.installed ? [] : [name]);
   if (acknowledges && missing.length > 0) {
-    const sentence = `semi-sync is not installed (${missing.join(" and ")} plugin)`;
-    yield { name: "semi_sync_missing", sentence, fix: "check plugin_dir and MySQL's error log" };
+    const message = `semi-sync is not installed (${missing.join(" and ")} plugin)`;
+    yield { name: "semi_sync_missing", message, fix: "check plugin_dir and MySQL's error log" };
   }
-  for (const { sentence, fix } of oversizedHistory(facts)) {
-    yield { name: "gtid_set_large", sentence, fix, countsAt: Infinity };
+  for (const { message, fix } of oversizedHistory(facts)) {
+    yield { name: "gtid_set_large", message, fix, countsAt: Infinity };
   }
   const privilege = checkFencePrivilege(facts);
   if (privilege !== null) yield { name: "privilege_missing", ...privilege, countsAt: Infinity };
-  for (const { sentence, fix } of settingMismatches({ ...facts, filters: [] })) {
-    yield { name: "server_unfit", sentence, fix };
+  for (const { message, fix } of settingMismatches({ ...facts, filters: [] })) {
+    yield { name: "server_unfit", message, fix };
   }
 }
 
 export function checkSkipSettings({ skipSettings }: ServerFacts): readonly Result[] {
   return skipSettings.map(({ name, value, fix }) => {
-    const sentence = `${name} is ${value}, so as a replica this server can lose changes silently`;
-    return { about: name, sentence, fix };
+    const message = `${name} is ${value}, so as a replica this server can lose changes silently`;
+    return { about: name, message, fix };
   });
 }
 
 export function checkFencePrivilege({ privileges }: ServerFacts): Result | null {
   const costs = fenceCosts(privileges);
-  return costs && { sentence: costs.because, fix: costs.remedy };
+  return costs && { message: costs.reason, fix: costs.remedy };
 }
 
 export interface Certificate {
@@ -78,7 +78,7 @@ export function* checkCertificates(known: readonly Certificate[], date: number):
     const when = `${expired ? "expired" : "expires"} at ${new Date(expiresAt).toISOString()}`;
     yield {
       name: "certificate_expiry",
-      sentence: `${what} ${when}, and new connections that verify it fail from then on`,
+      message: `${what} ${when}, and new connections that verify it fail from then on`,
       fix,
       ...expired ? {} : { countsAt: Infinity },
     };

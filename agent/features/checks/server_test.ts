@@ -11,6 +11,6 @@ Deno.test("a verified certificate is a warning from 30 days before its expiry, a
   assert.deepEqual(at(69), []);
   assert.deepEqual(at(71).map(({ countsAt }) => countsAt), [Infinity]);
   assert.deepEqual(at(101).map(({ countsAt }) => countsAt), [undefined]);
-  assert.match(at(101)[0]?.sentence ?? "", /expired at 1970-04-11/);
+  assert.match(at(101)[0]?.message ?? "", /expired at 1970-04-11/);
   assert.deepEqual(at(101, false), []);
 });

@@ -44,10 +44,10 @@ function isHook(command: string): boolean {
 export function checkStopHook({ unit, commands }: StopHookFacts): Result {
   const place = commands.findIndex(isHook);
   if (place === 0) return passed(`a stop of ${unit} switches over first`, unit);
-  const sentence = `a stop, restart or package upgrade of ${unit} on the primary does not switch ` +
+  const message = `a stop, restart or package upgrade of ${unit} on the primary does not switch ` +
     "over first, and can lose commits that clients saw succeed";
   const fix = place < 0
     ? "xenon doctor --fix"
     : `move the ExecStop of ${unit} that runs before xenon's into a drop-in that sorts after xenon-switchover.conf`;
-  return { about: unit, sentence, fix };
+  return { about: unit, message, fix };
 }

@@ -23,7 +23,7 @@ export function checkTiming({ raft, mysql, vip }: Config): Result {
     return passed(`${detection}, and a disturbance of up to 2 s causes no failover`);
   }
   return {
-    sentence: `${detection}, but a disturbance of 2 s can interrupt clients or cause a failover; ` +
+    message: `${detection}, but a disturbance of 2 s can interrupt clients or cause a failover; ` +
       "a mysqld crash is detected at once with any timing",
     fix: `for the standard timing, ${changes.join(", then ")} on all members: ` +
       'see "Change the timing" in docs/configuration.md',

@@ -76,7 +76,7 @@ export function* compareVariables(
         name: "setting_differs",
         about,
         severity: changesBehavior.test(about) ? "warning" : "note",
-        sentence: `${about} is ${values.join(", ")}, so it changes after a failover`,
+        message: `${about} is ${values.join(", ")}, so it changes after a failover`,
         fix: `set the same ${about} on all members; a persisted value overrides my.cnf`,
       };
     } else if (alwaysListed.has(about)) {

@@ -18,7 +18,7 @@ export function checkVariables(
     const { name, problem, severity = "warning" } = variable;
     if (problem === null) return passed(`${name} is set correctly`, name);
     const remedy = remedyFor(variable, server.facts.version, options);
-    return { severity, about: name, sentence: problem, ...remedy };
+    return { severity, about: name, message: problem, ...remedy };
   });
 }
 
@@ -27,8 +27,8 @@ export function recommendations(server: ServerSettingFacts): readonly Recommenda
 }
 
 function* required({ facts, untouched, address }: ServerSettingFacts): Recommendations {
-  const unmet = settingMismatches(facts).flatMap(({ line, sentence }) =>
-    line === null ? [] : [{ ...line, severity: "error", problem: sentence } as const]
+  const unmet = settingMismatches(facts).flatMap(({ line, message }) =>
+    line === null ? [] : [{ ...line, severity: "error", problem: message } as const]
   );
   yield* unmet;
   for (const name of ["gtid_mode", "enforce_gtid_consistency", "log_bin", "performance_schema"]) {
@@ -47,10 +47,10 @@ function* required({ facts, untouched, address }: ServerSettingFacts): Recommend
 }
 
 function* network(server: ServerSettingFacts): Recommendations {
-  const { door, address, variables, knownByName, namedAccounts } = server;
-  const local = address === null ? null : loopbackOnly(door);
-  yield { name: "bind_address", value: "*", severity: "error", problem: local?.sentence ?? null };
-  const problem = networkingOff(door)?.sentence ?? null;
+  const { listenAddress, address, variables, knownByName, namedAccounts } = server;
+  const local = address === null ? null : loopbackOnly(listenAddress);
+  yield { name: "bind_address", value: "*", severity: "error", problem: local?.message ?? null };
+  const problem = networkingOff(listenAddress)?.message ?? null;
   yield { name: "skip_networking", value: "OFF", severity: "error", problem };
   const first = [
     knownByName && "set [mysql] socket in the agent's configuration, because TCP logins will no " +

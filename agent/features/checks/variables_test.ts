@@ -25,15 +25,21 @@ const cases: readonly (readonly [string, ServerSettingFacts, readonly string[]])
   ["the default server_id", serverWith({}, { untouched: new Set(["server_id"]) }), [
     "warning server_id = 167772161",
   ]],
-  ["the package's bind-address", serverWith({}, { door: local }), ["error bind_address = *"]],
+  ["the package's bind-address", serverWith({}, { listenAddress: local }), [
+    "error bind_address = *",
+  ]],
   [
     "the same on a loopback node",
-    serverWith({}, { door: local, address: null }),
+    serverWith({}, { listenAddress: local, address: null }),
     [],
   ],
-  ["no network", serverWith({}, { door: { ...local, bindAddress: "*", skipNetworking: true } }), [
-    "error skip_networking = OFF",
-  ]],
+  [
+    "no network",
+    serverWith({}, { listenAddress: { ...local, bindAddress: "*", skipNetworking: true } }),
+    [
+      "error skip_networking = OFF",
+    ],
+  ],
   [
     "settings that are not crash-safe",
     serverWith({

@@ -79,8 +79,10 @@ type LoggedIn = LoginFacts & { readonly kind: "in" };
  * cluster is local.
  */
 async function reaches({ mysql: { advertised } }: Config, { server }: LoggedIn) {
-  const { skipNetworking } = server.door;
-  if (isLoopback(advertised.host) || skipNetworking || listensLocally(server.door)) return null;
+  const { skipNetworking } = server.listenAddress;
+  if (isLoopback(advertised.host) || skipNetworking || listensLocally(server.listenAddress)) {
+    return null;
+  }
   return await takesConnections(advertised, reachMs);
 }
 

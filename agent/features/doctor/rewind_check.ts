@@ -21,10 +21,10 @@ export async function checkRewind(
     return null;
   }
   if (!has(facts.version, "GTIDs in the undo log")) {
-    return { kind: "unsupported", because: "it needs MySQL 8.0.17 or later" };
+    return { kind: "unsupported", reason: "it needs MySQL 8.0.17 or later" };
   }
   if (variables.get("binlog_encryption") === "ON") {
-    return { kind: "unsupported", because: "the binary log is encrypted" };
+    return { kind: "unsupported", reason: "the binary log is encrypted" };
   }
   const server = openServer(config, location, null);
   try {
@@ -32,10 +32,10 @@ export async function checkRewind(
     const [configured, used] = await Promise.all([logPath(files.directories), logPath(running)]);
     if (configured !== used) return { kind: "elsewhere", configured, used };
     const binaryLog = await checkLogAccess(files.directories);
-    const because = await whyNoRewind(server, { ...files, ...location, binaryLog, killed: false });
-    return because === null ? { kind: "ready", binaryLog } : { kind: "refused", because };
+    const reason = await whyNoRewind(server, { ...files, ...location, binaryLog, killed: false });
+    return reason === null ? { kind: "ready", binaryLog } : { kind: "refused", reason };
   } catch (error) {
-    return { kind: "inaccessible", because: messageOf(error) };
+    return { kind: "inaccessible", reason: messageOf(error) };
   }
 }
 

@@ -55,11 +55,11 @@ export async function readServerSettings(
     };
   } catch (error) {
     const silent = error instanceof DatabaseError && unreachableKinds.has(error.kind);
-    if (silent) return { kind: "silent", because: messageOf(error) };
+    if (silent) return { kind: "silent", reason: messageOf(error) };
     const known = error instanceof DatabaseError ? explainRefusal(error) : null;
     return {
       kind: "refused",
-      ...known ?? { because: messageOf(error), remedy: "correct [mysql] in the configuration" },
+      ...known ?? { reason: messageOf(error), remedy: "correct [mysql] in the configuration" },
     };
   }
 }
@@ -80,15 +80,15 @@ function startOf(config: Config, { mysqld, defaultsFile }: ServerLocation): Star
   const running = chooseRunning(config.mysql);
   // A server started without --defaults-file reads several option files.
   const readsAll = running !== null && running.defaultsFile === null;
-  return { mysqld, words: readsAll ? [] : [`--defaults-file=${defaultsFile}`] };
+  return { mysqld, args: readsAll ? [] : [`--defaults-file=${defaultsFile}`] };
 }
 
 function optionPlace(
-  { words }: StartedBy,
+  { args }: StartedBy,
   location: ServerLocation,
   { persisted }: Survey,
 ): OptionFiles {
-  const { options, directories } = readWritten(words);
+  const { options, directories } = readWritten(args);
   const directory = directories.findLast(exists);
   const ownFile = directory === undefined ? null : `${directory}/${ownName}`;
   const ownLines = ownFile === null || !exists(ownFile)

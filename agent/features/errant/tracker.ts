@@ -117,9 +117,9 @@ export class ErrantTracker {
     const emptied = record.emptied(this.known);
     if (staysReadOnly || emptied === "") return;
     const tables = this.known.errantRecord.tables.join(", ");
-    const sentence = `A restart emptied the MEMORY tables ${tables} on this new primary, and the ` +
+    const message = `A restart emptied the MEMORY tables ${tables} on this new primary, and the ` +
       "replicas still have the old rows: run TRUNCATE TABLE on the primary to make them equal";
-    this.#options.log.write("warning", sentence, {});
+    this.#options.log.write("warning", message, {});
     await this.change((known) => record.cleared(known, emptied));
   }
 
@@ -150,15 +150,15 @@ function errantWarnings(replica: Replica, known: Known): readonly Finding[] {
     const what = both(changed, known.errant) === ""
       ? "are empty transactions on the other members, which repairs no data"
       : "may have changed its data";
-    const sentence = `this server has diverged: the errant transactions ${cut(changed)} ${what}. ` +
+    const message = `this server has diverged: the errant transactions ${cut(changed)} ${what}. ` +
       remedies(replica);
-    return [{ name: "diverged", sentence }];
+    return [{ name: "diverged", message }];
   }
   if (emptied(known) === "") return [];
   const tables = cut(known.errantRecord.tables.join(", "));
-  const sentence = `a restart emptied MEMORY tables on this server (${tables}), so it is no ` +
+  const message = `a restart emptied MEMORY tables on this server (${tables}), so it is no ` +
     `switchover target: empty them on the primary, then run "xenon errant accept ${replica.id}"`;
-  return [{ name: "memory_table_emptied", sentence, countsAt: Infinity }];
+  return [{ name: "memory_table_emptied", message, countsAt: Infinity }];
 }
 
 function remedies({ id, conflict }: Replica): string {

@@ -49,8 +49,8 @@ export class Fencer {
     if (gone()) return;
     const fenced = await this.#fenceBySql(gone);
     if (fenced.kind === "mustKill" && identity !== null && !gone()) {
-      if (!this.hasLed && await this.#isHarmless()) throw new Error(fenced.because);
-      log.write("warning", `Killing the server: ${fenced.because}`, { pid: identity.pid });
+      if (!this.hasLed && await this.#isHarmless()) throw new Error(fenced.reason);
+      log.write("warning", `Killing the server: ${fenced.reason}`, { pid: identity.pid });
       server.kill(identity);
       while (!gone()) await wait(clock, 5);
     }
@@ -83,7 +83,7 @@ export class Fencer {
   async #isHarmless(): Promise<boolean> {
     const poll = await this.#options.database.poll(this.#options.config.rpc.requestMs);
     if (poll.kind === "failed") {
-      return ["refused", "unreachable", "denied", "entering"].includes(poll.reason);
+      return ["refused", "unreachable", "denied", "loggingIn"].includes(poll.reason);
     }
     const { readOnly, superReadOnly, semiSyncSource } = poll.facts;
     return readOnly && superReadOnly && !semiSyncSource.enabled;

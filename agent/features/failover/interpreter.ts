@@ -166,7 +166,7 @@ export class Interpreter {
     const controlReason = this.#options.jobs().controlReason;
     if (controlReason !== null) throw new Error(`Cannot stop the receiver: ${controlReason}`);
     const incarnation = incarnationOf(watch.identity);
-    const all = await database.freeze({ until, untilMs: protocol.electionMs });
+    const all = await database.stopReceiver({ until, untilMs: protocol.electionMs });
     this.#options.errants.demandSeen(all);
     const { errant } = store.current.memory;
     const held = protocol.positions.subtract(position(all), position(errant));
@@ -175,8 +175,8 @@ export class Interpreter {
 
   async #promote(op: number, promotion: Promotion): Promise<OperationDone> {
     const { database, clock, log, watch, protocol, vip, errants } = this.#options;
-    const staysClosed = promotion.staysReadOnly === true;
-    this.#beginLeadership(promotion.term, staysClosed);
+    const staysReadOnly = promotion.staysReadOnly === true;
+    this.#beginLeadership(promotion.term, staysReadOnly);
     const scope = this.#scope();
     if (!sameRun(promotion.incarnation, incarnationOf(this.#elected))) {
       throw new Error("Cannot promote: the server was restarted after the vote");
@@ -185,7 +185,7 @@ export class Interpreter {
       log.write("info", message, { term: promotion.term });
       this.#options.historyRecorder?.promotionStep(message, clock.now());
     };
-    const checked = staysClosed
+    const checked = staysReadOnly
       ? Promise.resolve()
       : this.#options.checks.beforePromotion(promotion.term, scope.signal);
     const allowed = Promise.all([checked, errants.promoting()]).then(() => {});
@@ -194,20 +194,20 @@ export class Interpreter {
     const admitted = Promise.withResolvers<void>();
     const request = {
       allowed,
-      admitted: admitted.resolve,
+      onWritable: admitted.resolve,
       clusterUuid: promotion.cluster,
       term: promotion.term,
       k: promotion.k,
-      held: promotion.position,
+      promised: promotion.position,
       replicas: this.#replicas(),
-      staysClosed,
+      staysReadOnly,
       progress,
     };
     const claim = { ...promotion, signal: scope.signal };
     try {
       const opened = database.promote(request, scope);
       // The wait for the old virtual IP lease and the conflict probe run in parallel with the SQL.
-      if (staysClosed) await Promise.all([opened, untilFree(vip, claim, clock)]);
+      if (staysReadOnly) await Promise.all([opened, untilFree(vip, claim, clock)]);
       else {
         const admission = { admitted: admitted.promise, opened: Promise.all([opened, allowed]) };
         await vip.take({ ...claim, ...admission });
@@ -222,14 +222,14 @@ export class Interpreter {
       }
       throw error;
     }
-    await errants.promoted(staysClosed);
+    await errants.promoted(staysReadOnly);
     return { kind: "promoted", at: clock.now(), op };
   }
 
-  #beginLeadership(term: number, staysClosed = false): void {
+  #beginLeadership(term: number, staysReadOnly = false): void {
     this.#leadership = new AbortController();
     this.#options.traffic.enter("serving");
-    if (!staysClosed) this.#hooks.begin();
+    if (!staysReadOnly) this.#hooks.begin();
     this.#elected = this.#options.watch.identity;
     this.#fencer.hasLed = true;
     this.#term = term;
@@ -321,17 +321,17 @@ export class Interpreter {
     this.#leadership.abort(new Error("leadership was transferred"));
     this.#fencer.hasLed = false;
     // Replication cannot be set up until this is done, so poll as soon as it is.
-    void database.release().then(() => watch.pollNow());
+    void database.disableSemiSync().then(() => watch.pollNow());
     return { kind: "demoted", at: clock.now(), op, position: held, incarnation };
   }
 
   async #setWaitCount(effect: Effect & { readonly kind: "setWaitCount" }): Promise<OperationDone> {
     const { database, clock } = this.#options;
     const scope = this.#scope();
-    const cutOff = effect.revoke === null
+    const revoked = effect.revoke === null
       ? null
       : { replica: effect.revoke, staying: this.#staying() };
-    await database.setWaitCount({ k: effect.k, cutOff }, scope);
+    await database.setWaitCount({ k: effect.k, revoked }, scope);
     return { kind: "waitCountSet", at: clock.now(), op: effect.op };
   }
 
@@ -352,7 +352,7 @@ export class Interpreter {
   #scope(): LeaderScope {
     const { server } = this.#options;
     const identity = this.#elected;
-    const entitled = () => identity !== null && server.checkProcess(identity) !== "dead";
-    return { signal: this.#leadership.signal, entitled };
+    const isElectedProcess = () => identity !== null && server.checkProcess(identity) !== "dead";
+    return { signal: this.#leadership.signal, isElectedProcess };
   }
 }

@@ -73,13 +73,13 @@ class Stage {
       fence: () => {
         this.done.push("fence");
         const because = "it waits for its disk";
-        const failed = { kind: "mustKill", because, answers: this.answers };
+        const failed = { kind: "mustKill", reason: because, answers: this.answers };
         return Promise.resolve(this.closable ? { kind: "closed" } : failed);
       },
       promote: () => Promise.resolve(),
       demote: (_ms: number, _scope: unknown, drain: Drain) =>
         drain.holdConnections().then(() => this.closing()),
-      release: () => {
+      disableSemiSync: () => {
         this.done.push("release");
         return Promise.resolve();
       },
@@ -135,7 +135,7 @@ class Stage {
         return current();
       },
       changed: () => {},
-      pollNow: () => void this.done.push("look"),
+      pollNow: () => void this.done.push("poll"),
       unfitFor: (_ms: number, reason: unknown) => void this.unfit.push(reason),
     };
   }
@@ -161,7 +161,7 @@ class Stage {
     this.interpreter.interpret({ kind: "promote", op: 1, promotion });
     await settle();
     assert.deepEqual(this.kinds, ["promoted"]);
-    assert.equal(this.done.pop(), "look", "the status need not wait for the next one");
+    assert.equal(this.done.pop(), "poll", "the status need not wait for the next one");
     this.posted.length = 0;
   }
 }
@@ -295,7 +295,7 @@ Deno.test("after a demotion, semi-sync is disabled in the background once the vi
   stage.interpreter.interpret({ kind: "demote", op: 2 });
   await settle();
   assert.deepEqual(stage.kinds, ["demoted"]);
-  assert.deepEqual(stage.done, ["drop", "release", "look"]);
+  assert.deepEqual(stage.done, ["drop", "release", "poll"]);
   assert.deepEqual(stage.clients, ["held", "flushed"]);
 });
 

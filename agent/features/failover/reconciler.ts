@@ -138,9 +138,9 @@ export class Reconciler {
       mayShareAccount,
       ...may,
     };
-    const { settled, because } = await database.follow(request, facts);
+    const { settled, reason } = await database.follow(request, facts);
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
-    return because;
+    return reason;
   }
 
   async #stopReceiver(facts: ServerFacts): Promise<string | null> {
@@ -151,7 +151,7 @@ export class Reconciler {
       replicas: [],
     };
     const request = { ...noSource, mayShareAccount: false, mayForget: false, mayResume: false };
-    return (await this.#options.database.follow(request, facts)).because;
+    return (await this.#options.database.follow(request, facts)).reason;
   }
 
   /** Restarts the applier periodically, so that it recovers once a full disk has been cleared. */
@@ -182,15 +182,15 @@ export class Reconciler {
     }
     if (!hasMarker(state) || state.change !== null) return null;
     const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
-    const staysClosed = !acceptsWrites(state);
+    const staysReadOnly = !acceptsWrites(state);
     const all = replicas(membership);
-    const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };
-    const { because, corrected = "" } = await database.reconcilePrimary(request, seen.facts);
+    const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysReadOnly };
+    const { reason, corrected = "" } = await database.reconcilePrimary(request, seen.facts);
     if (corrected !== "" && corrected !== this.#lastRepair) log.write("warning", corrected, {});
     this.#lastRepair = corrected;
     // The applier is not running now, and will have the right size after a demotion.
     await this.#options.applier.seen(seen.facts);
-    return because;
+    return reason;
   }
 
   /**

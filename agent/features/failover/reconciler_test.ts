@@ -37,9 +37,9 @@ class Stage {
         this.rooms.push(more);
         return Promise.resolve(151 + more);
       },
-      reconcilePrimary: ({ staysClosed }: { readonly staysClosed?: boolean }) => {
-        this.wishes.push(staysClosed);
-        return Promise.resolve({ settled: true, because: null, corrected: this.corrected });
+      reconcilePrimary: ({ staysReadOnly }: { readonly staysReadOnly?: boolean }) => {
+        this.wishes.push(staysReadOnly);
+        return Promise.resolve({ settled: true, reason: null, corrected: this.corrected });
       },
     },
     log: { write: (_: string, sentence: string) => void this.lines.push(sentence) },

@@ -172,7 +172,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
 async function offerOf(server: DonorServer): Promise<CloneOffer> {
   const settings = await server.ask(offerQueries.settings);
   const read = parseVersion(text(settings[0] ?? {}, "version"));
-  if (!read.ok) throw new Error(read.because);
+  if (!read.ok) throw new Error(read.reason);
   const [libraries, size] = await Promise.all([
     server.ask(offerQueries.libraries),
     server.ask(sizeQuery(read.version)),

@@ -111,7 +111,7 @@ async function stopAll(server: MysqlServer, started: ServerProcess | null): Prom
  */
 async function variables(options: RebuildToolsOptions): Promise<ServerVariables> {
   const [help, live] = await Promise.all([
-    readVariables({ mysqld: options.mysqld, words: [`--defaults-file=${options.defaultsFile}`] }),
+    readVariables({ mysqld: options.mysqld, args: [`--defaults-file=${options.defaultsFile}`] }),
     // A stopped server has no live variables.
     liveVariables(options.endpoint).catch(() => []),
   ]);
@@ -119,7 +119,7 @@ async function variables(options: RebuildToolsOptions): Promise<ServerVariables>
   const fixed = [...help].filter(([name]) =>
     fixedNames.includes(name) || name === "super_read_only"
   );
-  const closed = options.server.closesItself ? [["super_read_only", "ON"] as const] : [];
+  const closed = options.server.startsReadOnly ? [["super_read_only", "ON"] as const] : [];
   return new Map([...help, ...live, ...fixed, ...closed]);
 }
 
@@ -169,7 +169,7 @@ async function setPurged(endpoint: Endpoint, gtids: string): Promise<void> {
 
 async function dialectHere(connection: Connection) {
   const read = parseVersion(await one(connection, "SELECT @@version AS value"));
-  if (!read.ok) throw new Error(`Cannot manage the new server: ${read.because}`);
+  if (!read.ok) throw new Error(`Cannot manage the new server: ${read.reason}`);
   return dialectOf(read.version);
 }
 

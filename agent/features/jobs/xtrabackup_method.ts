@@ -97,7 +97,7 @@ async function check(
 
 function versionProblems(tool: string, serverVersion: string): readonly string[] {
   const server = parseVersion(serverVersion);
-  const because = server.ok ? toolVersionProblem(tool, server.version) : server.because;
+  const because = server.ok ? toolVersionProblem(tool, server.version) : server.reason;
   return because === null ? [] : [because];
 }
 

@@ -129,7 +129,7 @@ class Leader {
       isWitness: () => false,
       describeImpact: () => [this.#impact],
       member: () => this.member,
-      trials: null,
+      temporaryAccounts: null,
       source: { host: "10.0.0.1", port: 3306 },
     };
   }

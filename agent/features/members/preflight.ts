@@ -65,7 +65,9 @@ export async function examine(
   const admitted = await Promise.all(all.map(async ({ id, server }) => {
     const call = { id, method: "node.admit", params: { existing }, deadlineMs: admitMs } as const;
     const admission = await ask(context, call, () => parts.own.admit({ existing }));
-    return admission === null ? [] : [{ id, serverUuid: server?.uuid ?? "", ...admission }];
+    if (admission === null) return [];
+    const { door: listenAddress, ...login } = admission;
+    return [{ id, serverUuid: server?.uuid ?? "", listenAddress, ...login }];
   }));
   const open: readonly (ProbedNode & { readonly user: string | null })[] = admitted.flat();
   try {
@@ -115,7 +117,7 @@ export interface PreflightCallsOptions {
   readonly peers: Peers;
   readonly clock: Pick<Clock, "after">;
   /** Null for a witness. */
-  readonly trials: TemporaryAccountsPort | null;
+  readonly temporaryAccounts: TemporaryAccountsPort | null;
   /** The address at which replicas connect to this node's MySQL. */
   readonly source: { readonly host: string; readonly port: number };
   /** Whether this node belongs to a cluster. */
@@ -160,17 +162,17 @@ export class PreflightCalls {
 
   /** Provides an account until `dismiss`, or for 30 seconds. */
   async admit({ existing }: { readonly existing: boolean }): Promise<Admission> {
-    const { trials, source: { host, port }, member, clock } = this.#options;
-    if (trials === null) return { host, port, user: null, door: null };
-    const user = await trials.admit({ member: member(), existing });
+    const { temporaryAccounts, source: { host, port }, member, clock } = this.#options;
+    if (temporaryAccounts === null) return { host, port, user: null, door: null };
+    const user = await temporaryAccounts.create({ member: member(), existing });
     // The timer starts first, so that the account is dropped even if the next query is slow.
     if (user !== null) clock.after(dismissAfterMs, () => void this.dismiss(user).catch(() => {}));
-    const door = await trials.listenAddress().catch(() => null);
+    const door = await temporaryAccounts.listenAddress().catch(() => null);
     return { host, port, user, door };
   }
 
   async dismiss(user: string): Promise<void> {
-    await this.#options.trials?.dismiss(user);
+    await this.#options.temporaryAccounts?.drop(user);
   }
 
   /** Probes all nodes in parallel. */
@@ -193,9 +195,9 @@ export class PreflightCalls {
   }
 
   async #login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
-    const { trials } = this.#options;
-    return trials === null || user === null
+    const { temporaryAccounts } = this.#options;
+    return temporaryAccounts === null || user === null
       ? null
-      : await trials.probeLogin({ host, port, user }, loginProbeMs);
+      : await temporaryAccounts.probeLogin({ host, port, user }, loginProbeMs);
   }
 }

@@ -62,8 +62,8 @@ class Hosts {
       clock: { after: () => () => {} },
       source: { host: id.slice(0, -":8801".length), port: 3306 },
       member: () => this.members.has(id),
-      trials: {
-        admit: ({ member, existing }) => {
+      temporaryAccounts: {
+        create: ({ member, existing }) => {
           if (member && existing) {
             this.accounts.add("of a replica");
             return Promise.resolve("of a replica");
@@ -73,7 +73,7 @@ class Hosts {
           this.accounts.add(`trial at ${id}`);
           return Promise.resolve(`trial at ${id}`);
         },
-        dismiss: (user) => {
+        drop: (user) => {
           this.accounts.delete(user);
           return Promise.resolve();
         },

@@ -97,7 +97,7 @@ async function replicaFacts(
   const job = jobs().lockReason;
   if (job !== null) throw refusal(job);
   const look = await database.poll(pollMs);
-  if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.because}`);
+  if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.message}`);
   return look.facts;
 }
 

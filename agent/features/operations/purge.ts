@@ -222,13 +222,13 @@ export class BinlogPurger {
     const withData = membership.members.filter(({ kind }) => kind !== "witness");
     return await Promise.all(withData.map(({ id }) => {
       if (id !== this.#options.self) return this.#askMember(id);
-      return { id, executed: own.executed, because: "", copying: false };
+      return { id, executed: own.executed, reason: "", copying: false };
     }));
   }
 
   async #askMember(id: string): Promise<MemberReport> {
     const { peers, config } = this.#options;
-    const unknown = (because: string) => ({ id, executed: null, because, copying: false });
+    const unknown = (reason: string) => ({ id, executed: null, reason, copying: false });
     const answer = await callPeer(peers, id, {
       method: "node.status",
       params: {},
@@ -238,10 +238,10 @@ export class BinlogPurger {
     const { mysql, backup } = answer.ok;
     const copying = backup.state !== "NONE" && backup.state !== "";
     if (mysql.state !== "ALIVE") return { ...unknown("its MySQL does not answer"), copying };
-    return { id, executed: mysql.executed, because: "", copying };
+    return { id, executed: mysql.executed, reason: "", copying };
   }
 }
 
 function heldBy(plan: Exclude<PurgePlan, { readonly kind: "purge" }>): string | null {
-  return plan.kind === "held" ? plan.because : null;
+  return plan.kind === "held" ? plan.reason : null;
 }

@@ -229,7 +229,7 @@ export class ServerCommands {
     const fenced = await database.fence(Math.max(config.raft.fenceMs, fenceMsMin));
     await this.#refuseLeading();
     if (fenced.kind === "mustKill") {
-      report(`Killing mysqld ${identity.pid} because it cannot be fenced: ${fenced.because}`);
+      report(`Killing mysqld ${identity.pid} because it cannot be fenced: ${fenced.reason}`);
       server.kill(identity);
     } else {
       report(`Stopping mysqld ${identity.pid}`);
@@ -255,7 +255,7 @@ export class ServerCommands {
   async #findServer(): Promise<ServerIdentity | null> {
     const { watch, server } = this.#options;
     const identity = watch.identity ?? await server.identify();
-    const stranger = identity === null ? server.stranger?.() ?? null : null;
+    const stranger = identity === null ? server.foreignServer?.() ?? null : null;
     if (stranger !== null) throw new RpcError("refused", `Nothing was stopped: ${stranger}`);
     return identity;
   }
@@ -286,7 +286,7 @@ export class ServerCommands {
 
     try {
       const plan = planSetGlobal(statement, { leads: this.#options.leadership.leads() });
-      if (plan.kind === "refuse") throw new Error(plan.because);
+      if (plan.kind === "refuse") throw new Error(plan.reason);
       await this.#options.administration.setGlobals(plan.statement);
       return { sentences: [`${plan.names.join(", ")} set until mysqld restarts`] };
     } catch (error) {

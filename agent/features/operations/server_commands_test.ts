@@ -215,7 +215,7 @@ Deno.test("a leader without a successor refuses a shutdown unless it is forced",
 
 Deno.test("a server that cannot be fenced by SQL is killed instead of shut down", async () => {
   const world = new World();
-  world.closes = { kind: "mustKill", because: "XA transactions are pending" };
+  world.closes = { kind: "mustKill", reason: "XA transactions are pending" };
   const call = await world.commands();
   await call("mysql.shutdown");
   assert.equal((await world.finish(call)).state, "done");

@@ -149,7 +149,7 @@ export class Publisher {
     this.#failuresTotal++;
     reportFindings("publish", [{
       name: "publish_failed",
-      sentence: `clients may not find this primary, because publish.command failed: ${error}`,
+      message: `clients may not find this primary, because publish.command failed: ${error}`,
       fix: "correct the cause; the agent keeps retrying",
       // A failover would not help if the cause is outside this host.
       countsAt: Infinity,

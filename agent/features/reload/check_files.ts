@@ -36,7 +36,7 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
     checkConfigMode(path, config),
     checkAutoStart(config),
   ]);
-  const unit = started === null ? {} : { unit: `${started.because}; ${started.remedy}` };
+  const unit = started === null ? {} : { unit: `${started.reason}; ${started.remedy}` };
   const commands = await checkCommandSyntax(config);
   const warnings = [
     ...commands.warnings,

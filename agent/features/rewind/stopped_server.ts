@@ -25,7 +25,7 @@ export function offlineBinlog(
   return async (killed) => {
     const files = await rewindFiles(server, location);
     const refusal = async (binaryLog: string) => {
-      const runs = await server.identify() !== null || server.stranger !== null;
+      const runs = await server.identify() !== null || server.foreignServer !== null;
       if (runs) return "the server was started meanwhile";
       return await whyNoRewind(server, { ...files, ...location, binaryLog, killed });
     };

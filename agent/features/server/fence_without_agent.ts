@@ -36,5 +36,5 @@ export async function fenceWithoutAgent(config: Config, pid: number): Promise<st
     return "The agent does not respond; MySQL is read-only and may stop";
   }
   server.kill(identity);
-  return `The agent does not respond; killed mysqld ${identity.pid}: ${fenced.because}`;
+  return `The agent does not respond; killed mysqld ${identity.pid}: ${fenced.reason}`;
 }

@@ -36,7 +36,7 @@ export async function readServerLocation({ mysql }: Config): Promise<ServerLocat
   const absent = mysql.defaultsFile === usualFile && !exists(usualFile) && exists(otherFile);
   const named = mysql.defaultsFile === usualFile ? running?.defaultsFile ?? null : null;
   const defaultsFile = named ?? (absent ? otherFile : mysql.defaultsFile);
-  const paths = await readPaths({ mysqld, words: [`--defaults-file=${defaultsFile}`] });
+  const paths = await readPaths({ mysqld, args: [`--defaults-file=${defaultsFile}`] });
   const packaged = exists("/var/log/mysql") ? "/var/log/mysql/error.log" : null;
   const { dataDirectory } = paths;
   return {
@@ -119,7 +119,7 @@ export function serverPort(server: MysqlServer): Server {
   };
   return {
     identify: () => server.identify(),
-    stranger: () => server.stranger,
+    foreignServer: () => server.foreignServer,
     checkProcess: ({ pid, startTime }) => livenessOf(checkProcess.read(pid), startTime),
     belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
     bootId: readBootId,

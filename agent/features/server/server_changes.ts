@@ -57,7 +57,7 @@ export class ServerSession {
   async read(): Promise<{ readonly state: ReplicationState; readonly startup: StartupFacts }> {
     const state = await readReplicationState(this.query);
     const read = parseVersion(state.version);
-    if (!read.ok) throw new Error(read.because);
+    if (!read.ok) throw new Error(read.reason);
     const { version } = read;
     const files = await readFiles(this.#config, version);
     return { state, startup: { version, persisted: await this.#persisted(version), ...files } };
@@ -139,7 +139,7 @@ export async function readFiles(
 ): Promise<Pick<StartupFacts, "written" | "file" | "ownFile">> {
   const { defaultsFile: file } = await readServerLocation(config);
   const readsAll = chooseRunning(config.mysql)?.defaultsFile === null;
-  const start = { words: readsAll ? [] : [`--defaults-file=${file}`], series: `${major}.${minor}` };
+  const start = { args: readsAll ? [] : [`--defaults-file=${file}`], series: `${major}.${minor}` };
   const { options, directories } = readOptionFiles(start, optionFiles(readText));
   const places = readOptionFiles(start, optionFiles(placesIn)).options;
   const written = new Map([...options].map(([name, value]): [string, WrittenOption] => {

@@ -85,7 +85,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     sentence: [
       statusMessage(config, state),
       ...context.notes,
-      ...context.troubles.map(({ sentence }) => sentence),
+      ...context.troubles.map(({ message }) => message),
     ].join("; "),
     reasons: [
       ...chain(reasonOf(config, state) ?? ""),
@@ -94,7 +94,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     unfit: unfitOf(config, state),
     switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
     errant: context.memory.errant,
-    troubles: context.troubles.map(({ name, sentence }) => ({ name, sentence })),
+    troubles: context.troubles.map(({ name, message }) => ({ name, sentence: message })),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
     suspect: context.suspect ?? null,
     ...context.memory.verification && { verification: context.memory.verification },

@@ -93,6 +93,6 @@ function findingOf({ settings, skipping, differs, donor }: Suspicion): Finding {
   const fix = differs
     ? 'see "xenon cluster verify --last", then rebuild it, or repair it and verify again'
     : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
-  const sentence = `this server is suspect and is promoted last, because ${cause}`;
-  return { name: "data_suspect", sentence, fix, countsAt: Infinity };
+  const message = `this server is suspect and is promoted last, because ${cause}`;
+  return { name: "data_suspect", message, fix, countsAt: Infinity };
 }

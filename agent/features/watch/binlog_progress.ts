@@ -25,7 +25,10 @@ const waitingMsMax = 60_000;
  */
 export function watchLog(
   memory: LogMemory | null,
-  { binlogHeld: written, semiSyncSource }: Pick<ServerFacts, "binlogHeld" | "semiSyncSource">,
+  { blockedBinlogToken: written, semiSyncSource }: Pick<
+    ServerFacts,
+    "blockedBinlogToken" | "semiSyncSource"
+  >,
   at: number,
 ): LogMemory | null {
   if (written === null) return null;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { followerFacts } from "../../../tests/fakes/mysql_server.ts";
 import { isStuck, type LogMemory, polledSince, watchLog } from "./binlog_progress.ts";
 
-const held = (binlogHeld: string | null, waitSessions = 0) => ({
-  binlogHeld,
+const held = (blockedBinlogToken: string | null, waitSessions = 0) => ({
+  blockedBinlogToken,
   semiSyncSource: { ...followerFacts.semiSyncSource, waitSessions },
 });
 

@@ -28,21 +28,21 @@ const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slo
  * Null if it is too early to tell. A "hung" or "slow" primary is fenced, and killed if necessary.
  */
 export function classifyPollFailure(
-  { reason, because }: FailedPoll,
+  { reason, message }: FailedPoll,
   { answered, silentMs, patienceMs }: Unresponsiveness,
-): { readonly health: Unhealthy; readonly because: string } | null {
+): { readonly health: Unhealthy; readonly reason: string } | null {
   // The server responded, so waiting longer would not help.
-  if (reason === "denied") return { health: "unknown", because };
+  if (reason === "denied") return { health: "unknown", reason: message };
   if (reason === "refused" && answered) {
     // A clean shutdown first refuses connections, then reports waiting commits as successful.
     const stopping = "it refuses connections and is probably shutting down";
-    return { health: "hung", because: stopping };
+    return { health: "hung", reason: stopping };
   }
   if (silentMs < patienceMs || reason === "stalled") return null;
-  if (reason === "entering") return { health: "unknown", because: waiting };
-  if (reason !== "timeout") return { health: "unknown", because };
+  if (reason === "loggingIn") return { health: "unknown", reason: waiting };
+  if (reason !== "timeout") return { health: "unknown", reason: message };
   return {
     health: "slow",
-    because: `the server has not answered for ${Math.round(silentMs)} ms`,
+    reason: `the server has not answered for ${Math.round(silentMs)} ms`,
   };
 }

@@ -5,7 +5,7 @@ const known = { answered: true, silentMs: 200, patienceMs: 1_000 };
 
 /** The health after this poll failure, immediately and after the timeout. */
 function judged(reason: "refused" | "unreachable" | "denied" | "timeout" | "lost"): string {
-  const look = { kind: "failed", reason, because: "why" } as const;
+  const look = { kind: "failed", reason, message: "why" } as const;
   const soon = classifyPollFailure(look, known)?.health ?? "-";
   return `${soon} ${classifyPollFailure(look, { ...known, silentMs: 5_000 })?.health ?? "-"}`;
 }
@@ -19,14 +19,14 @@ Deno.test("only a refused connection means a shutdown, and only a timeout means 
 });
 
 Deno.test("a refused connection before the first response means that the server is starting", () => {
-  const look = { kind: "failed", reason: "refused", because: "why" } as const;
+  const look = { kind: "failed", reason: "refused", message: "why" } as const;
   assert.equal(classifyPollFailure(look, { ...known, answered: false }), null);
 });
 
 Deno.test("a server that has not sent its greeting does not count as hung", () => {
-  const look = { kind: "failed", reason: "entering", because: "why" } as const;
+  const look = { kind: "failed", reason: "loggingIn", message: "why" } as const;
   assert.equal(classifyPollFailure(look, known), null);
   const judged = classifyPollFailure(look, { ...known, silentMs: 9_000 });
   assert.equal(judged?.health, "unknown");
-  assert.match(judged?.because ?? "", /skip_name_resolve=ON/);
+  assert.match(judged?.reason ?? "", /skip_name_resolve=ON/);
 });

@@ -136,7 +136,7 @@ export function heldOf(facts: ServerFacts, errant: string): Position {
 export function unreachableView(
   before: ServerView,
   health: Unhealthy,
-  because: string,
+  reason: string,
 ): ServerView {
   return {
     ...before,
@@ -144,7 +144,7 @@ export function unreachableView(
     slow: health === "slow",
     superWritable: false,
     writable: false,
-    ineligible: because,
+    ineligible: reason,
     receivingFrom: null,
     logEnd: null,
     caughtUp: false,

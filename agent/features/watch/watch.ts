@@ -113,7 +113,7 @@ export class Watch {
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #stopped = false;
-  #unfit = { because: null as Reason | null, until: -Infinity };
+  #unfit = { reason: null as Reason | null, until: -Infinity };
   /** The agent has started the server, which has not responded yet. */
   #starting = false;
   /** Who started the server; null until it is found or started. */
@@ -201,8 +201,8 @@ export class Watch {
   }
 
   /** Makes the node ineligible for a while, for example after a failed promotion. */
-  unfitFor(ms: number, because: Reason): void {
-    this.#unfit = { because, until: this.#options.clock.now() + ms };
+  unfitFor(ms: number, reason: Reason): void {
+    this.#unfit = { reason, until: this.#options.clock.now() + ms };
   }
 
   /** The agent has changed the server, so polls in progress are discarded. */
@@ -287,8 +287,8 @@ export class Watch {
     server.kill(identity);
   }
 
-  #reportUnavailable(health: Unhealthy, because: string): void {
-    this.#view = unreachableView(this.#view, health, because);
+  #reportUnavailable(health: Unhealthy, reason: string): void {
+    this.#view = unreachableView(this.#view, health, reason);
     this.#facts = null;
     this.#log = new BinlogProgress();
     this.#options.report(this.#view, null);
@@ -316,7 +316,7 @@ export class Watch {
     if (this.#identity !== null) return;
     const { clock, server, log, store } = this.#options;
     this.#identity = await server.identify();
-    this.#foreignServer = this.#identity === null ? server.stranger?.() ?? null : null;
+    this.#foreignServer = this.#identity === null ? server.foreignServer?.() ?? null : null;
     if (this.#identity !== null || this.#foreignServer !== null) this.#startedBy ??= "other";
     const waits = this.#identity === null ? null : await noSpace(server);
     if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
@@ -364,9 +364,9 @@ export class Watch {
     if (this.#view.ineligible === gone) this.#reportUnavailable("dead", keepsDying);
   }
 
-  #notStarted(because: string, requested: boolean): void {
-    if (this.#view.ineligible !== because) this.#reportUnavailable("dead", because);
-    if (requested) throw new Error(because);
+  #notStarted(reason: string, requested: boolean): void {
+    if (this.#view.ineligible !== reason) this.#reportUnavailable("dead", reason);
+    if (requested) throw new Error(reason);
   }
 
   async #poll(): Promise<void> {
@@ -407,7 +407,7 @@ export class Watch {
     return true;
   }
 
-  #seen({ facts, replicasEnter = false }: SuccessfulPoll, at: number): void {
+  #seen({ facts, replicasLoggingIn = false }: SuccessfulPoll, at: number): void {
     const { clock, errant, following, leaderEnd, report } = this.#options;
     this.#factsAt = clock.now();
     this.#facts = facts;
@@ -427,11 +427,11 @@ export class Watch {
       inStep,
       sourceLost: this.#reach.lost(facts, leaderEnd()),
       // Another primary would wait for the same logins.
-      blocked: waiting.blocked && !(replicasEnter && waitedMs < enteringMsMax),
+      blocked: waiting.blocked && !(replicasLoggingIn && waitedMs < enteringMsMax),
       before: this.#view,
       unfit: this.#options.store.current.memory.stopped
         ? { name: "server_stopped" }
-        : (this.#factsAt < this.#unfit.until ? this.#unfit.because : null),
+        : (this.#factsAt < this.#unfit.until ? this.#unfit.reason : null),
     });
     report(this.#view, facts);
   }
@@ -450,14 +450,14 @@ export class Watch {
     const { health } = this.#view;
     if (failure === null || (health === "dead" && look.reason !== "denied")) return;
     // A hung server sends no greeting either.
-    if (health === "hung" && look.reason === "entering") return;
-    this.#fail(failure.health, failure.because);
+    if (health === "hung" && look.reason === "loggingIn") return;
+    this.#fail(failure.health, failure.reason);
   }
 
   /** Reports each failure once. */
-  #fail(health: Unhealthy, because: string): void {
+  #fail(health: Unhealthy, reason: string): void {
     if (this.#view.health === "hung" && health !== "unknown") return;
-    if (this.#view.health === health && this.#view.ineligible === because) return;
-    this.#reportUnavailable(health, because);
+    if (this.#view.health === health && this.#view.ineligible === reason) return;
+    this.#reportUnavailable(health, reason);
   }
 }

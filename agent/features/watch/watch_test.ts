@@ -28,14 +28,14 @@ class Stage {
   controlReason: string | null = null;
   lookMs = 0;
   stillMs = 0;
-  look: PollResult = { kind: "failed", reason: "timeout", because: "slow" };
+  look: PollResult = { kind: "failed", reason: "timeout", message: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(null),
     config: fakeConfig(() => ({ mysql: { stillMs: this.stillMs } })),
     clock: this.clock,
     database: {
       poll: async () => {
-        const refused = { kind: "failed", reason: "refused", because: "not running" } as const;
+        const refused = { kind: "failed", reason: "refused", message: "not running" } as const;
         const look = this.runs ? this.look : refused;
         if (this.lookMs > 0) {
           await new Promise<void>((resolve) => this.clock.after(this.lookMs, resolve));
@@ -65,7 +65,7 @@ class Stage {
       fullDataDirectory: () => Promise.resolve(this.fullDirectory),
       scarceDataDirectory: () => Promise.resolve(null),
     },
-    log: { write: (_, sentence) => void this.lines.push(sentence) },
+    log: { write: (_, message) => void this.lines.push(message) },
     store: fakeStore(),
     state: memberState,
     cooldown: () => null,
@@ -125,7 +125,7 @@ Deno.test("a server that systemd started on a full disk is reported as waiting f
   stage.fullDirectory = "/db/data";
   await stage.clock.advance(200);
   stage.runs = true;
-  stage.look = { kind: "failed", reason: "refused", because: "nobody listens" };
+  stage.look = { kind: "failed", reason: "refused", message: "nobody listens" };
   await stage.clock.advance(1_000);
   assert.match(stage.watch.condition, /^dead: the disk of its data directory "\/db\/data" is full/);
   stage.look = { kind: "seen", facts: followerFacts };
@@ -182,7 +182,7 @@ Deno.test("restarts of a crashing server back off, and the status shows it", asy
     await stage.clock.advance(1_000);
     assert.equal(stage.watch.starting, false);
     stage.runs = false;
-    stage.look = { kind: "failed", reason: "refused", because: "nobody listens" };
+    stage.look = { kind: "failed", reason: "refused", message: "nobody listens" };
     await stage.clock.advance(1_000);
     if (deaths < 3) stage.look = { kind: "seen", facts: followerFacts };
   }
@@ -231,7 +231,7 @@ Deno.test("a start that creates no process reports its cause without error log l
 /** A poll of a server that cannot report the end of its binary log. */
 function heldLook(written: string, waitSessions = 0): PollResult {
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions };
-  const facts = { ...followerFacts, semiSyncSource, binlogEnd: null, binlogHeld: written };
+  const facts = { ...followerFacts, semiSyncSource, binlogEnd: null, blockedBinlogToken: written };
   return { kind: "seen", facts };
 }
 
@@ -265,7 +265,7 @@ Deno.test("a longer limit for disk stalls does not raise the poll timeout", asyn
   assert.equal(said.length, 1);
   stage.look = { kind: "seen", facts: followerFacts };
   await stage.clock.advance(500);
-  stage.look = { kind: "failed", reason: "timeout", because: "slow" };
+  stage.look = { kind: "failed", reason: "timeout", message: "slow" };
   await stage.clock.advance(1_500);
   assert.match(stage.watch.condition, /^hung: the server has not answered for 1\d\d\d ms/);
   stage.look = heldLook("200");
@@ -279,14 +279,14 @@ Deno.test("a stall caused by the agent is not a hang and does not raise the time
   stage.look = { kind: "seen", facts: followerFacts };
   stage.watch.start();
   await stage.clock.advance(500);
-  stage.look = { kind: "failed", reason: "stalled", because: "no answer within 1000 ms" };
+  stage.look = { kind: "failed", reason: "stalled", message: "no answer within 1000 ms" };
   await stage.clock.advance(2_500);
   assert.equal(stage.watch.condition, "alive");
   stage.lookMs = 900;
   stage.look = { kind: "seen", facts: followerFacts, stalled: true };
   await stage.clock.advance(1_500);
   stage.lookMs = 0;
-  stage.look = { kind: "failed", reason: "timeout", because: "slow" };
+  stage.look = { kind: "failed", reason: "timeout", message: "slow" };
   await stage.clock.advance(900 + 1_500);
   assert.match(stage.watch.condition, /^hung: the server has not answered for 1\d\d\d ms/);
   stage.watch.stop();
@@ -321,7 +321,7 @@ async function recovered(
 for (const [outage, set] of outages) {
   Deno.test(`a server's ${outage} does not count as latency or raise the timeout`, async () => {
     const stage = await recovered(set, { kind: "seen", facts: followerFacts });
-    stage.look = { kind: "failed", reason: "timeout", because: "slow" };
+    stage.look = { kind: "failed", reason: "timeout", message: "slow" };
     await stage.clock.advance(1_500);
     assert.match(stage.watch.condition, /^hung: the server has not answered for 1\d\d\d ms/);
     stage.watch.stop();
@@ -337,7 +337,7 @@ Deno.test("a primary is not blocked for a minute while its replicas are logging 
   const stage = new Stage();
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions: 1 };
   const facts = { ...followerFacts, semiSyncSource };
-  stage.look = { kind: "seen", facts, replicasEnter: true };
+  stage.look = { kind: "seen", facts, replicasLoggingIn: true };
   stage.watch.start();
   await stage.clock.advance(50_000);
   assert.equal(stage.watch.condition, "alive");

@@ -8,7 +8,7 @@ import type { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { noopCommit } from "../../../mysql/sql/empty_transaction.ts";
 import { factQueries, readFacts } from "../../../mysql/facts/poll.ts";
-import { heldSet, type ServerFacts } from "../../../mysql/facts/facts.ts";
+import { executedAndReceived, type ServerFacts } from "../../../mysql/facts/facts.ts";
 import { compare, count, formatLine, subtract } from "../../../mysql/gtid.ts";
 import { deadlinesMs, type Plan, type Statement } from "../../../mysql/plans/plan.ts";
 import { fence, type FenceFacts, fenceSql, fenceStart } from "../../../mysql/plans/plan_fence.ts";
@@ -28,7 +28,7 @@ import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { LabServer } from "../support/lab.ts";
-import { freeze } from "../../../mysql/plans/plan_apply.ts";
+import { stopForVote } from "../../../mysql/plans/plan_apply.ts";
 
 const deadlineMs = 10_000;
 const asksMax = 60;
@@ -64,7 +64,7 @@ async function runPlan(node: Node, ask: (facts: ServerFacts) => Plan | Promise<P
   const ran: Statement[] = [];
   for (let at = 0; at < asksMax; at++) {
     const plan = await ask(await look(node));
-    if (plan.kind === "refuse") throw new Error(plan.because);
+    if (plan.kind === "refuse") throw new Error(plan.reason);
     if (plan.kind === "done") return ran;
     const marker = await connectAsRoot(node.lab.sandbox, deadlineMs);
     for (const next of plan.statements) {
@@ -93,7 +93,7 @@ async function lead(node: Node, term: bigint, k: number) {
       native: false,
     }],
     xaPending: 0,
-    staysClosed: false,
+    staysReadOnly: false,
   };
   let asked: Plan = { kind: "done" };
   return await runPlan(node, async (facts) => {
@@ -179,10 +179,10 @@ Deno.test("plans on real servers: bootstrap, failover and reconciliation with tw
 });
 
 async function found(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
-  await test.step("fenced servers are read-only, and freeze() is done without a source", async () => {
+  await test.step("fenced servers are read-only, and stopForVote() is done without a source", async () => {
     for (const node of [a, b]) {
       assert.deepEqual((await fenceNode(node)).at(-1), "done");
-      assert.deepEqual(await runPlan(node, freeze), []);
+      assert.deepEqual(await runPlan(node, stopForVote), []);
     }
   });
 
@@ -229,7 +229,7 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
   });
 
   await test.step("a fence confirms no waiting commit", async () => {
-    await runPlan(b, freeze);
+    await runPlan(b, stopForVote);
     const client = await connectAsRoot(a.lab.sandbox, deadlineMs);
     const heard = client.change("INSERT INTO lab.t VALUES (2)", { deadlineMs })
       .then(() => "success", () => "an error");
@@ -243,7 +243,7 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     assert.deepEqual(happened, ["requestSuperReadOnly", "kill", "semiSyncOff", "done"]);
     assert.equal(await heard, "an error");
     await client.close();
-    const extra = subtract(heldSet(await look(a)), heldSet(await look(b)));
+    const extra = subtract(executedAndReceived(await look(a)), executedAndReceived(await look(b)));
     assert.equal(formatLine(extra), waiting);
   });
 
@@ -257,8 +257,12 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     assert.equal((await look(b)).replication, null);
     await b.work.query("INSERT INTO lab.t VALUES (3)", { deadlineMs });
     await waitFor(async () => {
-      return compare(heldSet(await look(a)), heldSet(await look(b))) === "ahead";
+      return compare(executedAndReceived(await look(a)), executedAndReceived(await look(b))) ===
+        "ahead";
     }, "the old leader has all");
-    assert.equal(count(subtract(heldSet(await look(a)), heldSet(await look(b)))), 1n);
+    assert.equal(
+      count(subtract(executedAndReceived(await look(a)), executedAndReceived(await look(b)))),
+      1n,
+    );
   });
 }

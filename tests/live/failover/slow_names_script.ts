@@ -28,7 +28,7 @@ const visitor = [
   "SET GLOBAL super_read_only = ON",
 ];
 const never = new AbortController();
-const scope = { signal: never.signal, entitled: () => true };
+const scope = { signal: never.signal, isElectedProcess: () => true };
 
 const silent = createSocket("udp4");
 await new Promise<void>((resolve) => silent.bind(53, "127.0.0.53", resolve));
@@ -80,9 +80,9 @@ async function checkLooks(): Promise<void> {
     const look = await agent.poll(1_000);
     if (look.kind === "seen") break;
     reasons.add(look.reason);
-    assert.ok(performance.now() - startedAt < patienceMs, look.because);
+    assert.ok(performance.now() - startedAt < patienceMs, look.message);
   }
-  assert.deepEqual([...reasons], ["entering"]);
+  assert.deepEqual([...reasons], ["loggingIn"]);
   assert.ok(performance.now() - startedAt > 5_000, "DNS was queried");
 }
 
@@ -93,7 +93,7 @@ async function checkReceiver(): Promise<void> {
     clusterUuid: crypto.randomUUID(),
     term: 1,
     k: 0,
-    held: "",
+    promised: "",
     replicas: names,
     progress: () => {},
   };
@@ -118,7 +118,7 @@ async function checkReceiver(): Promise<void> {
   await receiver.query("START REPLICA IO_THREAD", quick);
   await pause(1_000);
   const look = await leader.poll(patienceMs);
-  assert.ok(look.kind === "seen" && look.replicasEnter, JSON.stringify(look));
+  assert.ok(look.kind === "seen" && look.replicasLoggingIn, JSON.stringify(look));
   await committed;
 }
 

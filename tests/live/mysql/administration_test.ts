@@ -4,8 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import type { AccountRequest } from "../../../mysql/accounts/users.ts";
-import { normalPrivileges } from "../../../mysql/accounts/users.ts";
+import { type AccountRequest, normalPrivileges } from "../../../mysql/accounts/users.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { planPurge } from "../../../mysql/plans/plan_purge.ts";
 import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
@@ -15,7 +14,7 @@ import { LabServer } from "../support/lab.ts";
 import { loadPasswordPolicy } from "../support/password_policy.ts";
 
 const quick = { deadlineMs: 5_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const everything = { kind: "everything" } as const;
 
@@ -27,7 +26,7 @@ Deno.test("a server's accounts, settings and binary logs are administered", asyn
     clusterUuid,
     term: 1,
     k: 0,
-    held: "",
+    promised: "",
     replicas: [node.replica],
     progress: () => {},
   };
@@ -40,8 +39,8 @@ Deno.test("a server's accounts, settings and binary logs are administered", asyn
 
 async function refusesClosed(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
   await test.step("a read-only server refuses account changes, with the reason", async () => {
-    const because = /Cannot change "app"@"%": the server is read-only/;
-    await assert.rejects(node.database.administration.changeAccount(create("app", "%")), because);
+    const reason = /Cannot change "app"@"%": the server is read-only/;
+    await assert.rejects(node.database.administration.changeAccount(create("app", "%")), reason);
   });
 }
 
@@ -168,7 +167,7 @@ async function purgesLogs(test: Deno.TestContext, node: DatabaseNode): Promise<v
     }
     const logs = await administration.binaryLogs();
     const facts = await node.facts();
-    const members = [{ id: "a", executed: facts.executed, because: "" }];
+    const members = [{ id: "a", executed: facts.executed, reason: "" }];
     const plan = planPurge({ logs, purged: facts.purged, errant: "", members });
     assert.ok(plan.kind === "purge" && plan.files === logs.length - 2, JSON.stringify(plan));
     const purges = async () => {

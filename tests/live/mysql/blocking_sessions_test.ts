@@ -105,12 +105,12 @@ async function lead([leader, follower]: Pair): Promise<readonly string[]> {
   const said: string[] = [];
   const progress = (sentence: string) => void said.push(sentence);
   const replicas = [leader.replica, follower.replica];
-  await leader.database.freeze({ until: "", untilMs: 0 });
+  await leader.database.stopReceiver({ until: "", untilMs: 0 });
   await follower.database.fence(3_000);
   const ended = new AbortController();
   const late = setTimeout(() => ended.abort(new Error(said.join("; "))), promotionMs);
-  const scope = { signal: ended.signal, entitled: () => true };
-  const wish = { clusterUuid, term: ++term, k: 1, held: "", replicas, progress };
+  const scope = { signal: ended.signal, isElectedProcess: () => true };
+  const wish = { clusterUuid, term: ++term, k: 1, promised: "", replicas, progress };
   const leading = leader.database.promote(wish, scope).finally(() => clearTimeout(late));
   await Promise.all([leading, follower.followUntilSettled(leader)]);
   await follower.until("it reads", (seen) => seen.replication?.receiver === "running");

@@ -21,7 +21,7 @@ interface Trio {
   readonly c: DatabaseNode;
 }
 
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 const silent = () => {};
 
 /** The current members. */
@@ -31,8 +31,8 @@ function replicas() {
   return members.map(({ replica }) => replica);
 }
 
-function promotion(term: number, held = "") {
-  return { clusterUuid, term, k: 1, held, replicas: replicas(), progress: silent };
+function promotion(term: number, promised = "") {
+  return { clusterUuid, term, k: 1, promised, replicas: replicas(), progress: silent };
 }
 
 function holds(facts: ServerFacts, set: string): boolean {
@@ -47,8 +47,8 @@ Deno.test("MysqlDatabase handles promotion, failover, fencing and demotion", asy
   const trio = { a, b, c };
   members = [a, b, c];
   await prepareAndLead(test, trio);
-  const held = await freezeAndFence(test, trio);
-  await leadNext(test, { ...trio, held });
+  const promised = await freezeAndFence(test, trio);
+  await leadNext(test, { ...trio, promised });
   await closeAsPlanned(test, trio);
   await meetHardCases(test, trio);
   await breakServer(test, trio);
@@ -71,7 +71,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
       const wish = { source: a.address, acknowledge: true, replica: node.replica };
       const round = await node.database.follow(wish, await node.facts());
       assert.equal(round.settled, false);
-      assert.match(round.because ?? "", /Cannot set no_such_variable/);
+      assert.match(round.reason ?? "", /Cannot set no_such_variable/);
     }
     await a.database.promote(promotion(1), endless);
     const facts = await a.facts();
@@ -86,7 +86,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const facts = await b.facts();
     b.costs.length = 0;
     const wish = { source: a.address, acknowledge: true, replica: b.replica };
-    assert.deepEqual(await b.database.follow(wish, facts), { settled: true, because: null });
+    assert.deepEqual(await b.database.follow(wish, facts), { settled: true, reason: null });
     assert.deepEqual(b.costs, []);
     assert.equal(facts.durability.syncBinlog, 1000);
   });
@@ -104,10 +104,10 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
 
   await test.step("a no-op commit covers a lost acknowledgement, and the wait count can change", async () => {
     await a.database.commitNoop(20_000);
-    await a.database.setWaitCount({ k: 1, cutOff: null }, endless);
+    await a.database.setWaitCount({ k: 1, revoked: null }, endless);
     const before = await readers(client);
-    const cutOff = { replica: c.replica, staying: [b.replica] };
-    await a.database.setWaitCount({ k: 1, cutOff }, endless);
+    const revoked = { replica: c.replica, staying: [b.replica] };
+    await a.database.setWaitCount({ k: 1, revoked }, endless);
     const after = await readers(client);
     assert.deepEqual(after, before.filter((id) => after.includes(id)));
     assert.equal(after.length, 1);
@@ -115,31 +115,34 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const refused = (seen: ServerFacts) => seen.replication?.receiverErrorNumber === 3118;
     await c.until("its account is locked", refused);
     assert.equal((await a.facts()).semiSyncSource.clients, 1);
-    await a.database.setWaitCount({ k: 1, cutOff }, endless);
+    await a.database.setWaitCount({ k: 1, revoked }, endless);
     await assert.rejects(c.database.commitNoop(20_000), /no-op commit: super_read_only is ON/);
   });
 
   await test.step("a replica that is added again uses a new account", () => addAgain({ a, b, c }));
 
-  let held = "";
+  let promised = "";
 
   await test.step("a replica verifies the replication password in advance", async () => {
     const wish = { source: a.address, acknowledge: true, replica: b.replica };
     const round = await b.database.follow({ ...wish, replicas: replicas() }, await b.facts());
-    assert.ok(round.settled, round.because ?? "");
+    assert.ok(round.settled, round.reason ?? "");
   });
 
   await test.step("freeze() waits for the requested GTID set and stops the receiver", async () => {
     const until = (await a.facts()).executed;
-    held = await b.database.freeze({ until, untilMs: 20_000 });
-    assert.ok(contains(parse(held), parse(until)));
+    promised = await b.database.stopReceiver({ until, untilMs: 20_000 });
+    assert.ok(contains(parse(promised), parse(until)));
     assert.equal((await b.facts()).replication?.receiver, "stopped");
-    await c.database.freeze({ until, untilMs: 20_000 });
+    await c.database.stopReceiver({ until, untilMs: 20_000 });
     c.costs.length = 0;
-    await c.database.freeze({ until, untilMs: 0 });
+    await c.database.stopReceiver({ until, untilMs: 0 });
     assert.deepEqual(c.costs, [], "a stopped receiver needs no statement");
     const never = { until: `${clusterUuid}:1-99`, untilMs: 50 };
-    await assert.rejects(c.database.freeze(never), /Cannot receive up to .* receiver is stopped/);
+    await assert.rejects(
+      c.database.stopReceiver(never),
+      /Cannot receive up to .* receiver is stopped/,
+    );
   });
 
   await test.step("a fence never lets a waiting commit be acknowledged", async () => {
@@ -152,16 +155,16 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     assert.ok(facts.superReadOnly && facts.readOnly && !facts.semiSyncSource.enabled);
     assert.deepEqual(await a.database.fence(20_000), { kind: "closed" });
   });
-  return held;
+  return promised;
 }
 
 /** Promotes the replica whose receiver was stopped. */
 async function leadNext(
   test: Deno.TestContext,
-  { b, c, held }: Trio & { readonly held: string },
+  { b, c, promised }: Trio & { readonly promised: string },
 ): Promise<void> {
   await test.step("a promotion refuses if the GTID set reported to the voters is missing", async () => {
-    const wish = promotion(2, `${held},${clusterUuid}:77`);
+    const wish = promotion(2, `${promised},${clusterUuid}:77`);
     await assert.rejects(b.database.promote(wish, endless), /lacks .*:77/);
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly && !facts.semiSyncSource.enabled);
@@ -171,7 +174,7 @@ async function leadNext(
     await c.followUntilSettled(b);
     await c.until("it is connected", (facts) => facts.semiSyncReplica.status);
     b.costs.length = 0;
-    await b.database.promote(promotion(2, held), endless);
+    await b.database.promote(promotion(2, promised), endless);
     assert.ok(!b.costs.some((cost) => cost.includes("password")), b.costs.join("; "));
     const facts = await b.facts();
     assert.ok(!facts.readOnly && holds(facts, `${clusterUuid}:1-2`));
@@ -185,7 +188,7 @@ async function leadNext(
     assert.equal(facts.replication, null);
     assert.deepEqual(await b.database.reconcilePrimary(wish, facts), {
       settled: true,
-      because: null,
+      reason: null,
     });
   });
 }
@@ -196,7 +199,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
 
   await test.step("a failed demotion makes the server writable again", async () => {
     await writer.query("INSERT INTO lab.t VALUES (3)", quick);
-    await c.database.freeze({ until: "", untilMs: 0 });
+    await c.database.stopReceiver({ until: "", untilMs: 0 });
     const waiting = settledAs(writer.query("INSERT INTO lab.t VALUES (4)", quick));
     await b.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
     await assert.rejects(
@@ -215,7 +218,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly);
     assert.equal(facts.executed, executed);
-    await b.database.release();
+    await b.database.disableSemiSync();
     assert.equal((await b.facts()).semiSyncSource.enabled, false);
     const fenced = await b.database.fence(20_000);
     assert.deepEqual(fenced, { kind: "closed" });
@@ -252,7 +255,7 @@ async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<vo
 
   await test.step("missing plugins are installed without a transaction", async () => {
     await using root = await c.client();
-    await c.database.freeze({ until: "", untilMs: 0 });
+    await c.database.stopReceiver({ until: "", untilMs: 0 });
     await root.query("SET GLOBAL super_read_only = OFF", quick);
     const { semiSyncSource } = dialectOf(c.lab.sandbox.version);
     await root.query(`UNINSTALL PLUGIN ${semiSyncSource.plugin}`, quick);
@@ -326,7 +329,7 @@ async function settledAs(promise: Promise<unknown>): Promise<string> {
 /** Without a replica, an earlier term's marker keeps waiting until a fence releases it. */
 async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Promise<void> {
   await node.database.promote(promotion(12), endless);
-  await replica.database.freeze({ until: "", untilMs: 0 });
+  await replica.database.stopReceiver({ until: "", untilMs: 0 });
   const wish = { clusterUuid, term: 12, k: 1, replicas: replicas() };
   await assert.rejects(
     node.database.reconcilePrimary(wish, await node.facts()),
@@ -351,7 +354,7 @@ async function killForXa(node: DatabaseNode): Promise<void> {
   }
   await client.query("XA PREPARE 'x'", quick);
   const fenced = await node.database.fence(20_000);
-  assert.match(fenced.kind === "mustKill" ? fenced.because : "", /1 prepared XA transaction/);
+  assert.match(fenced.kind === "mustKill" ? fenced.reason : "", /1 prepared XA transaction/);
   assert.equal((await node.facts()).semiSyncSource.enabled, true);
   await using other = await node.client();
   await other.query("XA ROLLBACK 'x'", quick);
@@ -372,7 +375,7 @@ async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
     const wish = promotion(13 + after);
     const error = await node.database.promote(wish, {
       signal: controller.signal,
-      entitled: () => true,
+      isElectedProcess: () => true,
     }).then(
       () => null,
       (failure: Error) => failure.message,

@@ -6,7 +6,7 @@ import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
 const quick = { deadlineMs: 20_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 
 const everySecond = "ON SCHEDULE EVERY 1 SECOND";
@@ -29,7 +29,7 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
   for (const node of [a, b]) await node.database.prepare();
   const replicas = [a, b].map(({ replica }) => replica);
   const lead = async (node: DatabaseNode, term: number) => {
-    const wish = { clusterUuid, term, k: 0, held: "", replicas, progress: () => {} };
+    const wish = { clusterUuid, term, k: 0, promised: "", replicas, progress: () => {} };
     await node.database.promote(wish, endless);
   };
   const keep = async (node: DatabaseNode, term: number) => {
@@ -40,7 +40,7 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
     };
     const round = await waitFor(settled);
     assert.ok(round !== null && round !== undefined);
-    return round.because;
+    return round.reason;
   };
 
   await test.step("the primary records which events are enabled", async () => {

@@ -8,7 +8,7 @@ import { waitFor } from "../../../lab/wait.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 
 Deno.test("freeze() includes received but unapplied transactions", async (test) => {
   const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
@@ -16,7 +16,7 @@ Deno.test("freeze() includes received but unapplied transactions", async (test) 
   await using b = new DatabaseNode(labs[1]!);
   for (const node of [a, b]) await node.database.prepare();
   const replicas = [a.replica, b.replica];
-  const wish = { clusterUuid, term: 1, k: 0, held: "", replicas, progress: () => {} };
+  const wish = { clusterUuid, term: 1, k: 0, promised: "", replicas, progress: () => {} };
   await a.database.promote(wish, endless);
   await b.followUntilSettled(a);
   await test.step("right after the channel is created", () => afterFirstPointing(a, b));
@@ -40,7 +40,7 @@ async function afterFirstPointing(a: DatabaseNode, b: DatabaseNode): Promise<voi
   const received = async () => parse(String((await status())["Retrieved_Gtid_Set"]));
   const last = subtract(parse((await a.facts()).executed), before);
   await waitFor(async () => contains(await received(), last));
-  const held = await b.database.freeze({ until: "", untilMs: 2_000 });
+  const held = await b.database.stopReceiver({ until: "", untilMs: 2_000 });
   assert.ok(contains(parse(held), await received()), `freeze() returned ${held}`);
   assert.ok(contains(parse(held), last), `freeze() returned ${held}`);
 }
@@ -56,13 +56,13 @@ async function amidTransaction(a: DatabaseNode, b: DatabaseNode): Promise<void> 
   await writer.query("INSERT INTO d.t VALUES (1)", quick);
   const { owned, semiSyncSource } = await b.until("it applies", ({ owned }) => owned !== "");
   const holdsIt = async () => {
-    const held = await b.database.freeze({ until: "", untilMs: 2_000 });
+    const held = await b.database.stopReceiver({ until: "", untilMs: 2_000 });
     assert.ok(contains(parse(held), parse(owned)), `freeze() returned ${held}`);
   };
   await holdsIt();
   // freeze() queries a variable of this plugin.
   await using root = await b.client();
-  const removal = `UNINSTALL PLUGIN rpl_semi_sync_${semiSyncSource.words}`;
+  const removal = `UNINSTALL PLUGIN rpl_semi_sync_${semiSyncSource.spelling}`;
   await reader.query("UNLOCK TABLES", quick);
   await b.until("it is applied", ({ owned }) => owned === "");
   for (

@@ -6,13 +6,13 @@ import { LabServer } from "../support/lab.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 
 Deno.test("a read_only server is fenced by SQL, and a waiting commit is not confirmed", async () => {
   await using node = new DatabaseNode(await LabServer.start());
   const { database } = node;
   await database.prepare();
-  const wish = { clusterUuid, k: 0, held: "", replicas: [node.replica], progress: () => {} };
+  const wish = { clusterUuid, k: 0, promised: "", replicas: [node.replica], progress: () => {} };
   await database.promote({ ...wish, term: 1 }, endless);
   const operator = await node.client();
   for (

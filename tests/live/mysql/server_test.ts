@@ -181,7 +181,7 @@ async function leavesAlone(
   const server = new MysqlServer({ kind: "direct", ...settings });
   assert.equal(await server.identify(), null);
   const said = new RegExp(`server at .*:${container.port} is not a process on this host`);
-  assert.match(server.stranger ?? "", said);
+  assert.match(server.foreignServer ?? "", said);
   await assert.rejects(() => server.start(), said);
   assert.deepEqual(await server.shutdown({ termMs: 0 }), { kind: "notRunning" });
   assert.equal(stateOf(container), "running");

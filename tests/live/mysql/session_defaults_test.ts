@@ -8,7 +8,7 @@ import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 
 Deno.test("promotion, demotion and fencing work regardless of global session defaults", async () => {
   const lines = [
@@ -27,7 +27,7 @@ Deno.test("promotion, demotion and fencing work regardless of global session def
   await other.query("SET GLOBAL sql_select_limit = 1", { deadlineMs: 20_000 });
   await other.close();
   const { database, replica } = node;
-  const wish = { clusterUuid, k: 0, held: "", progress: () => {} };
+  const wish = { clusterUuid, k: 0, promised: "", progress: () => {} };
   const replicas = [replica, { id: "10.0.0.9:3306", since: 0 }];
   await database.prepare();
   await database.promote({ ...wish, replicas, term: 1 }, endless);

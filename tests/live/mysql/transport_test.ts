@@ -106,7 +106,7 @@ async function waitForSocket(sandbox: Sandbox, root: Connection): Promise<void> 
   };
   await using sessions = new Sessions({ endpoint, connectMs });
   Deno.renameSync(socket, `${socket}.away`);
-  await assert.rejects(sessions.get("look"), { kind: "unreachable", message: /ENOENT.*denied/ });
+  await assert.rejects(sessions.get("poll"), { kind: "unreachable", message: /ENOENT.*denied/ });
   Deno.renameSync(`${socket}.away`, socket);
-  assert.equal((await sessions.get("look")).target, socket);
+  assert.equal((await sessions.get("poll")).target, socket);
 }

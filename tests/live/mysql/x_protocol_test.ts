@@ -9,7 +9,7 @@ import { XSession } from "./x_session.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 const fenceMs = 5_000;
 
 Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits in a commit", async () => {
@@ -18,7 +18,7 @@ Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits 
   await using node = new DatabaseNode(await LabServer.start(1, lines));
   const { database } = node;
   const socket = `${node.lab.sandbox.dataDirectory}/x.sock`;
-  const wish = { clusterUuid, k: 0, held: "", replicas: [node.replica], progress: () => {} };
+  const wish = { clusterUuid, k: 0, promised: "", replicas: [node.replica], progress: () => {} };
   await database.prepare();
   await database.promote({ ...wish, term: 1 }, endless);
   using idle = await XSession.open(socket);
@@ -38,7 +38,7 @@ Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits 
   await node.until("it waits", ({ semiSyncSource }) => semiSyncSource.waitSessions > 0);
   const fenced = await database.fence(fenceMs);
   assert.equal(fenced.kind, "mustKill");
-  assert.match(fenced.kind === "mustKill" ? fenced.because : "", /X Protocol client is waiting/);
+  assert.match(fenced.kind === "mustKill" ? fenced.reason : "", /X Protocol client is waiting/);
   assert.equal(await Promise.race([heard, pause(500)]), undefined);
   const pid = Number(await Deno.readTextFile(node.lab.sandbox.pidFile));
   Deno.kill(pid, "SIGKILL");

@@ -12,7 +12,7 @@ import { LabServer } from "../support/lab.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 
 const quick = { deadlineMs: 30_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const giving = "set the password of replication account";
 
@@ -36,13 +36,13 @@ Deno.test("replicas reconnect after a password change, and a primary keeps its s
 
 function promotion(nodes: Pair, term: number, k = 1) {
   const replicas = nodes.map(({ replica }) => replica);
-  return { clusterUuid, term, k, held: "", replicas, progress: () => {} };
+  return { clusterUuid, term, k, promised: "", replicas, progress: () => {} };
 }
 
 /** Promotes the first node; the second acknowledges its marker. */
 async function lead(nodes: Pair, term: number): Promise<void> {
   const [leader, follower] = nodes;
-  await leader.database.freeze({ until: "", untilMs: 0 });
+  await leader.database.stopReceiver({ until: "", untilMs: 0 });
   await follower.database.fence(3_000);
   const leading = leader.database.promote(promotion(nodes, term), endless);
   await Promise.all([leading, follower.followUntilSettled(leader)]);
@@ -127,7 +127,7 @@ async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
     "with a prepared XA transaction, clients stay out until a primary without replicas is writable",
     async () => {
       await b.database.fence(3_000);
-      await a.database.freeze({ until: "", untilMs: 0 });
+      await a.database.stopReceiver({ until: "", untilMs: 0 });
       await b.database.promote(promotion([b, a], 7, 0), endless);
       await using client = await b.client();
       await client.query("CREATE TABLE IF NOT EXISTS mysql.lab (a INT PRIMARY KEY)", quick);
@@ -153,7 +153,7 @@ async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
 async function exhaust(step: Step, [a, b]: Pair): Promise<void> {
   await step("at most two unacknowledged no-op commits are sent", async () => {
     await lead([b, a], 9);
-    await a.database.freeze({ until: "", untilMs: 0 });
+    await a.database.stopReceiver({ until: "", untilMs: 0 });
     const client = await b.client();
     const waiting = client.query("INSERT INTO mysql.lab VALUES (2)", { deadlineMs: 60_000 });
     waiting.catch(() => {});
@@ -211,7 +211,7 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
     assert.deepEqual(facts.durability, strong.durability);
     assert.deepEqual(facts.semiSyncSource, strong.semiSyncSource);
     const after = await b.database.reconcilePrimary(upkeep([b, a]), facts);
-    assert.deepEqual(after, { settled: true, because: null });
+    assert.deepEqual(after, { settled: true, reason: null });
   });
 
   await step("semi-sync is turned on although a backup lock blocks account changes", async () => {
@@ -235,7 +235,7 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
 
 async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
   await step("semi-sync is reactivated after a fallback to asynchronous", async () => {
-    await a.database.freeze({ until: "", untilMs: 0 });
+    await a.database.stopReceiver({ until: "", untilMs: 0 });
     await using root = await b.client();
     await b.until("the replica left", (facts) => facts.semiSyncSource.clients === 0);
     await root.query("SET GLOBAL rpl_semi_sync_source_timeout = 50", quick);
@@ -271,7 +271,7 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
   );
 
   await step("a primary that cannot reinstall it is fenced", async () => {
-    await a.database.freeze({ until: "", untilMs: 0 });
+    await a.database.stopReceiver({ until: "", untilMs: 0 });
     await using root = await b.client();
     await using backup = await b.client();
     await b.until("the replica left", (facts) => facts.semiSyncSource.clients === 0);

@@ -10,7 +10,7 @@ import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
 const quick = { deadlineMs: 20_000 } as const;
-const endless = { signal: new AbortController().signal, entitled: () => true };
+const endless = { signal: new AbortController().signal, isElectedProcess: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const shared = "repl";
 
@@ -24,7 +24,14 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
   const userOf = (node: DatabaseNode) => replicationAccount(shared, node.replica);
 
   await test.step("while there is only the shared account, it is used", async () => {
-    const promotion = { clusterUuid, term: 1, k: 0, held: "", replicas: [], progress: () => {} };
+    const promotion = {
+      clusterUuid,
+      term: 1,
+      k: 0,
+      promised: "",
+      replicas: [],
+      progress: () => {},
+    };
     await a.database.promote(promotion, endless);
     await using root = await a.client();
     await root.query("CREATE USER IF NOT EXISTS repl@'%' IDENTIFIED BY 'geheim''1'", quick);
@@ -44,7 +51,7 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
   });
 
   await test.step("a removal waits for replicas on the shared account, then locks both accounts", async () => {
-    const cutOff = { replica: c.replica, staying: [b.replica] };
+    const revoked = { replica: c.replica, staying: [b.replica] };
     await b.until("it acknowledges", (seen) => seen.semiSyncReplica.status);
     await a.database.reconcilePrimary(
       { clusterUuid, term: 1, k: 1, replicas: members },
@@ -56,10 +63,10 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
     assert.deepEqual([ofB?.user, ofB?.ofCluster], [userOf(b), true], JSON.stringify(theirs));
     const stranger = { replica: b.replica, staying: [c.replica] };
     await assert.rejects(
-      a.database.setWaitCount({ k: 1, cutOff: stranger }, endless),
+      a.database.setWaitCount({ k: 1, revoked: stranger }, endless),
       /Cannot remove .* the others use "repl": upgrade xenon on all of them/,
     );
-    await a.database.setWaitCount({ k: 1, cutOff }, endless);
+    await a.database.setWaitCount({ k: 1, revoked }, endless);
     await c.until("it is refused", (seen) => seen.replication?.receiverErrorNumber === 3118);
     await using root = await a.client();
     const sql =
@@ -103,14 +110,27 @@ Deno.test("a new member gets its account from a leader that never takes writes",
   const added = { ...a.replica, since: 2 };
   const user = replicationAccount(shared, added);
   const replicas = [a.replica];
-  const wish = { clusterUuid, term: 1, k: 0, held: "", staysClosed: true, progress: () => {} };
+  const wish = {
+    clusterUuid,
+    term: 1,
+    k: 0,
+    promised: "",
+    staysReadOnly: true,
+    progress: () => {},
+  };
   await a.database.promote({ ...wish, replicas }, endless);
   await using root = await a.client();
   const sql = `SELECT User AS user FROM mysql.user WHERE User = '${user}'`;
   assert.deepEqual(await root.query(sql, quick), []);
-  const upkeep = { clusterUuid, term: 1, k: 0, replicas: [...replicas, added], staysClosed: true };
-  const { settled, because } = await a.database.reconcilePrimary(upkeep, await a.facts());
-  assert.deepEqual([settled, because], [true, null]);
+  const upkeep = {
+    clusterUuid,
+    term: 1,
+    k: 0,
+    replicas: [...replicas, added],
+    staysReadOnly: true,
+  };
+  const { settled, reason } = await a.database.reconcilePrimary(upkeep, await a.facts());
+  assert.deepEqual([settled, reason], [true, null]);
   assert.equal((await root.query(sql, quick)).length, 1);
   assert.ok((await a.facts()).readOnly);
 });

@@ -1,7 +1,6 @@
 /** Temporary accounts on a real server allow logins and leave nothing behind. */
 import assert from "node:assert/strict";
-import { createDatabase } from "../../../mysql/database.ts";
-import type { MysqlDatabase } from "../../../mysql/database.ts";
+import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { LabServer } from "../support/lab.ts";
@@ -24,19 +23,22 @@ Deno.test("temporary accounts", async (test) => {
   await test.step("an account allows a login and creates no transaction", async () => {
     const executed = await ask("SELECT @@GLOBAL.gtid_executed AS `is`");
     const looks = watch(first);
-    const user = await first.trials.admit({ member: false });
+    const user = await first.temporaryAccounts.create({ member: false });
     assert.ok(user !== null);
-    const visited = await first.trials.probeLogin({ host: "127.0.0.1", port, user }, deadlineMs);
+    const visited = await first.temporaryAccounts.probeLogin(
+      { host: "127.0.0.1", port, user },
+      deadlineMs,
+    );
     assert.equal(visited.kind, "in", JSON.stringify(visited));
     assert.deepEqual(await accounts(), [user]);
-    await first.trials.dismiss(user);
+    await first.temporaryAccounts.drop(user);
     assert.deepEqual(await accounts(), []);
     assert.deepEqual(await ask("SELECT @@GLOBAL.gtid_executed AS `is`"), executed);
     assert.deepEqual(await ask("SELECT @@GLOBAL.super_read_only AS `is`"), ["1"]);
     assert.ok(!(await looks()).includes(false), "the agent would consider its server writable");
   });
   await test.step("an account left by a killed agent is dropped by the next one", async () => {
-    const user = await first.trials.admit({ member: false });
+    const user = await first.temporaryAccounts.create({ member: false });
     assert.deepEqual(await accounts(), [user]);
     await using next = agentOf(lab);
     await next.prepare();
@@ -49,8 +51,8 @@ Deno.test("temporary accounts", async (test) => {
     await root.close();
     await ask("SET GLOBAL super_read_only = ON");
     await using next = agentOf(lab);
-    if (!strict) return assert.ok(await next.trials.admit({ member: false }));
-    await assert.rejects(next.trials.admit({ member: false }), (error: Error) => {
+    if (!strict) return assert.ok(await next.temporaryAccounts.create({ member: false }));
+    await assert.rejects(next.temporaryAccounts.create({ member: false }), (error: Error) => {
       assert.match(error.message, /replication\.passwd: .*password policy \(error 1819\)/);
       assert.doesNotMatch(error.message, /short/);
       return true;

@@ -54,7 +54,7 @@ export class DatabaseNode implements AsyncDisposable {
 
   async facts(): Promise<ServerFacts> {
     const look = await this.database.poll(statementMs);
-    if (look.kind === "failed") throw new Error(look.because);
+    if (look.kind === "failed") throw new Error(look.message);
     return look.facts;
   }
 
