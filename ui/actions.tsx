@@ -3,7 +3,7 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { ActionResult } from "../agent/features/api/schemas.ts";
 import { ApiError, errorText, LoginContext, request } from "./api.ts";
-import { sentence } from "./format.ts";
+import { capitalize } from "./format.ts";
 import { Problem, State } from "./widgets.tsx";
 
 export interface Action {
@@ -163,7 +163,7 @@ function Report(
   return (
     <div class="stack tight">
       {ok ? <State tone="ok">{passed}</State> : <Problem>{failed}</Problem>}
-      {messages.map((message) => <p key={message}>{sentence(message)}</p>)}
+      {messages.map((message) => <p key={message}>{capitalize(message)}</p>)}
     </div>
   );
 }

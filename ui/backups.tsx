@@ -3,7 +3,7 @@ import type { ClusterDocument, Job } from "../agent/features/api/schemas.ts";
 import type { Overview, RepositoryStatus } from "../agent/base/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { bytes, dateTime, duration, sentence } from "./format.ts";
+import { bytes, capitalize, dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { backup } from "./operations.ts";
 import { Card, Fact, Loaded, Problem, State } from "./widgets.tsx";
@@ -91,7 +91,7 @@ function Repository(
         />
       </dl>
       <Card title="Recoverable range" aside={<ActionButton action={backup} />}>
-        {problems.map((problem) => <Problem key={problem}>{sentence(problem)}</Problem>)}
+        {problems.map((problem) => <Problem key={problem}>{capitalize(problem)}</Problem>)}
         {overview?.ranges.length
           ? <RangeBar overview={overview} now={now} />
           : <State tone="warn">Nothing can be restored yet</State>}

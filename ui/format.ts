@@ -27,6 +27,6 @@ export function clockTime(time: number): string {
 }
 
 /** Capitalizes a message, unless it begins with a host name or another identifier. */
-export function sentence(message: string): string {
+export function capitalize(message: string): string {
   return /^[a-z]+[ ,]/.test(message) ? message.charAt(0).toUpperCase() + message.slice(1) : message;
 }

@@ -2,7 +2,7 @@
 import type { ClusterDocument, History, Samples } from "../agent/features/api/schemas.ts";
 import { useResource } from "./api.ts";
 import { Chart } from "./chart.tsx";
-import { dateTime, duration, sentence } from "./format.ts";
+import { capitalize, dateTime, duration } from "./format.ts";
 import { Card, Gtids, Loaded, Pairs } from "./widgets.tsx";
 
 type Change = History["changes"][number];
@@ -83,7 +83,7 @@ function ChangeDetails({ change, open }: { readonly change: Change; readonly ope
       <div class="stack">
         <Pairs
           of={{
-            Cause: sentence(cause.message),
+            Cause: capitalize(cause.message),
             [`Votes in term ${change.term}`]:
               votes.map(({ node, granted }) => `${node} (${granted})`)
                 .join(", ") || "Not recorded",
@@ -108,7 +108,7 @@ function Steps({ steps }: Pick<Change, "steps">) {
               style={{ left: percent(ms), width: percent((steps[index + 1]?.ms ?? ms) - ms) }}
             />
           </div>
-          <span>{sentence(message)}</span>
+          <span>{capitalize(message)}</span>
         </li>
       ))}
     </ol>

@@ -1,6 +1,6 @@
 /** Rebuilds, backups and restores, with the progress of those that run. */
 import type { Job } from "../agent/features/api/schemas.ts";
-import { bytes, dateTime, duration, sentence } from "./format.ts";
+import { bytes, capitalize, dateTime, duration } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
 
 const tones = { running: "neutral", done: "ok", failed: "bad", canceled: "warn" } as const;
@@ -13,7 +13,7 @@ export function Jobs({ title, jobs }: { readonly title: string; readonly jobs: r
         {jobs.map((job) => (
           <li key={`${job.node} ${job.number}`} class="stack tight">
             <p class="row">
-              <strong>{sentence(`${job.kind.replaceAll("-", " ")} on ${job.node}`)}</strong>
+              <strong>{capitalize(`${job.kind.replaceAll("-", " ")} on ${job.node}`)}</strong>
               <State tone={tones[job.state]}>{job.state}</State>
               <span class="note muted">Job {job.number}, started {dateTime(job.startedAt)}</span>
             </p>

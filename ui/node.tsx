@@ -2,7 +2,7 @@
 import type { ClusterDocument, NodeDetails } from "../agent/features/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { duration, sentence } from "./format.ts";
+import { capitalize, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { rebuild, switchover } from "./operations.ts";
 import { Warnings } from "./overview.tsx";
@@ -52,7 +52,7 @@ function Status(
 ) {
   const { id, status, error } = member;
   const { role, state, tone } = describeMember(cluster, member);
-  const link = describeLink(cluster, member);
+  const link = describeLink(member);
   const isReplica = status !== null && id !== cluster.primary;
   const actions = isReplica && (
     <div class="row">
@@ -66,7 +66,7 @@ function Status(
         of={{
           [role]: <State tone={tone}>{state}</State>,
           ...(isReplica && { Replication: <State tone={link.tone}>{link.text}</State> }),
-          Status: sentence(status?.sentence ?? error ?? ""),
+          Status: capitalize(status?.sentence ?? error ?? ""),
           ...(status?.mysql.lastError &&
             { "Last MySQL error": <pre>{status.mysql.lastError}</pre> }),
           ...(status && {

@@ -1,7 +1,7 @@
 /** The first page: key figures, what needs attention, and the topology. */
 import type { ClusterDocument, Warning } from "../agent/features/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
-import { dateTime, duration, sentence } from "./format.ts";
+import { capitalize, dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
@@ -87,7 +87,7 @@ export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }
               <State tone="warn">{node}</State>
               <code class="muted">{name}</code>
             </p>
-            <p>{sentence(message)}</p>
+            <p>{capitalize(message)}</p>
             {fix !== null && <Command text={fix} />}
           </li>
         ))}

@@ -29,7 +29,7 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
       <ul class="branches">
         {members.filter((member) => member !== primary).map((member) => (
           <li key={member.id}>
-            <Edge link={describeLink(cluster, member)} />
+            <Edge link={describeLink(member)} />
             <MemberCard cluster={cluster} member={member} />
           </li>
         ))}

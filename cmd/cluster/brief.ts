@@ -1,6 +1,5 @@
 /** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
-import { unhealthy } from "../../agent/features/cluster/conditions.ts";
-import type { Gathered, StatusResult, Unanswered } from "../../agent/features/cluster/gather.ts";
+import type { ClusterView, Gathered, StatusResult } from "../../agent/features/cluster/gather.ts";
 import { repositoryLines } from "../backup/status_line.ts";
 import { readerLines } from "./node_json.ts";
 import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
@@ -9,6 +8,7 @@ import { verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 import { zoneLines } from "../../agent/features/cluster/zones.ts";
 import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
+import { needsAttention, rateMember } from "../../agent/features/cluster/rating.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;
@@ -34,12 +34,10 @@ export function statusBrief(gathered: Gathered, columns: number): string {
 }
 
 /** The leader first, then unhealthy nodes, then the rest. */
-export function nodeLines(
-  { nodes, view }: Gathered | Unanswered,
-  columns: number,
-): readonly string[] {
+export function nodeLines(seen: ClusterView, columns: number): readonly string[] {
+  const { nodes } = seen;
   const shown = nodes.map((node) => {
-    const flagged = needsAttention(node, view);
+    const flagged = needsAttention(rateMember(seen, node));
     return { node, flagged, rank: isLeader(node) ? 0 : flagged ? 1 : 2 };
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
@@ -52,15 +50,6 @@ export function nodeLines(
 
 function isLeader(node: StatusResult): boolean {
   return "ok" in node && node.ok.role === "LEADER";
-}
-
-/** Without a leader no node replicates, so a node is healthy if it can vote and be elected. */
-function needsAttention(node: StatusResult, view: (Gathered | Unanswered)["view"]): boolean {
-  if (view === null) return true;
-  if ("ok" in node && node.ok.troubles.length > 0) return true;
-  if (view.role === "LEADER" || "failed" in node) return unhealthy(node, view) !== null;
-  const { role, mysql } = node.ok;
-  return role === "INVALID" || (role !== "WITNESS" && mysql.state !== "ALIVE");
 }
 
 /** The role and a short state. */

@@ -5,6 +5,7 @@ import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import { assessCluster, pauseOf } from "../cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "./schemas.ts";
 import { describeSummary, lastVerification } from "../cluster/verify_report.ts";
+import { rateMember, rateReplication } from "../cluster/rating.ts";
 
 /** What the document needs besides the status records. */
 export interface DocumentFacts {
@@ -47,7 +48,11 @@ export function clusterDocument(
     ...verification && { verification },
     vip,
     tls,
-    members: nodes.map(memberOf),
+    members: nodes.map((member) => ({
+      ...memberOf(member),
+      health: rateMember(seen, member),
+      ...member.id !== leader?.id && { replication: rateReplication(seen, member) },
+    })),
     warnings: [...unsafe, ...clusterAdvice(seen, verdict)].map(warningOf),
     jobs,
   };

@@ -14,6 +14,7 @@ import {
   isUnreachable,
   reasonsOf,
 } from "../../base/schemas/calls.ts";
+import { ratingLevels } from "../cluster/rating.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
 const about = <Schema extends v.GenericSchema>(description: string, schema: Schema) =>
@@ -48,6 +49,8 @@ const warningSchema = v.object({
 
 const jobSchema = v.object({ node: nodeId, ...jobSummarySchema.entries });
 
+const ratingSchema = v.object({ level: v.picklist(ratingLevels), message: text });
+
 const memberSchema = v.object({
   id: nodeId,
   answered: v.boolean(),
@@ -74,7 +77,11 @@ export const clusterSchema = v.object({
   )),
   vip: v.nullable(v.object({ address: text, holder: v.nullable(text) })),
   tls: about("Whether the agent that responded has TLS enabled", v.boolean()),
-  members: list(memberSchema),
+  members: list(v.object({
+    ...memberSchema.entries,
+    health: v.exactOptional(about("Absent before xenon 0.4.0", ratingSchema)),
+    replication: v.exactOptional(about("Also absent for the primary", ratingSchema)),
+  })),
   warnings: list(warningSchema),
   jobs: about("The running jobs of all members", list(jobSchema)),
 });
