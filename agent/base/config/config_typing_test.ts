@@ -3,7 +3,7 @@ import { explainSyntax, normalizeToml } from "./config_typing.ts";
 
 Deno.test("normalizeToml() accepts curly quotes, code fences and unquoted words", () => {
   const typed = [
-    "`lockReason`controlReason`toml",
+    "```toml",
     "[server]\u00a0",
     "endpoint = 10.0.0.1:8801",
     "admin\u00a0=\u00a0“root” # the “agent”",
@@ -13,7 +13,7 @@ Deno.test("normalizeToml() accepts curly quotes, code fences and unquoted words"
     "passwd = 0815",
     "witness = false;",
     "user = 'rep',  # as in JSON",
-    "`lockReason`controlReason`",
+    "```",
   ].join("\r");
   assert.deepEqual(normalizeToml(typed).split("\n"), [
     "",
@@ -34,7 +34,7 @@ Deno.test("normalizeToml() leaves strings, comments and ambiguous lines unchange
   for (
     const text of [
       'passwd = "“a\u00a0b” = c"',
-      'master-sysvars = """\ninnodb_stats_on_metadata = ON\n`lockReason`controlReason`\n"""',
+      'master-sysvars = """\ninnodb_stats_on_metadata = ON\n```\n"""',
       "slave-sysvars = '''\nsql_mode = ANSI\n'''",
       "passwd = ab#cd",
       "passwd = ab cd",

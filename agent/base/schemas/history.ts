@@ -11,7 +11,7 @@ export interface Won extends PartBase {
   /** The last leader that it knew; null at bootstrap. */
   readonly before: { readonly id: string; readonly term: number } | null;
   readonly stood: CampaignCause;
-  /** The first election after `cluster failover`. Not a value of `campaignEnded`, which older agents would drop. */
+  /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
   readonly forced?: boolean;
   /** Time from that leader's last heartbeat to the election; null if it never heard one. */
   readonly silentMs: number | null;

@@ -32,7 +32,7 @@ function answerOf(id: string, ids: readonly string[], facts: ServerFacts): unkno
   return snapshot({
     cooldown: null,
     memory: freshMemory,
-    protocol: { id, witness: false },
+    config: { id, witness: false },
     state: stateOf(ids),
     facts,
     factsAgeMs: 1,

@@ -53,7 +53,7 @@ export class CallError extends Error {
 /**
  * A client for all agents of one cluster. It connects on first use.
  *
- * `lockReason`controlReason`ts
+ * ```ts
  * import { CallError, createClient } from "xenon";
  *
  * const agent = Deno.env.get("XENON_AGENT") ?? "127.0.0.1:8801";
@@ -64,7 +64,7 @@ export class CallError extends Error {
  *   if (!(error instanceof CallError)) throw error;
  *   console.log(`${agent} does not take over (${error.failure.kind}): ${error.message}`);
  * }
- * `lockReason`controlReason`
+ * ```
  */
 export function createClient({ secret, tls, deadlineMs = usualMs }: ClientOptions): Client {
   const line = secret?.split(/\r\n?|\n/)[0];
