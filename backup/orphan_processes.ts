@@ -1,6 +1,7 @@
 /** Kills processes that outlived their agent and may still write to a job's directory. */
-import { argumentsOf } from "../mysql/server/server_process.ts";
+import { argumentsOf, readStat } from "../mysql/server/server_process.ts";
 import { pause } from "../lib/real_clock.ts";
+import { isReleased, type ProcessStat } from "../mysql/server/process_stat.ts";
 
 const scanEveryMs = 50;
 
@@ -15,11 +16,20 @@ export interface OrphanProcesses {
 /** Resolves when no matching process is left; rejects after `endMs`. */
 export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promise<void> {
   const endsAt = performance.now() + endMs;
-  for (let pids = find(are); pids.length > 0; pids = find(are)) {
+  let left: readonly ProcessStat[] = [];
+  while (true) {
+    const found = find(are).flatMap((pid) => readStat(pid) ?? []);
+    for (const { pid } of found) kill(pid);
+    // A killed process loses its arguments before its last thread has closed the files.
+    const exiting = left.filter(({ pid, startTime }) =>
+      !found.some((one) => one.pid === pid) && !isReleased(readStat(pid), startTime)
+    );
+    left = [...found, ...exiting];
+    if (left.length === 0) return;
     if (performance.now() >= endsAt) {
-      throw new Error(`Cannot kill process ${pids.join(", ")}, which may still ${doing}`);
+      const pids = left.map(({ pid }) => pid).join(", ");
+      throw new Error(`Cannot kill process ${pids}, which may still ${doing}`);
     }
-    for (const pid of pids) kill(pid);
     await pause(scanEveryMs);
   }
 }

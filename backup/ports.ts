@@ -170,38 +170,3 @@ export interface Ticker {
   /** Resolves after `ms`, or rejects as soon as the signal is aborted. */
   wait(ms: number, signal: AbortSignal): Promise<void>;
 }
-
-export interface IsolationRequest {
-  /** Exists, and is removed with the job. */
-  readonly workDirectory: string;
-  readonly owner: Owner;
-  /** True if the real server will run on the copy and must be able to decrypt it. */
-  readonly sharesKeys: boolean;
-  /** True if it may use the directories of external tablespaces; CLONE refuses to write to unknown ones. */
-  readonly externalTablespaces?: boolean;
-}
-
-/** One kind of keyring that keeps its keys in a file. */
-export interface KeyringFile {
-  /** The component, or the variable of the plugin. */
-  readonly name: string;
-  /** The file of the real server; null if it does not use this kind. */
-  readonly real: string | null;
-  /** The file of the temporary server. */
-  readonly own: string;
-}
-
-export interface Isolation {
-  /** For the command line of the temporary server. */
-  readonly options: readonly string[];
-  /** Loads the keyring plugin, in a series that has one. A component needs no option. */
-  readonly keyringOptions: readonly string[];
-  readonly keyrings: readonly KeyringFile[];
-  /** The text of `mysqld.my` in the real data directory; null if there is none. */
-  readonly manifest: string | null;
-  /** Adds the master key of the copy to the real keyring. The real server must be stopped. */
-  readonly storeKeys: () => Promise<void>;
-}
-
-/** Isolates a temporary server from the real server's keyring and plugin configuration. */
-export type Isolate = (request: IsolationRequest) => Promise<Isolation>;

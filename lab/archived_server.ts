@@ -11,16 +11,7 @@ import { type ObservedSettings, observeSettings } from "../backup/server_setting
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import type { Row } from "../mysql/client/client.ts";
 import { readVariables } from "../mysql/server/server_location.ts";
-import {
-  connectAsRoot,
-  type CreateSandbox,
-  createSandbox,
-  findFreePorts,
-  openForWrites,
-  removeSandbox,
-  type Sandbox,
-  startSandbox,
-} from "./sandbox.ts";
+import { connectAsRoot, type CreateSandbox, createSandbox, findFreePorts, openForWrites, removeSandbox, type Sandbox, startSandbox } from "./sandbox.ts";
 
 const limits = { deadlineMs: 600_000 };
 export const labCluster = "00000000-0000-4000-8000-000000000001";
@@ -157,5 +148,5 @@ export class ArchivedServer implements AsyncDisposable {
 }
 
 export async function labRestoreHost(mysqld: string): Promise<RestoreHost> {
-  return restoreHost(mysqld, await readVariables({ mysqld, args: ["--no-defaults"] }));
+  return { mysqld, variables: await readVariables({ mysqld, args: ["--no-defaults"] }) };
 }

@@ -16,17 +16,20 @@ import { type CloneOffer, versionProblem } from "./offer.ts";
 import { cloneStatements } from "./statement.ts";
 import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "../copy_method.ts";
 import { EarlyCopy, untilReady } from "../early_copy.ts";
-import type { Directories, Isolate, Isolation } from "../ports.ts";
-import { endScratch, ScratchServer } from "./scratch_server.ts";
+import type { Directories, Isolate } from "../ports.ts";
+import { type Isolation, isolateServer } from "../temporary/isolation.ts";
+import { endScratch, ScratchServer, startScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
 import { waitUnless } from "../../lib/clock.ts";
 import { after, pause } from "../../lib/real_clock.ts";
 import { formatAddress } from "../../lib/format_address.ts";
+import { forward } from "./forwarder.ts";
+import { killServerIn } from "../temporary/server.ts";
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 
 export interface CloneOptions {
   /** Path of this host's mysqld. */
   readonly mysqld: string;
-  readonly directories: Directories;
   /** The agent's state directory, which caches the scratch server's template. */
   readonly ownDirectory: string;
   /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
@@ -37,16 +40,8 @@ export interface CloneOptions {
   readonly offer: (donor: string) => Promise<CloneOffer>;
   /** Asks a member's agent to have the account created on the primary. */
   readonly admit: (member: string) => Promise<void>;
-  readonly isolate: Isolate;
-  /** Makes a server reachable at an IPv4 loopback address. */
-  readonly forward: (to: Address) => Promise<Forwarded>;
-}
-
-type Address = CopyRequest["donor"]["mysql"];
-
-/** Another address of a server, valid until it is disposed of. */
-export interface Forwarded extends Disposable {
-  readonly address: Address;
+  /** Of the real server. */
+  readonly variables: () => Promise<ServerVariables>;
 }
 
 const connectMs = 5_000;
@@ -72,7 +67,12 @@ export function createClone(options: CloneOptions): CopyMethod {
   const early = new EarlyCopy(async (asked, control) => {
     const { workDirectory, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
       asked.request;
-    isolation = await options.isolate({ workDirectory, owner, sharesKeys, externalTablespaces });
+    isolation = await isolateServer(await options.variables(), {
+      workDirectory,
+      owner,
+      sharesKeys,
+      externalTablespaces,
+    });
     return await copy(options, { ...asked, isolation }, control);
   });
   return {
@@ -87,35 +87,9 @@ export function createClone(options: CloneOptions): CopyMethod {
     },
     abandon: async ({ workDirectory }) => {
       await early.end();
-      await endScratch(workDirectory, options.mysqld);
+      await killServerIn(workDirectory);
     },
   };
-}
-
-/** The first start on a host initializes a data directory, which takes several seconds. */
-async function startScratch(
-  options: CloneOptions,
-  { donor, workDirectory, owner }: CopyRequest,
-  { signal, isolation, from }: {
-    readonly signal: AbortSignal;
-    readonly isolation: Isolation;
-    readonly from: Address;
-  },
-): Promise<ScratchServer> {
-  const { mysqld, directories, ownDirectory: parent } = options;
-  const { text: version } = await versionOf(mysqld);
-  const offer = await options.offer(donor.id);
-  return await ScratchServer.start({
-    mysqld,
-    directories,
-    directory: workDirectory,
-    owner,
-    offer,
-    template: new ScratchTemplate({ parent, directories, version, owner, offer }),
-    donor: formatAddress(from.host, from.port),
-    isolation,
-    signal,
-  });
 }
 
 async function check(options: CloneOptions, request: CopyRequest): Promise<readonly string[]> {
@@ -190,9 +164,18 @@ async function copy(
   const { signal } = control;
   control.report("Starting a temporary MySQL server to receive the clone");
   // CLONE accepts no IPv6 address, with or without brackets.
-  using forwarded = donor.mysql.host.includes(":") ? await options.forward(donor.mysql) : null;
+  using forwarded = donor.mysql.host.includes(":") ? await forward(donor.mysql) : null;
   const from = forwarded?.address ?? donor.mysql;
-  await using scratch = await startScratch(options, request, { signal, isolation, from });
+  // It is killed at the end: the clone is already synced, and its own data is disposable.
+  await using scratch = await startScratchServer({
+    ...request,
+    mysqld: options.mysqld,
+    stateDirectory: options.ownDirectory,
+    offer: await options.offer(donor.id),
+    donor: formatAddress(from.host, from.port),
+    isolation,
+    signal,
+  });
   await untilReady(donorReady, signal);
   await using receiver = await scratch.connect();
   await using watcher = await scratch.connect();

@@ -1,186 +1,177 @@
 /**
- * The temporary server that receives a clone. It lives in the job's work directory and listens only
- * on a socket. It is needed because the host's real server may be broken or not exist yet.
+ * The "scratch" server: the empty temporary server that receives a clone. It is needed because the
+ * host's real server may be broken or not exist yet.
  */
-import { Connection } from "../../mysql/client/client.ts";
-import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { checkProcess, MysqlServer } from "../../mysql/server/server.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { withoutDirectories } from "../fixed_settings.ts";
+import type { Owner } from "../ports.ts";
+import type { Isolation } from "../temporary/isolation.ts";
+import { runServer, TemporaryServer, type TemporaryServerOptions } from "../temporary/server.ts";
 import type { CloneOffer } from "./offer.ts";
-import { killOrphans } from "../orphan_processes.ts";
-import type { Directories, Owner } from "../ports.ts";
-import { scratchOptionFile } from "./scratch_options.ts";
-import type { ScratchTemplate } from "./scratch_template.ts";
-import { pause } from "../../lib/real_clock.ts";
-import type { Isolation } from "../ports.ts";
 
-export interface ScratchOptions {
-  readonly mysqld: string;
-  /** An existing directory for all of the server's files. */
-  readonly directory: string;
-  readonly owner: Owner;
-  readonly directories: Directories;
+export interface ScratchOptions
+  extends Pick<TemporaryServerOptions, "mysqld" | "workDirectory" | "owner"> {
+  /** The agent's state directory, which caches the template. */
+  readonly stateDirectory: string;
   readonly offer: CloneOffer;
   readonly isolation: Pick<Isolation, "options" | "manifest">;
-  /** Avoids initialization if an earlier clone left a template. */
-  readonly template: ScratchTemplate;
   /** `host:port` of the donor's MySQL. */
   readonly donor: string;
   readonly signal: AbortSignal;
 }
 
-const initialiseMs = 300_000;
+const initializeMs = 300_000;
 const startMs = 120_000;
-const answerMs = 1_000;
-const pollMs = 50;
-const goneMs = 30_000;
-/** A socket's path has at most 107 bytes on Linux. */
-const socketPathMax = 100;
+const memoryBytes = 64 * 2 ** 20;
+/** Keyring plugins must be loaded before InnoDB starts. */
+const earlyLibrary = /^keyring_(encrypted_)?file\.so$/;
 
-/** A running scratch server. Disposing of it kills it. */
-export class ScratchServer implements AsyncDisposable {
-  readonly #server: MysqlServer;
-  readonly #socket: string;
-
-  private constructor(server: MysqlServer, socket: string) {
-    this.#server = server;
-    this.#socket = socket;
-  }
-
-  static async start(options: ScratchOptions): Promise<ScratchServer> {
-    const { directory, directories, owner, template, signal } = options;
-    const socket = socketOf(directory);
-    const data = dataOf(directory);
-    const { offer, donor } = options;
-    // mysqld's --user also accepts a numeric ID.
-    const uid = Deno.uid() === 0 ? owner.uid : null;
-    const text = scratchOptionFile({ directory, data, socket, uid, offer, donor });
-    await directories.write(`${directory}/scratch.cnf`, text, owner);
-    if (await template.take(data)) {
-      try {
-        return await ScratchServer.#run(options, socket);
-      } catch {
-        signal.throwIfAborted();
-        // Whatever the cause, initializing again takes only seconds.
-        await template.forget();
-      }
-    }
-    await directories.removeTree(data);
-    await initialise(options);
-    await directories.removeFile(`${data}/auto.cnf`);
-    await template.keep(data);
-    return await ScratchServer.#run(options, socket);
-  }
-
-  static async #run(
-    { directory, directories, owner, mysqld, isolation, signal }: ScratchOptions,
-    socket: string,
-  ): Promise<ScratchServer> {
-    const { manifest, options } = isolation;
-    if (manifest !== null) {
-      await directories.write(`${dataOf(directory)}/mysqld.my`, manifest, owner);
-    }
-    const scratch = new ScratchServer(serverIn(directory, mysqld, options), socket);
-    try {
-      await scratch.#untilItAnswers(signal);
-      return scratch;
-    } catch (error) {
-      await scratch[Symbol.asyncDispose]();
-      throw error;
-    }
-  }
-
-  /** Connects as root, which has no password on this server. */
-  connect(): Promise<Connection> {
-    return Connection.connect({
-      user: "root",
-      password: "",
-      socketPath: this.#socket,
-      connectMs: answerMs,
-      programName: "xenon-job",
-    });
-  }
-
-  whyItDied(): string {
-    return this.#server.whyItDied();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await end(this.#server);
-  }
-
-  async #untilItAnswers(signal: AbortSignal): Promise<void> {
-    const endsAt = performance.now() + startMs;
-    const process = await this.#server.start();
-    for (;;) {
-      signal.throwIfAborted();
-      try {
-        await using connection = await this.connect();
-        await connection.query("SELECT 1", { deadlineMs: answerMs });
-        return;
-      } catch (error) {
-        if (checkProcess(process) === "dead" || performance.now() >= endsAt) {
-          const why = this.#server.whyItDied();
-          throw new Error(`Cannot start the temporary MySQL server; ${why}`, { cause: error });
-        }
-      }
-      await pause(pollMs);
-    }
-  }
-}
-
-/** Kills a scratch server that an earlier agent may have left in this directory. */
-export async function endScratch(directory: string, mysqld: string): Promise<void> {
-  await end(serverIn(directory, mysqld));
-  // mysqld --initialize can also outlive the agent.
-  const option = `--defaults-file=${directory}/scratch.cnf`;
-  const are = (args: readonly string[]) => args.includes(option);
-  await killOrphans({ are, doing: `write to "${directory}"`, endMs: goneMs });
-}
-
-async function end(server: MysqlServer): Promise<void> {
-  const process = await server.identify();
-  if (process === null) return;
-  // The clone is already synced, and the server's own data is disposable.
-  server.kill(process);
-  await server.waitGone(process, goneMs);
-}
-
-function serverIn(directory: string, mysqld: string, options: readonly string[] = []): MysqlServer {
-  return new MysqlServer({
-    options,
-    kind: "direct",
-    mysqld,
-    defaultsFile: `${directory}/scratch.cnf`,
-    pidFile: `${directory}/scratch.pid`,
-    errorLog: `${directory}/scratch.log`,
+/** The first start on a host initializes a data directory, which takes several seconds. */
+export async function startScratchServer(scratch: ScratchOptions): Promise<TemporaryServer> {
+  const { owner, offer, isolation, signal } = scratch;
+  const version = await versionOf(scratch.mysqld);
+  const template = new ScratchTemplate({
+    parent: scratch.stateDirectory,
+    version: version.text,
+    owner,
+    offer,
   });
+  const dataDirectory = `${scratch.workDirectory}/scratch`;
+  const withOptions = (more: readonly string[]): TemporaryServerOptions => {
+    const options = [...recipientOptions(offer, scratch.donor), ...isolation.options, ...more];
+    return { ...scratch, dataDirectory, memoryBytes, options };
+  };
+  const start = async () => {
+    if (isolation.manifest !== null) {
+      await realDirectories.write(`${dataDirectory}/mysqld.my`, isolation.manifest, owner);
+    }
+    return await TemporaryServer.start({
+      ...withOptions(readOnlyStartOptions(version, offer.libraries.join(";"))),
+      version,
+      account: { user: "root", password: "" },
+      deadlineMs: startMs,
+    });
+  };
+  if (await template.take(dataDirectory)) {
+    try {
+      return await start();
+    } catch {
+      signal.throwIfAborted();
+      // Whatever the cause, initializing again takes only seconds.
+      await template.forget();
+    }
+  }
+  await realDirectories.removeTree(dataDirectory);
+  // Without nosync, half of the time goes to syncs that queue behind the old server's shutdown writes.
+  // The run that receives the clone uses the default method, because the clone must be durable.
+  await runServer(withOptions(["--initialize-insecure", "--innodb-flush-method=nosync"]), {
+    deadlineMs: initializeMs,
+    failure: "Cannot initialize the temporary MySQL server",
+  });
+  await realDirectories.removeFile(`${dataDirectory}/auto.cnf`);
+  await template.keep(dataDirectory);
+  return await start();
 }
 
-async function initialise({ mysqld, directory, isolation, signal }: ScratchOptions): Promise<void> {
-  const command = [
-    mysqld,
-    `--defaults-file=${directory}/scratch.cnf`,
-    ...isolation.options,
-    "--initialize-insecure",
-    // Otherwise half of the time goes to syncs that queue behind the old server's shutdown writes.
-    // The run that receives the clone uses the default method, because the clone must be durable.
-    "--innodb-flush-method=nosync",
+/** The server's own data is discarded, so durability is turned off. */
+export function recipientOptions(offer: CloneOffer, donor: string): readonly string[] {
+  const { fileNameCharacterSet } = offer;
+  // Loading a plugin twice is an error.
+  const libraries = [...new Set(["mysql_clone.so", ...offer.libraries])];
+  return [
+    "--performance-schema=ON",
+    // CLONE refuses a recipient in which one of the next five differs.
+    `--innodb-page-size=${offer.pageSize}`,
+    `--innodb-data-file-path=${withoutDirectories(offer.dataFilePath)}`,
+    `--character-set-server=${offer.characterSet}`,
+    ...fileNameCharacterSet === null ? [] : [`--character-set-filesystem=${fileNameCharacterSet}`],
+    `--collation-server=${offer.collation}`,
+    "--innodb-doublewrite=OFF",
+    "--innodb-flush-log-at-trx-commit=0",
+    "--loose-innodb-redo-log-capacity=64M",
+    ...libraries.filter((library) => /^[\w.-]+$/.test(library)).map((library) =>
+      `--${earlyLibrary.test(library) ? "early-plugin-load" : "plugin-load-add"}=${library}`
+    ),
+    `--loose-clone-valid-donor-list=${donor}`,
   ];
-  const result = await run(command, { deadlineMs: initialiseMs, signal });
-  signal.throwIfAborted();
-  if (succeeded(result)) return;
-  const logTail = serverIn(directory, mysqld).whyItDied();
-  throw new Error(
-    `Cannot initialize the temporary MySQL server: ${describeResult(result)}; ${logTail}`,
-  );
 }
 
-function dataOf(directory: string): string {
-  return `${directory}/scratch`;
+interface TemplateOptions {
+  /** The agent's state directory. */
+  readonly parent: string;
+  /** The version of this host's mysqld. */
+  readonly version: string;
+  readonly owner: Owner;
+  readonly offer: CloneOffer;
 }
 
-function socketOf(directory: string): string {
-  const path = `${directory}/scratch.sock`;
-  const short = new TextEncoder().encode(path).length <= socketPathMax;
-  return short ? path : `${Deno.makeTempDirSync({ prefix: "xenon-" })}/scratch.sock`;
+const copyMs = 60_000;
+/** The agent's state is on the same disk, so the template is kept only if this much is free. */
+const spareBytes = 1024 ** 3;
+
+/**
+ * Caches one initialized data directory (about 80 MB). Initializing delays a clone by seconds;
+ * copying the template is almost instant.
+ */
+export class ScratchTemplate {
+  readonly #options: TemplateOptions;
+  /** Holds the one cached template. */
+  readonly #directory: string;
+
+  constructor(options: TemplateOptions) {
+    this.#options = options;
+    this.#directory = `${options.parent}/scratch-template`;
+  }
+
+  /** Copies the template to `data`; false if there is none for this version and these settings. */
+  async take(data: string): Promise<boolean> {
+    const own = `${this.#directory}/${await this.#name()}`;
+    if (await realDirectories.list(own) === null) return false;
+    return await copied(own, data);
+  }
+
+  /** Caches a copy of `data`. Failures are ignored: they only slow down the next clone. */
+  async keep(data: string): Promise<void> {
+    const unfinished = `${this.#directory}.new`;
+    try {
+      if (await realDirectories.freeBytes(this.#options.parent) < spareBytes) return;
+      await this.#remove(unfinished);
+      await Deno.mkdir(unfinished, { mode: 0o700 });
+      if (!await copied(data, `${unfinished}/${await this.#name()}`)) return;
+      await this.forget();
+      await Deno.rename(unfinished, this.#directory);
+    } catch {
+      // A full or failing state disk is reported elsewhere.
+    } finally {
+      await this.#remove(unfinished).catch(() => {});
+    }
+  }
+
+  /** Removes the cached template. */
+  forget(): Promise<void> {
+    return this.#remove(this.#directory);
+  }
+
+  async #remove(path: string): Promise<void> {
+    if (await realDirectories.list(path) !== null) {
+      await Deno.remove(path, { recursive: true });
+    }
+  }
+
+  /** A hash of everything that initialization depends on. */
+  async #name(): Promise<string> {
+    const { version, owner, offer } = this.#options;
+    const { pageSize, dataFilePath, characterSet, collation } = offer;
+    const facts = [version, owner.uid, pageSize, dataFilePath, characterSet, collation];
+    const text = new TextEncoder().encode(JSON.stringify(facts));
+    return new Uint8Array(await crypto.subtle.digest("SHA-256", text)).toHex();
+  }
+}
+
+async function copied(from: string, to: string): Promise<boolean> {
+  const command = ["cp", "-a", "--reflink=auto", "--", from, to];
+  return succeeded(await run(command, { deadlineMs: copyMs }));
 }

@@ -1,11 +1,13 @@
 /**
  * The locations of a server's files: the data directory, and log or tablespace directories outside
- * it. Decides which entries belong to the server. No I/O.
+ * it. Decides which entries belong to the server.
  *
  * A directory is moved or emptied only if the server named it, its path is absolute and deep
  * enough, and it contains server files.
  */
+import * as v from "valibot";
 import type { LogLocation, ServerDirectories } from "../../mysql/server/server_variables.ts";
+import { type Directories } from "../ports.ts";
 
 /** A directory and which of its entries belong to the server. */
 export interface DataLocation {
@@ -16,6 +18,14 @@ export interface DataLocation {
   /** Entries that belong to the host and are never moved; see host_files.ts. */
   readonly kept?: readonly string[];
 }
+
+/** The stored form of a `DataLocation`. */
+export const locationSchema = v.object({
+  role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
+  folder: v.string(),
+  names: v.nullable(v.pipe(v.array(v.string()), v.readonly())),
+  kept: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
+});
 
 /** The prefix of directories that jobs create. MySQL ignores hidden directories. */
 export const ownPrefix = ".xenon-";
@@ -132,4 +142,25 @@ function matches(names: readonly string[], name: string): boolean {
 
 function quoted(name: string): string {
   return name.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
+}
+
+/** Resolves symbolic links, and drops locations that turn out to be the data directory. */
+export async function realLocations(
+  directories: Directories,
+  places: readonly DataLocation[],
+): Promise<readonly DataLocation[]> {
+  const real: DataLocation[] = [];
+  for (const place of places) {
+    const folder = await realPathOf(directories, place.folder);
+    if (folder !== real[0]?.folder) real.push({ ...place, folder });
+  }
+  return real;
+}
+
+/** Where a path is, or will be when it is created: a link above it may lead elsewhere. */
+export async function realPathOf(directories: Directories, path: string): Promise<string> {
+  const real = await directories.realPath(path);
+  if (real !== null || path === "") return real ?? path;
+  const slash = path.lastIndexOf("/");
+  return `${await realPathOf(directories, path.slice(0, slash))}${path.slice(slash)}`;
 }

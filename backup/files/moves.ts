@@ -1,9 +1,8 @@
 /**
- * The file moves of a rebuild: old data to a holding directory, new data into place, and the
- * rollback. Every function can be interrupted at any point and called again.
+ * The file moves of a rebuild or restore: old data to a holding directory, new data into place,
+ * and the rollback. Every function can be interrupted at any point and called again.
  */
 import { deviceFor } from "./file_systems.ts";
-import type { RebuildCheckpoint } from "../rebuild/checkpoint.ts";
 import { belongs, type DataLocation, locationFor, separateLocations } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";
 
@@ -11,25 +10,35 @@ import type { Directories, Owner } from "../ports.ts";
 const discardedMax = 1_000;
 
 /** The part of a checkpoint that determines paths. */
-export type Moved = Pick<RebuildCheckpoint, "places" | "work" | "owner">;
+export interface Layout {
+  readonly places: readonly DataLocation[];
+  readonly owner: Owner;
+  /** The name of the job's work directory, the same in every location. */
+  readonly work: string;
+  /** The name of the new data inside the work directory, unless it is "copy". */
+  readonly copy?: string;
+}
+
+/** With the name of the holding directories for the old data. */
+type RebuildLayout = Layout & { readonly aside: string };
 
 /** The holding directory for a location's old entries. */
-function asideOf({ aside }: RebuildCheckpoint, place: DataLocation): string {
+function asideOf({ aside }: RebuildLayout, place: DataLocation): string {
   return `${place.folder}/${aside}`;
 }
 
 /** The job's work directory, removed at the end. */
-export function workOf(checkpoint: Moved): string {
-  return `${dataOf(checkpoint).folder}/${checkpoint.work}`;
+export function workOf(layout: Layout): string {
+  return `${dataOf(layout).folder}/${layout.work}`;
 }
 
 /** The directory that receives the copy. */
-export function targetOf(checkpoint: Moved): string {
-  return `${workOf(checkpoint)}/copy`;
+export function targetOf(layout: Layout): string {
+  return `${workOf(layout)}/${layout.copy ?? "copy"}`;
 }
 
 /** The location of the data directory. */
-export function dataOf({ places }: Moved): DataLocation {
+export function dataOf({ places }: Layout): DataLocation {
   const data = places.find(({ role }) => role === "data");
   if (data === undefined) throw new Error("Cannot rebuild: the data directory is unknown");
   return data;
@@ -38,14 +47,14 @@ export function dataOf({ places }: Moved): DataLocation {
 /** Moves the old data to the holding directories, and returns their paths. */
 export async function moveAside(
   directories: Directories,
-  checkpoint: RebuildCheckpoint,
+  layout: RebuildLayout,
 ): Promise<readonly string[]> {
   const moved: string[] = [];
-  for (const place of separateLocations(checkpoint.places)) {
+  for (const place of separateLocations(layout.places)) {
     const entries = await entriesOf(directories, place);
     if (entries.length === 0) continue;
-    const aside = asideOf(checkpoint, place);
-    await directories.make(aside, checkpoint.owner);
+    const aside = asideOf(layout, place);
+    await directories.make(aside, layout.owner);
     await moveAll(directories, { names: entries, from: place.folder, to: aside });
     moved.push(aside);
   }
@@ -56,12 +65,12 @@ export async function moveAside(
  * Copies files destined for another file system into the job's directory there, so that
  * `putInPlace` only has to rename.
  */
-export async function stageCopy(directories: Directories, checkpoint: Moved): Promise<void> {
-  const target = targetOf(checkpoint);
-  const data = dataOf(checkpoint);
+export async function stageCopy(directories: Directories, layout: Layout): Promise<void> {
+  const target = targetOf(layout);
+  const data = dataOf(layout);
   const device = await directories.device(target);
   for (const name of await directories.list(target) ?? []) {
-    const place = locationFor(checkpoint.places, name);
+    const place = locationFor(layout.places, name);
     if (place === data && data.kept?.includes(name)) {
       if (await directories.device(`${target}/${name}`) !== null) {
         throw new Error(
@@ -71,9 +80,9 @@ export async function stageCopy(directories: Directories, checkpoint: Moved): Pr
       }
       await directories.removeFile(`${target}/${name}`);
     } else if (await deviceFor(directories, place.folder) !== device) {
-      const staged = stagedOf(checkpoint, place);
-      for (const directory of [place.folder, `${place.folder}/${checkpoint.work}`, staged]) {
-        await directories.make(directory, checkpoint.owner);
+      const staged = stagedOf(layout, place);
+      for (const directory of [place.folder, `${place.folder}/${layout.work}`, staged]) {
+        await directories.make(directory, layout.owner);
       }
       await directories.copy(name, target, staged);
       await directories.removeTree(`${target}/${name}`);
@@ -82,22 +91,22 @@ export async function stageCopy(directories: Directories, checkpoint: Moved): Pr
   await directories.sync(target);
 }
 
-function stagedOf({ work }: Moved, { folder }: DataLocation): string {
+function stagedOf({ work }: Layout, { folder }: DataLocation): string {
   return `${folder}/${work}/staged`;
 }
 
 /** Moves the finished copy to where the server reads it. */
-export async function putInPlace(directories: Directories, checkpoint: Moved): Promise<void> {
-  const target = targetOf(checkpoint);
+export async function putInPlace(directories: Directories, layout: Layout): Promise<void> {
+  const target = targetOf(layout);
   for (const name of await directories.list(target) ?? []) {
-    const place = locationFor(checkpoint.places, name);
-    await directories.make(place.folder, checkpoint.owner);
+    const place = locationFor(layout.places, name);
+    await directories.make(place.folder, layout.owner);
     await directories.move(name, target, place.folder);
   }
   // A log directory inside the data directory moved with the old data, and the server needs it.
-  for (const place of checkpoint.places.filter(({ role }) => role !== "tablespace")) {
-    const staged = stagedOf(checkpoint, place);
-    await directories.make(place.folder, checkpoint.owner);
+  for (const place of layout.places.filter(({ role }) => role !== "tablespace")) {
+    const staged = stagedOf(layout, place);
+    await directories.make(place.folder, layout.owner);
     const names = await directories.list(staged) ?? [];
     await moveAll(directories, { names, from: staged, to: place.folder });
   }
@@ -108,22 +117,22 @@ export async function putInPlace(directories: Directories, checkpoint: Moved): P
  * First half of a rollback: removes the new files, while all old data is in the holding
  * directories. Its completion must be journaled before `putBack` starts.
  */
-export async function takeOut(directories: Directories, checkpoint: Moved): Promise<void> {
-  for (const place of separateLocations(checkpoint.places)) {
-    await discard(directories, checkpoint, { place, names: await entriesOf(directories, place) });
+export async function takeOut(directories: Directories, layout: Layout): Promise<void> {
+  for (const place of separateLocations(layout.places)) {
+    await discard(directories, layout, { place, names: await entriesOf(directories, place) });
   }
 }
 
 /** Moves entries into the work directory, to be removed with it. */
-async function discard(
+export async function discard(
   directories: Directories,
-  checkpoint: Moved,
+  layout: Layout,
   { place, names }: { readonly place: DataLocation; readonly names: readonly string[] },
 ): Promise<void> {
   if (names.length === 0) return;
-  const work = `${place.folder}/${checkpoint.work}`;
-  await directories.make(work, checkpoint.owner);
-  const discarded = await newDirectory(directories, `${work}/discarded`, checkpoint.owner);
+  const work = `${place.folder}/${layout.work}`;
+  await directories.make(work, layout.owner);
+  const discarded = await newDirectory(directories, `${work}/discarded`, layout.owner);
   await moveAll(directories, { names, from: place.folder, to: discarded });
 }
 
@@ -160,58 +169,54 @@ async function newDirectory(
  */
 export async function putBack(
   directories: Directories,
-  checkpoint: RebuildCheckpoint,
+  layout: RebuildLayout,
 ): Promise<void> {
-  for (const place of separateLocations(checkpoint.places)) {
-    const aside = asideOf(checkpoint, place);
+  for (const place of separateLocations(layout.places)) {
+    const aside = asideOf(layout, place);
     const names = await directories.list(aside) ?? [];
     const present = await entriesOf(directories, place);
-    await discard(directories, checkpoint, {
+    await discard(directories, layout, {
       place,
       names: names.filter((name) => present.includes(name)),
     });
     await moveAll(directories, { names, from: aside, to: place.folder });
     await directories.removeTree(aside);
   }
-  await removeWork(directories, checkpoint);
+  await removeWork(directories, layout);
 }
 
 /** Removes the job's work directories. */
-export async function removeWork(directories: Directories, checkpoint: Moved): Promise<void> {
-  for (const place of separateLocations(checkpoint.places)) {
-    await directories.removeTree(`${place.folder}/${checkpoint.work}`);
+export async function removeWork(directories: Directories, layout: Layout): Promise<void> {
+  for (const place of separateLocations(layout.places)) {
+    await directories.removeTree(`${place.folder}/${layout.work}`);
   }
 }
 
 /** Permanently deletes the old data, and returns the removed paths. */
 export async function removeOld(
   directories: Directories,
-  checkpoint: RebuildCheckpoint,
+  layout: RebuildLayout,
 ): Promise<readonly string[]> {
-  const removed: string[] = [];
-  for (const place of separateLocations(checkpoint.places)) {
-    const aside = asideOf(checkpoint, place);
-    if (await directories.list(aside) === null) continue;
-    await directories.removeTree(aside);
-    removed.push(aside);
-  }
-  return removed;
+  const old = await oldDirectories(directories, layout);
+  for (const directory of old) await directories.removeTree(directory);
+  return old;
 }
 
 /** The holding directories that currently exist. */
 export async function oldDirectories(
   directories: Directories,
-  checkpoint: RebuildCheckpoint,
+  layout: RebuildLayout,
 ): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const place of separateLocations(checkpoint.places)) {
-    const aside = asideOf(checkpoint, place);
+  for (const place of separateLocations(layout.places)) {
+    const aside = asideOf(layout, place);
     if (await directories.list(aside) !== null) found.push(aside);
   }
   return found;
 }
 
-async function entriesOf(
+/** The server's files in this location. */
+export async function entriesOf(
   directories: Directories,
   place: DataLocation,
 ): Promise<readonly string[]> {

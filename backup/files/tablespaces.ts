@@ -5,7 +5,7 @@
  */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { directoryOf } from "../inventory.ts";
-import type { DataLocation } from "./locations.ts";
+import { type DataLocation, realPathOf } from "./locations.ts";
 import type { Directories } from "../ports.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
@@ -58,14 +58,6 @@ export function tablespaceRoots(variables: ServerVariables): readonly string[] {
 /** Does the rebuild replace tablespaces outside the data directory? */
 export function hasTablespaces({ places }: { readonly places: readonly DataLocation[] }): boolean {
   return places.some(({ role }) => role === "tablespace");
-}
-
-/** Where a path is, or will be when it is created: a link above it may lead elsewhere. */
-export async function realPathOf(directories: Directories, path: string): Promise<string> {
-  const real = await directories.realPath(path);
-  if (real !== null || path === "") return real ?? path;
-  const slash = path.lastIndexOf("/");
-  return `${await realPathOf(directories, path.slice(0, slash))}${path.slice(slash)}`;
 }
 
 /** InnoDB searches recursively and skips hidden directories. */

@@ -4,8 +4,9 @@ import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
-import type { Directories, Host, Owner, Task } from "../ports.ts";
-import type { Started, StartOnce } from "../start_once.ts";
+import type { Directories, Host, Task } from "../ports.ts";
+import type { Started } from "../temporary/start_once.ts";
+import type { TemporaryServerOptions } from "../temporary/server.ts";
 
 const pathLengthMax = 4_096;
 const nameLengthMax = 300;
@@ -32,10 +33,9 @@ export interface BackupOptions {
   readonly directories: Directories;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
-  /** Verifies that a server starts on the copy; see backup/start_once.ts. Adds the keyring that the copy needs. */
+  /** Verifies that a server starts on the copy; see backup/temporary/start_once.ts. Adds the keyring that the copy needs. */
   readonly startOnce: (
-    copy: Pick<StartOnce, "dataDirectory" | "workDirectory" | "signal"> & {
-      readonly owner: Owner;
+    copy: Pick<TemporaryServerOptions, "dataDirectory" | "owner" | "workDirectory" | "signal"> & {
       /** Of the donor; null if its agent does not report them. */
       readonly settings: FixedSettings | null;
     },

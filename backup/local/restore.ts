@@ -10,17 +10,22 @@ import { messageOf } from "../../lib/message_of.ts";
 import { plural } from "../../lib/plural.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
-import { parseVersion } from "../../mysql/version.ts";
 import { contentsOf } from "../files/checksums.ts";
 import { copyFiles } from "../files/copy_files.ts";
 import { syncDirectory } from "../files/directory.ts";
 import { separateLocations } from "../files/locations.ts";
-import { dataOf, putInPlace, removeWork, stageCopy, targetOf, workOf } from "../files/moves.ts";
+import {
+  dataOf,
+  discard,
+  putInPlace,
+  removeWork,
+  stageCopy,
+  targetOf,
+  workOf,
+} from "../files/moves.ts";
 import { listed, uncopiedTables } from "../inventory_checks.ts";
 import type { Directories, Host } from "../ports.ts";
-import { persistedSettings } from "../rebuild/persisted.ts";
 import { gtidsOfCopy, untilAnswers } from "../verify.ts";
-import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
 import { dataName, differences, type Manifest } from "./manifest.ts";
 import { decodeRestoreRequest } from "./request.ts";
 import {
@@ -29,7 +34,8 @@ import {
   type RestoreOptions,
   type RestoreTask,
 } from "./restore_checkpoint.ts";
-import { checkRestore, entriesOf, locationProblems, shownMax } from "./restore_checks.ts";
+import { checkRestore, dataEntries, locationProblems, shownMax } from "./restore_checks.ts";
+import { prepareFirstStart } from "../files/first_start.ts";
 
 /** The last line of a successful restore. */
 const completed = "completed OK!";
@@ -41,7 +47,7 @@ export async function restore(options: RestoreOptions, task: RestoreTask): Promi
   await stopAndRecheck(options, task, { checkpoint, manifest });
   return await withRollback(options, { task, checkpoint }, async () => {
     await enter(task, checkpoint, "R3");
-    await discardFiles(options.directories, checkpoint, "leftovers");
+    await discardFiles(options.directories, checkpoint);
     await copyAndVerify(options, task, { checkpoint, manifest });
     return await installAndStart(options, task, { ...checkpoint, phase: "placing" });
   });
@@ -125,14 +131,12 @@ async function copyAndVerify(
     throw new Error(`The backup "${backup}" is damaged, ${found}: ${shown}`);
   }
   task.report("Verified all checksums");
-  const version = parseVersion(manifest.serverVersion);
-  const text = version.ok
-    ? persistedSettings(null, { version: version.version, timestampMs: date() })
-    : null;
-  if (text !== null) await directories.write(`${target}/mysqld-auto.cnf`, text, owner);
-  const log = directoriesOf(await host.variables())?.binaryLog ?? null;
-  await adoptBinaryLog(directories, { target, log, owner });
-  await directories.give(target, owner);
+  await prepareFirstStart(directories, checkpoint, {
+    version: manifest.serverVersion,
+    persistedIn: null,
+    binaryLog: directoriesOf(await host.variables())?.binaryLog ?? null,
+    timestampMs: date(),
+  });
   await syncDirectory(target, { deep: true });
   await stageCopy(directories, checkpoint);
   task.report("Prepared the files for a read-only first start");
@@ -220,7 +224,7 @@ async function undo(
   const apart = `job ${task.number} is rolling back a restore`;
   await task.remember({ step: "R0", memo: { ...checkpoint, phase: "undoing" }, apart });
   await host.stopServer();
-  await discardFiles(directories, checkpoint, "undone");
+  await discardFiles(directories, checkpoint);
   await removeWork(directories, checkpoint);
   await task.remember({ step: "R0", memo: null, apart: null });
 }
@@ -229,17 +233,9 @@ async function undo(
 async function discardFiles(
   directories: Directories,
   checkpoint: RestoreCheckpoint,
-  into: string,
 ): Promise<void> {
   for (const place of separateLocations(checkpoint.places)) {
-    const entries = await entriesOf(directories, place);
-    if (entries.length === 0) continue;
-    const work = `${place.folder}/${checkpoint.work}`;
-    const discarded = `${work}/${into}`;
-    await directories.make(work, checkpoint.owner);
-    await directories.make(discarded, checkpoint.owner);
-    for (const name of entries) await directories.move(name, place.folder, discarded);
-    await directories.sync(place.folder);
+    await discard(directories, checkpoint, { place, names: await dataEntries(directories, place) });
   }
 }
 

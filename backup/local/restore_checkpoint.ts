@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { copyMethodNames } from "../copy_method.ts";
 import type { Directories, Host, Task, Ticker } from "../ports.ts";
-import { locationSchema } from "../rebuild/checkpoint.ts";
+import { locationSchema } from "../files/locations.ts";
 
 export interface RestoreOptions {
   readonly host: Host;

@@ -2,11 +2,16 @@
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { findHostFiles, keeping } from "../files/host_files.ts";
 import { jobDirectories } from "../files/job_directories.ts";
-import { belongs, type DataLocation, locationsOf, pathProblem } from "../files/locations.ts";
+import {
+  belongs,
+  type DataLocation,
+  locationsOf,
+  pathProblem,
+  realLocations,
+} from "../files/locations.ts";
 import { fixedProblems } from "../fixed_settings.ts";
 import type { Directories, Host } from "../ports.ts";
-import { realLocations } from "../rebuild/locations.ts";
-import { whyWritable } from "../rebuild/persisted.ts";
+import { whyWritable } from "../files/first_start.ts";
 import { backupsIn } from "./directory.ts";
 import {
   decodeManifest,
@@ -108,7 +113,7 @@ export async function locationProblems(
   for (const place of places) {
     const wrong = pathProblem(place.folder, place.role);
     if (wrong !== null) problems.push(wrong);
-    const names = (await entriesOf(directories, place)).filter((name) => !leftover.test(name));
+    const names = (await dataEntries(directories, place)).filter((name) => !leftover.test(name));
     if (names.length === 0) continue;
     const shown = names.slice(0, shownMax).join(", ");
     problems.push(
@@ -127,7 +132,7 @@ export async function locationProblems(
 }
 
 /** The server's files in this directory. */
-export async function entriesOf(
+export async function dataEntries(
   directories: Directories,
   place: DataLocation,
 ): Promise<readonly string[]> {

@@ -39,7 +39,7 @@ import {
   whyNotVerifiable,
 } from "./manifest.ts";
 import type { Owner } from "../ports.ts";
-import { realPathOf } from "../files/tablespaces.ts";
+import { realPathOf } from "../files/locations.ts";
 import { plural } from "../../lib/plural.ts";
 import { gtidsOfCopy, missingFrom } from "../verify.ts";
 

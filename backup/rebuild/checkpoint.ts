@@ -1,6 +1,7 @@
 /** The state that a rebuild stores in its job journal, so that it survives an agent restart. */
 import * as v from "valibot";
 import { copyMethodNames } from "../copy_method.ts";
+import { locationSchema } from "../files/locations.ts";
 
 /**
  * The phases of a rebuild. The old data is untouched through "stopping", and is complete in its
@@ -22,14 +23,6 @@ export const phases = [
 export type Phase = typeof phases[number];
 
 const ownerSchema = v.object({ uid: v.number(), gid: v.number() });
-
-/** The stored form of a `DataLocation`. */
-export const locationSchema = v.object({
-  role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
-  folder: v.string(),
-  names: v.nullable(v.pipe(v.array(v.string()), v.readonly())),
-  kept: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
-});
 
 const checkpointSchema = v.object({
   phase: v.picklist(phases),

@@ -26,7 +26,7 @@ import { inventoryProblems } from "../inventory_checks.ts";
 import { type JobDirectories, jobDirectories } from "../files/job_directories.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { targetOf, workOf } from "../files/moves.ts";
-import { whyWritable } from "./persisted.ts";
+import { whyWritable } from "../files/first_start.ts";
 import type { Directories, Host, LocalNode, Survey } from "../ports.ts";
 import { findLocations, type FoundLocations } from "./locations.ts";
 import { hasTablespaces, tablespaceLocations } from "../files/tablespaces.ts";

@@ -9,9 +9,10 @@ import {
   locationsOf,
   mayHoldData,
   pathProblem,
+  realLocations,
+  realPathOf,
 } from "../files/locations.ts";
 import type { Directories, Host, Owner } from "../ports.ts";
-import { realPathOf } from "../files/tablespaces.ts";
 
 export interface FoundLocations {
   readonly places: readonly DataLocation[];
@@ -76,19 +77,6 @@ export async function findLocations(
     problems: problems.filter((problem) => problem !== null),
     owner: await directories.owner(data) ?? owner,
   };
-}
-
-/** Resolves symbolic links, and drops locations that turn out to be the data directory. */
-export async function realLocations(
-  directories: Directories,
-  places: readonly DataLocation[],
-): Promise<readonly DataLocation[]> {
-  const real: DataLocation[] = [];
-  for (const place of places) {
-    const folder = await realPathOf(directories, place.folder);
-    if (folder !== real[0]?.folder) real.push({ ...place, folder });
-  }
-  return real;
 }
 
 function notFound(problem: string): FoundLocations {

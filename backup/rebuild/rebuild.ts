@@ -16,7 +16,7 @@ import { afterRestart, rebuildPlan, rollbackPlan } from "./plan.ts";
 import type { Task } from "../ports.ts";
 import { type Checked, checkRebuild, copyRequestOf, type RebuildRequest } from "./checks.ts";
 import { busyStateOf, RebuildJournal } from "./journal.ts";
-import { continueRebuild, controlOf, type RebuildOptions, replace, type Run } from "./steps.ts";
+import { continueRebuild, type RebuildOptions, replace, type Run } from "./steps.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
 
 export type { RebuildOptions } from "./steps.ts";
@@ -34,10 +34,9 @@ export async function rebuild(
 
 async function begin(run: Run, request: RebuildRequest): Promise<string> {
   const { options, task } = run;
-  const control = controlOf(task);
   // Mark this node busy before reading the others: if two nodes start at once, one sees the other.
   if (!request.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
-  const result = await checkRebuild({ ...options, request, job: task.number, control });
+  const result = await checkRebuild({ ...options, request, job: task.number, control: task });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { method } = result.checked;
   task.report(`Preflight checks passed; method: ${method.name}`);

@@ -2,9 +2,7 @@
  * The steps of a rebuild that change this node: stop MySQL, replace the data, start and verify the
  * new server. `rebuild.ts` decides when they run and handles failures.
  */
-import { parseVersion } from "../../mysql/version.ts";
-import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
-import type { CopyControl, CopyLimits, CopyMethod } from "../copy_method.ts";
+import type { CopyLimits, CopyMethod } from "../copy_method.ts";
 import { isSuspect, problemOf } from "../donor.ts";
 import { inventoryProblems, listed } from "../inventory_checks.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
@@ -16,15 +14,14 @@ import {
   removeOld,
   removeWork,
   stageCopy,
-  targetOf,
   workOf,
 } from "../files/moves.ts";
-import { persistedSettings } from "./persisted.ts";
 import type { Directories, Host, LocalNode, Task, Ticker } from "../ports.ts";
 import { copyRequestOf } from "./checks.ts";
 import type { RebuildJournal } from "./journal.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
 import { gtidsOfCopy, missingFrom, untilAnswers } from "../verify.ts";
+import { prepareFirstStart } from "../files/first_start.ts";
 
 export interface RebuildOptions {
   readonly host: Host;
@@ -186,7 +183,7 @@ async function copy(
   const request = copyRequestOf(at, limits);
   task.report(`Copying data from ${at.donor.id} with ${method.name}`);
   const startedAt = begunAt ?? ticker.now();
-  const copied = await method.copy(request, controlOf(run.task));
+  const copied = await method.copy(request, task);
   task.report(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
   // An unreachable primary is no reason to discard the copy.
   const { members } = await run.options.host.survey(at.donor.id).catch(() => ({ members: [] }));
@@ -195,29 +192,17 @@ async function copy(
     task.report("The new data needs no prepare phase");
   } else {
     await run.record.write(at, "S10");
-    await method.prepare(request, controlOf(run.task));
+    await method.prepare(request, task);
     task.report("Prepared the new data");
   }
-  await prepareFirstStart(run, at);
-  await adoptBinaryLog(directories, { target: targetOf(at), log: at.binaryLog, owner: at.owner });
-  await directories.give(targetOf(at), at.owner);
+  await prepareFirstStart(directories, at, {
+    version: at.donor.version,
+    persistedIn: `${dataOf(at).folder}/${at.aside}`,
+    binaryLog: at.binaryLog,
+    timestampMs: run.options.date(),
+  });
   await stageCopy(directories, at);
   return await run.record.enter(at, "placing", "S10");
-}
-
-/** Makes the first start use a new server_uuid, read-only and without replication. */
-async function prepareFirstStart(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
-  const { directories, date } = run.options;
-  const target = targetOf(checkpoint);
-  await directories.removeFile(`${target}/auto.cnf`);
-  const read = parseVersion(checkpoint.donor.version);
-  const before = await directories.read(
-    `${dataOf(checkpoint).folder}/${checkpoint.aside}/mysqld-auto.cnf`,
-  );
-  const text = read.ok
-    ? persistedSettings(before, { version: read.version, timestampMs: date() })
-    : null;
-  if (text !== null) await directories.write(`${target}/mysqld-auto.cnf`, text, checkpoint.owner);
 }
 
 /** Installs the completed copy and finishes the rebuild. Also the entry point for a resume. */
@@ -343,10 +328,6 @@ async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> 
   const seconds = Math.round((ticker.now() - run.startedAt) / 1_000);
   task.report(`This node was rebuilt from ${checkpoint.donor.id} in ${seconds} s`);
   return completed;
-}
-
-export function controlOf({ signal, progress, report }: Task): CopyControl {
-  return { signal, progress, report };
 }
 
 /** "2.1 GB in 12 s, 180 MB/s". */

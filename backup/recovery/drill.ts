@@ -14,7 +14,8 @@ import { ReplayFailure } from "./replay.ts";
 import { removeRestore } from "./restore_state.ts";
 import { type RestoreOptions, type RestoreReporter, runRestore } from "./run_restore.ts";
 import { formatTime } from "./target.ts";
-import { connectToRestored, ServerFailure } from "./temporary_server.ts";
+import { connectToRestored } from "./replay_server.ts";
+import { ServerFailure } from "../temporary/server.ts";
 
 export interface DrillOptions extends Omit<RestoreOptions, "request" | "result" | "reporter"> {
   readonly name: string;

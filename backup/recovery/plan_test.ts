@@ -10,7 +10,7 @@ import { type Drill, keys } from "../repository/records.ts";
 import { Repository } from "../repository/repository.ts";
 import { type PlanRequest, planRestore } from "./plan.ts";
 import { listedRanges } from "./ranges.ts";
-import { stagesOf } from "./replay_settings.ts";
+import { stagesOf } from "./replay_server.ts";
 
 const firstTerm = { forcedTerm: 0, leaseMs: 0 };
 

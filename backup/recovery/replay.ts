@@ -23,7 +23,7 @@ import type { Repository } from "../repository/repository.ts";
 import { firstTransaction, type Plan, type ShownTransaction } from "./plan.ts";
 import { type RelayBatch, relayBatches } from "./relay_batches.ts";
 import { formatTime } from "./target.ts";
-import { ServerFailure, type TemporaryServer } from "./temporary_server.ts";
+import { lastErrors, ServerFailure, type TemporaryServer } from "../temporary/server.ts";
 
 export interface ReplayOptions {
   readonly repository: Repository;
@@ -65,7 +65,7 @@ export async function replay(options: ReplayOptions): Promise<void> {
       const missing = subtract(plan.gtids, await executedOn(connection));
       const failed = await firstTransaction(repository, plan.segments, missing);
       if (failed === null) throw server.failure(`The replay stopped before ${formatLine(missing)}`);
-      throw new ReplayFailure(failed, server.lastErrors());
+      throw new ReplayFailure(failed, lastErrors(server.directory));
     }
   }
   const executed = await executedOn(connection);

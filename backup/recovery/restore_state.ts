@@ -1,8 +1,9 @@
 /** The working directory of a restore, and the record in it that makes the restore resumable. */
 import * as v from "valibot";
 import { realDirectories } from "../files/real_directories.ts";
-import { killServerIn } from "./temporary_server.ts";
+import { killServerIn } from "../temporary/server.ts";
 import { writeAtomically } from "../../lib/atomic_file.ts";
+import { locationSchema } from "../files/locations.ts";
 
 export const workName = ".xenon-restore";
 
@@ -15,6 +16,8 @@ const stateSchema = v.object({
   gtids: v.string(),
   /** The transactions that were committed as empty ones. */
   skipped: v.optional(v.string()),
+  /** In "moving": where the files go. Up to 0.3.0, all went into the directory of the restore. */
+  locations: v.optional(v.pipe(v.array(locationSchema), v.readonly())),
   phase: v.picklist(["downloading", "replaying", "moving", "done"]),
 });
 

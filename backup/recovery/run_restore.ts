@@ -23,17 +23,22 @@ import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
 import { syncDirectory } from "../files/directory.ts";
 import { readInventory } from "../inventory.ts";
 import { listed } from "../inventory_checks.ts";
-import { assertDecryptable, installKeys, loadKeys } from "../keyring.ts";
+import { assertDecryptable, installKeys, loadKeys } from "../temporary/keyring.ts";
 import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
-import { persistedSettings } from "../rebuild/persisted.ts";
-import type { Isolate, Owner } from "../ports.ts";
+import type { Owner } from "../ports.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { downloadBackup } from "../repository/backups.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
 import { batchBytesMax } from "./relay_batches.ts";
 import { commitEmpty, executedOn, replay, reservedBytes } from "./replay.ts";
-import { restorePersisted, stagesOf, startWithSettings } from "./replay_settings.ts";
+import {
+  clientFileOf,
+  restoreAccount,
+  restorePersisted,
+  stagesOf,
+  startWithSettings,
+} from "./replay_server.ts";
 import {
   lockDirectory,
   readState,
@@ -43,13 +48,16 @@ import {
 } from "./restore_state.ts";
 import { applyFilter, checkSelection } from "./table_filter.ts";
 import { allTables, describeSelection, describeTarget } from "./target.ts";
-import { restoreAccount, stopServerIn, type TemporaryServer } from "./temporary_server.ts";
+import { stopServerIn, type TemporaryServer } from "../temporary/server.ts";
+import { prepareFirstStart } from "../files/first_start.ts";
+import { entriesOf, type Layout, putInPlace, removeWork, stageCopy } from "../files/moves.ts";
+import { type DataLocation, locationsOf, realLocations } from "../files/locations.ts";
+import { isolateServer } from "../temporary/isolation.ts";
 
 /** The MySQL installation of this host. */
 export interface RestoreHost {
   readonly mysqld: string;
   readonly variables: ServerVariables;
-  readonly isolate: Isolate;
 }
 
 export interface RestoreReporter {
@@ -97,7 +105,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
     owner: await ownerFor(options),
   };
   let state = await resumable(run);
-  if (state?.phase === "moving") return await moveIntoPlace(run);
+  if (state?.phase === "moving") return await install(run, state);
   const plan = state === null
     ? await planRestore(repository, request, options.gtids)
     : await planRestore(repository, { ...request, ...state }, parse(state.gtids));
@@ -118,7 +126,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   if (run.result === "server") {
     await connection.query("SET GLOBAL super_read_only = ON", limits);
     await writeState(run.work, { ...state, phase: "done" });
-    return server.clientFile;
+    return clientFileOf(server);
   }
   await realDirectories.removeFile(`${run.work}/${dataName}/mysqld-auto.cnf`);
   const { settings } = stages.at(-1)!;
@@ -133,9 +141,9 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await server.stop();
   // MySQL may have been initialised there in the meantime.
   await assertEmpty(run);
-  await prepareFirstStart(run, server);
-  await writeState(run.work, { ...state, phase: "moving" });
-  return await moveIntoPlace(run);
+  const locations = await destinations(run);
+  await prepareData(run, locations, server);
+  return await install(run, await writeState(run.work, { ...state, locations, phase: "moving" }));
 }
 
 /** The plan has already named those of the backup. */
@@ -185,15 +193,41 @@ async function resumable(run: Run): Promise<RestoreState | null> {
   return state;
 }
 
-async function assertEmpty({ directory, result }: Run): Promise<void> {
-  const entries = (await realDirectories.list(directory) ?? [])
-    .filter((name) => name !== workName && name !== "lost+found");
-  if (entries.length === 0) return;
-  const shown = entries.slice(0, 3).join(", ");
-  throw new Error(
-    `${directory} is not empty (${shown}) and a restore never replaces files: ` +
-      (result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
+async function assertEmpty(run: Run): Promise<void> {
+  for (const place of await destinations(run)) {
+    const entries = place.role === "data"
+      ? (await realDirectories.list(place.folder) ?? []).filter((name) =>
+        name !== workName && name !== "lost+found"
+      )
+      : await entriesOf(realDirectories, place);
+    if (entries.length === 0) continue;
+    const shown = entries.slice(0, 3).join(", ");
+    throw new Error(
+      `${place.folder} is not empty (${shown}) and a restore never replaces files: ` +
+        (run.result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
+    );
+  }
+}
+
+/** Whether the restore creates the data directory of this host's server. */
+async function isHostData({ host, directory, result }: Run): Promise<boolean> {
+  return result === "datadir" &&
+    await realDirectories.realPath(host.variables.get("datadir") ?? "") === directory;
+}
+
+/** Only the host's own data uses its redo, undo and system tablespace directories. */
+async function destinations(run: Run): Promise<readonly DataLocation[]> {
+  const named = await isHostData(run) ? directoriesOf(run.host.variables) : null;
+  if (named === null) return layoutOf(run).places;
+  return await realLocations(
+    realDirectories,
+    locationsOf({ ...named, binaryLog: null, relayLog: null }),
   );
+}
+
+function layoutOf({ directory, owner }: Run, places?: readonly DataLocation[]): Layout {
+  places ??= [{ role: "data", folder: directory, names: null }];
+  return { places, owner, work: workName, copy: dataName };
 }
 
 /** The account that MySQL runs as on this host. */
@@ -265,9 +299,9 @@ async function prepareCache(
 }
 
 /** At its first start, mysqld would add the GTIDs of these logs to its set, without having their data. */
-async function earlierLogsProblem({ host, directory }: Run): Promise<string | null> {
-  const named = directoriesOf(host.variables);
-  if (!named?.binaryLog || await realDirectories.realPath(named.data) !== directory) return null;
+async function earlierLogsProblem(run: Run): Promise<string | null> {
+  const named = directoriesOf(run.host.variables);
+  if (!named?.binaryLog || !await isHostData(run)) return null;
   const { index } = named.binaryLog;
   return (await realDirectories.read(index))?.trim()
     ? `${index} lists binary logs of earlier data: move it and those logs away`
@@ -306,14 +340,27 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
 /** Returns the running server. After a failure it is stopped, and its data stays for the next run. */
 async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<TemporaryServer> {
   const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
-  const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
-  await loadKeys({ isolation, directory: `${work}/${dataName}`, owner });
+  const isolation = await isolateServer(host.variables, {
+    workDirectory: work,
+    owner,
+    sharesKeys: false,
+  });
+  const dataDirectory = `${work}/${dataName}`;
+  await loadKeys({ isolation, directory: dataDirectory, owner });
   const options = [
     ...isolation.options,
     ...isolation.keyringOptions,
     ...fixedOptions(plan.backup.settings, host.variables),
   ];
-  const start = { mysqld: host.mysqld, directory: work, owner, options, memoryBytes, signal };
+  const start = {
+    mysqld: host.mysqld,
+    dataDirectory,
+    workDirectory: work,
+    owner,
+    options,
+    memoryBytes,
+    signal,
+  };
   const { skip = emptySet, tables = allTables } = run.request;
   const stages = stagesOf(plan, host.variables);
   let bytesDone = 0;
@@ -389,34 +436,43 @@ async function completeGtids(server: TemporaryServer, { backup }: Plan): Promise
 }
 
 /** The server starts read-only, with a new identity and a new binary log. */
-async function prepareFirstStart(
-  { work, owner }: Run,
+async function prepareData(
+  run: Run,
+  locations: readonly DataLocation[],
   { version }: TemporaryServer,
 ): Promise<void> {
-  const data = `${work}/${dataName}`;
+  const data = `${run.work}/${dataName}`;
   for (const name of await realDirectories.list(data) ?? []) {
-    const stale = /^auto\.cnf$|\.index$|\.\d{6,}$/.test(name);
-    if (stale && (await Deno.lstat(`${data}/${name}`)).isFile) await Deno.remove(`${data}/${name}`);
+    const isLog = /\.index$|\.\d{6,}$/.test(name);
+    if (isLog && (await Deno.lstat(`${data}/${name}`)).isFile) await Deno.remove(`${data}/${name}`);
   }
-  const persisted = await realDirectories.read(`${data}/mysqld-auto.cnf`);
-  const settings = persistedSettings(persisted, { version, timestampMs: Date.now() });
-  if (settings !== null) await realDirectories.write(`${data}/mysqld-auto.cnf`, settings, owner);
+  await prepareFirstStart(realDirectories, layoutOf(run, locations), {
+    version: `${version.major}.${version.minor}.${version.patch}`,
+    persistedIn: data,
+    binaryLog: null,
+    timestampMs: Date.now(),
+  });
   await syncDirectory(data, { deep: true });
+  // An abandoned restore may have staged files of other data.
+  await removeWork(realDirectories, layoutOf(run, locations.filter(({ role }) => role !== "data")));
 }
 
-async function moveIntoPlace({ work, directory, owner, host, reporter }: Run): Promise<null> {
-  const data = `${work}/${dataName}`;
-  for (const name of await realDirectories.list(data) ?? []) {
-    await realDirectories.move(name, data, directory);
-  }
-  const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
-  const isHostData =
-    await realDirectories.realPath(host.variables.get("datadir") ?? "") === directory;
-  const installed = await installKeys({ isolation, directory, owner }, isHostData);
+/** Can be repeated after an interruption. */
+async function install(run: Run, { locations }: RestoreState): Promise<null> {
+  const { work, directory, owner, host, reporter } = run;
+  const layout = layoutOf(run, locations);
+  await stageCopy(realDirectories, layout);
+  await putInPlace(realDirectories, layout);
+  const isolation = await isolateServer(host.variables, {
+    workDirectory: work,
+    owner,
+    sharesKeys: false,
+  });
+  const installed = await installKeys({ isolation, directory, owner }, await isHostData(run));
   if (installed !== null) reporter.report(installed);
   if (Deno.uid() === 0) await Deno.chown(directory, owner.uid, owner.gid);
   await Deno.chmod(directory, 0o750);
   await syncDirectory(directory, { deep: false });
-  await realDirectories.removeTree(work);
+  await removeWork(realDirectories, layout);
   return null;
 }

@@ -5,6 +5,7 @@
 import { format, parse } from "../../mysql/gtid.ts";
 import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
 import type { Version } from "../../mysql/version.ts";
+import { positionFileName } from "../files/first_start.ts";
 
 /** Where the tool connects to. The password is in the option file, never among the arguments. */
 export interface ServerLocation {
@@ -49,7 +50,6 @@ export interface CopyInfo {
 
 /** The files that xtrabackup writes last. A copy without them is incomplete. */
 export const infoFileNames = ["xtrabackup_checkpoints", "xtrabackup_info"] as const;
-export const positionFileName = "xtrabackup_binlog_info";
 
 /** Configurations in a copy that would lead `--prepare` to the keyring of the real server. */
 export const keyringConfigName = /component_keyring_\w+\.cnf$/;

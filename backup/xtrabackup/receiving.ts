@@ -12,12 +12,12 @@ import { toolVersionIn } from "./sending.ts";
 import {
   infoFileNames,
   keyringConfigName,
-  positionFileName,
   prepareCommand,
   readInfo,
   readPosition,
   whyUnfinished,
 } from "./commands.ts";
+import { positionFileName } from "../files/first_start.ts";
 
 /** Applying a large redo log can take hours. */
 const prepareMs = 24 * 3_600_000;

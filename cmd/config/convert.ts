@@ -10,7 +10,7 @@ import { readValue } from "../../agent/base/config/config_typing.ts";
 import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { renderSettings, type TomlValue } from "./toml_text.ts";
 import { findVip } from "./vip_hooks.ts";
-import { isRecord } from "../../agent/base/schemas/json.ts";
+import { isRecord } from "../../lib/json.ts";
 
 export interface Converted {
   readonly toml: string;

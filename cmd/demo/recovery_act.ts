@@ -2,7 +2,7 @@
 import type { Cluster } from "../../lab/cluster.ts";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
 import { waitFor } from "../../lab/wait.ts";
-import { connectToRestored } from "../../backup/recovery/temporary_server.ts";
+import { connectToRestored } from "../../backup/recovery/replay_server.ts";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import type { Connection } from "../../mysql/client/client.ts";

@@ -2,7 +2,7 @@
  * Writes JSON values as YAML, indented by two spaces. Strings that YAML could misread are quoted as
  * in JSON. This small subset does not justify a library.
  */
-import { isRecord } from "../../agent/base/schemas/json.ts";
+import { isRecord } from "../../lib/json.ts";
 
 /** Strings that every YAML version reads as a string without quotes. */
 const plainText = /^[A-Za-z_/][A-Za-z0-9_./-]*(?: [A-Za-z0-9_./()-]+)*$/;

@@ -3,7 +3,7 @@
  * damaged or newer file is never treated as missing, because a node that forgets its vote could
  * vote twice.
  */
-import { isRecord, parseJson } from "./json.ts";
+import { isRecord, parseJson } from "../../../lib/json.ts";
 
 /**
  * The version of the envelope and its payload. Raise it when older agents must not read the file.

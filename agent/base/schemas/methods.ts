@@ -18,7 +18,7 @@ import * as auth from "./auth.ts";
 import { nodeStatusSchema } from "./status.ts";
 import * as tls from "./tls.ts";
 import * as verify from "./verify.ts";
-import { isRecord } from "./json.ts";
+import { isRecord } from "../../../lib/json.ts";
 import * as cluster from "./cluster.ts";
 import * as jobs from "./jobs.ts";
 import * as mysql from "./mysql.ts";

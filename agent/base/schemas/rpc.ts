@@ -3,7 +3,7 @@
  * `xenon` is the envelope version, `from` the calling node, `cluster` its cluster id, `user` the account that
  * ran the command, and `sealed` marks encrypted params. The schemas of `params` and `result` are in methods.ts.
  */
-import { isRecord, parseJson } from "./json.ts";
+import { isRecord, parseJson } from "../../../lib/json.ts";
 
 /** A node refuses calls with a later envelope version. */
 export const RPC_VERSION = 1;

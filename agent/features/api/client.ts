@@ -7,7 +7,7 @@ import {
   createHttpTransport,
   type HttpTransport,
 } from "../../transport/http/transport.ts";
-import { parseJson } from "../../base/schemas/json.ts";
+import { parseJson } from "../../../lib/json.ts";
 import { accessOf } from "../../base/schemas/methods.ts";
 import {
   apiPrefix,

@@ -1,7 +1,7 @@
 /** Finds the route of an API request, and validates the request against the route's schema. */
 import * as v from "valibot";
 import { HttpError, type HttpRequest } from "../../transport/http/route.ts";
-import { isRecord } from "../../base/schemas/json.ts";
+import { isRecord } from "../../../lib/json.ts";
 import { apiPrefix, type RouteDefinition, type RouteName, routes } from "./routes.ts";
 
 export interface Match {

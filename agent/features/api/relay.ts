@@ -1,6 +1,6 @@
 /** Which RPC calls a token may have this agent relay to a member. */
 import type { Principal } from "../auth/authenticate.ts";
-import { isRecord } from "../../base/schemas/json.ts";
+import { isRecord } from "../../../lib/json.ts";
 import { accessOf, type AccessRole, accessRoles } from "../../base/schemas/methods.ts";
 
 export function hasRole({ role }: Principal, needed: AccessRole): boolean {

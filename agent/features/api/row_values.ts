@@ -2,7 +2,7 @@
  * Removes row values from everything that a viewer receives. This happens in the API, so that it
  * also covers stored logs and history, and the replies of older agents.
  */
-import { isRecord } from "../../base/schemas/json.ts";
+import { isRecord } from "../../../lib/json.ts";
 import { redacted } from "../status/redact.ts";
 
 /** Fields that consist of row values. */

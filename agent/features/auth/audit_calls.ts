@@ -1,6 +1,6 @@
 /** Which RPC calls go to the audit log, and which of their parameters may appear there. */
 import type { CallerHooks, FinishedCall } from "../../transport/rpc/authentication.ts";
-import { isRecord } from "../../base/schemas/json.ts";
+import { isRecord } from "../../../lib/json.ts";
 import { accessOf, isChange, isMethod, type MethodName } from "../../base/schemas/methods.ts";
 import type { AuditLog } from "./audit_log.ts";
 

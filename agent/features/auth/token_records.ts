@@ -3,13 +3,9 @@
  * token's life, so the order of merges does not matter and a stale member cannot undo a revocation.
  */
 import * as v from "valibot";
-import { isRecord, parseJson } from "../../base/schemas/json.ts";
-import {
-  hashToken,
-  type TokenInfo,
-  type TokenRecord,
-  tokenRecordsSchema,
-} from "../../base/schemas/auth.ts";
+import { isRecord, parseJson } from "../../../lib/json.ts";
+import { hashToken, type TokenInfo, type TokenRecord, tokenRecordsSchema } from "../../base/schemas/auth.ts";
+import { createHash } from "node:crypto";
 
 const FORMAT_VERSION = 1;
 /** A record is dropped this long after its original expiry; until then a member's clock may be behind. */

@@ -2,7 +2,6 @@
 import { Archiver, type ArchiveRound, type LocalLog } from "../../../backup/archive/archiver.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { runDrill } from "../../../backup/recovery/drill.ts";
-import type { RestoreHost } from "../../../backup/recovery/run_restore.ts";
 import { freeBackupName, uploadBackup } from "../../../backup/repository/backups.ts";
 import { maintain, type MaintenanceOptions } from "../../../backup/archive/maintenance.ts";
 import {
@@ -16,7 +15,6 @@ import type { RepositorySettings } from "../../../backup/repository/settings.ts"
 import type { ServerSettings } from "../../../backup/server_settings.ts";
 import { formatLine } from "../../../mysql/gtid.ts";
 import type { ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
-import { isolateScratch } from "../jobs/scratch_keyring.ts";
 import { overviewOf } from "./overview.ts";
 import type { JobParams } from "../../base/schemas/backup.ts";
 
@@ -33,10 +31,6 @@ interface DrillTask extends JobParams {
 }
 
 export const temporaryServerMemoryBytes = 256 * 2 ** 20;
-
-export function restoreHost(mysqld: string, variables: RestoreHost["variables"]): RestoreHost {
-  return { mysqld, variables, isolate: (request) => isolateScratch(variables, request) };
-}
 
 /** Parameters and results travel as JSON. */
 export class WorkerTasks {
@@ -124,7 +118,7 @@ export class WorkerTasks {
     return await runDrill({
       ...task,
       repository: await this.#open(task.repository, true),
-      host: restoreHost(task.mysqld, new Map(Object.entries(task.variables))),
+      host: { mysqld: task.mysqld, variables: new Map(Object.entries(task.variables)) },
       memoryBytes: temporaryServerMemoryBytes,
       signal: this.#signal,
       reporter: {

@@ -10,7 +10,7 @@ import * as v from "valibot";
 import { sameSignature } from "../../base/credentials/hashes.ts";
 import type { Principal } from "../auth/authenticate.ts";
 import { tokenRoles } from "../../base/schemas/auth.ts";
-import { parseJson } from "../../base/schemas/json.ts";
+import { parseJson } from "../../../lib/json.ts";
 
 export interface SessionsOptions {
   /** The accepted cluster secrets, the current one first. */

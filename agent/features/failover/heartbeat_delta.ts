@@ -8,7 +8,7 @@
 import type { Position } from "../../../raft/types.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import { sha256 } from "../../base/credentials/hashes.ts";
-import { isRecord } from "../../base/schemas/json.ts";
+import { isRecord } from "../../../lib/json.ts";
 
 export interface Baseline {
   readonly set: Position;

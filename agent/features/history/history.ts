@@ -4,7 +4,7 @@
  * one is started.
  */
 import * as v from "valibot";
-import { isRecord, parseJson } from "../../base/schemas/json.ts";
+import { isRecord, parseJson } from "../../../lib/json.ts";
 import { messageOf } from "../../../lib/message_of.ts";
 import type { Clock } from "../../base/ports.ts";
 import {

@@ -7,7 +7,7 @@ import { Sender } from "./sender.ts";
 import { createXtrabackupMethod } from "./xtrabackup_method.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
 import { fixedOptions } from "../../../backup/fixed_settings.ts";
-import { loadKeys, saveKeys } from "../../../backup/keyring.ts";
+import { loadKeys, saveKeys } from "../../../backup/temporary/keyring.ts";
 import { Receiving } from "../../../backup/xtrabackup/receiving.ts";
 import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
 import type { BackupOptions } from "../../../backup/local/request.ts";
@@ -15,11 +15,13 @@ import { restore } from "../../../backup/local/restore.ts";
 import { removeOldSends } from "../../../backup/xtrabackup/cleanup.ts";
 import { Sending } from "../../../backup/xtrabackup/sending.ts";
 import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
-import { startOnce } from "../../../backup/start_once.ts";
+import { startOnce } from "../../../backup/temporary/start_once.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import type { ServerLocation } from "../../base/ports.ts";
+import type { ServerLocation, Clock, Log, Peers } from "../../base/ports.ts";
 import type { AgentContext } from "../context.ts";
+import { isolateServer } from "../../../backup/temporary/isolation.ts";
+import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 
 /** Enough memory to start a prepared backup, without burdening the production server. */
 const checkMemoryBytes = 128 * 1024 ** 2;
@@ -91,7 +93,7 @@ export function backupOptions(
     startOnce: async ({ owner, settings, ...copy }) => {
       const variables = await ports.host.variables();
       const request = { workDirectory: copy.workDirectory, owner, sharesKeys: false };
-      const isolation = await isolateScratch(variables, request);
+      const isolation = await isolateServer(variables, request);
       const options = [
         ...isolation.options,
         ...isolation.keyringOptions,
@@ -102,7 +104,7 @@ export function backupOptions(
       const memoryBytes = checkMemoryBytes;
       const data = { isolation, directory: copy.dataDirectory, owner };
       await loadKeys(data);
-      const started = await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+      const started = await startOnce({ ...copy, mysqld, options, owner, memoryBytes });
       return { ...started, hasKeys: await saveKeys(data) !== null };
     },
   };

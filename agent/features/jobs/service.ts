@@ -1,18 +1,10 @@
 /** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
-import {
-  CLONE_USER,
-  type CloneAccount,
-  cloneAccount,
-  copyCallMethods,
-  createCopyCalls,
-} from "./copy_calls.ts";
+import { CLONE_USER, type CloneAccount, cloneAccount, copyCallMethods, createCopyCalls } from "./copy_calls.ts";
 import { JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs } from "./jobs.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { Clock, Log, Peers } from "../../base/ports.ts";
 import { list, read, remove, writeDurably } from "../../base/host/files.ts";
 import { createRebuildTools } from "./rebuild_tools.ts";
-import { forward } from "./forwarder.ts";
-import { isolateScratch } from "./scratch_keyring.ts";
 import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { createRebuildHost, type RebuildTools } from "./rebuild_host.ts";
 import { rebuildKind } from "./job_kinds.ts";
@@ -23,10 +15,14 @@ import type { CopyMethod } from "../../../backup/copy_method.ts";
 import type { Ticker } from "../../../backup/ports.ts";
 import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
 import { backupKinds, createXtrabackup } from "./local_backups.ts";
-import { localTime } from "../server/server.ts";
+import { localTime, type ServerLocation } from "../server/server.ts";
 import { waitUnless } from "../../../lib/clock.ts";
 import type { AgentContext, RunningNode } from "../context.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Config as FileConfig } from "../../base/config/config_shape.ts";
+import type { Node } from "../../assembly/node.ts";
+import type { Endpoint } from "../../../mysql/client/client.ts";
+import type { MysqlServer } from "../../../mysql/server/server.ts";
 
 /** The data directory of the distribution packages, and the configuration's default. */
 const packagedDirectory = "/var/lib/mysql";
@@ -153,14 +149,12 @@ function copyMethods(context: AgentContext, tools: RebuildTools): readonly CopyM
   return [
     createClone({
       mysqld: location.mysqld,
-      directories: realDirectories,
       ownDirectory: config.raft.stateDirectory,
       account: copyAccount(secrets),
       transport: config.replication.transport,
       offer: (donor) => calls.offer(donor),
       admit: (member) => calls.admit(member),
-      isolate: async (request) => isolateScratch(await tools.variables(), request),
-      forward,
+      variables: tools.variables,
     }),
     createXtrabackup(context),
   ];

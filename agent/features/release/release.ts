@@ -17,7 +17,7 @@ import {
   type StepParams,
 } from "../../base/schemas/release.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
-import { parseJson } from "../../base/schemas/json.ts";
+import { parseJson } from "../../../lib/json.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../../base/state/store.ts";

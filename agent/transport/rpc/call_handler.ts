@@ -5,7 +5,7 @@ import type { Secret } from "../../base/config/secret.ts";
 import { exceededJsonLimit } from "../http/limits.ts";
 import { HttpError, type HttpReply, type HttpRequest } from "../http/route.ts";
 import { type AuthenticationOptions, Authenticator } from "./authentication.ts";
-import { parseJson } from "../../base/schemas/json.ts";
+import { parseJson } from "../../../lib/json.ts";
 import { unseal } from "./sealing.ts";
 import { HEADER_BOOT, HEADER_MAC, HEADER_TIME, readStamp, signAnswer } from "./signing.ts";
 import { createSlots, type Slots } from "./slots.ts";

@@ -14,11 +14,11 @@ import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { mysqlPort, type NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import {
   optionFile,
-  positionFileName,
   prepareCommand,
   readPosition,
   whyUnfinished,
 } from "../../../backup/xtrabackup/commands.ts";
+import { positionFileName } from "../../../backup/files/first_start.ts";
 import {
   caughtUpAfter,
   copiedIn,

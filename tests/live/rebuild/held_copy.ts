@@ -20,7 +20,7 @@ export function holdCopy(
 /** The same for a receiving server anywhere below a directory, such as that of backups. */
 export async function holdCopyBelow(directory: string, patienceMs: number): Promise<() => void> {
   const isOption = (word: string) =>
-    word.startsWith(`--defaults-file=${directory}/`) && word.endsWith("/scratch.cnf");
+    word.startsWith(`--datadir=${directory}/`) && word.endsWith("/scratch");
   const pid = await waitFor(
     () => {
       const pids = [...Deno.readDirSync("/proc")].map(({ name }) => Number(name));

@@ -36,7 +36,7 @@ await testWithHosts("clone rebuilds between namespace hosts", async (test) => {
   stop.abort();
   const seen = [...await commandLines];
   await test.step("no password was in a command line, a log, a table or an error", async () => {
-    assert.ok(seen.some((line) => line.includes("scratch.cnf")), "the copies were seen");
+    assert.ok(seen.some((line) => line.includes("clone-valid-donor-list")), "the copies were seen");
     await assertNothingTold(cluster, seen);
   });
 }, whyNotNow);

@@ -8,7 +8,7 @@ import type { RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
 import { Archiver } from "../../../backup/archive/archiver.ts";
 import { findTransactions } from "../../../backup/archive/find.ts";
 import { replay } from "../../../backup/recovery/replay.ts";
-import { stopServerIn, TemporaryServer } from "../../../backup/recovery/temporary_server.ts";
+import { stopServerIn } from "../../../backup/temporary/server.ts";
 import { formatTime, parseZonedTime } from "../../../backup/recovery/target.ts";
 import { downloadBackup } from "../../../backup/repository/backups.ts";
 import { gapsOf, lineageOf, noDamage, rangesOf } from "../../../backup/repository/catalog.ts";
@@ -29,6 +29,7 @@ import {
   restoredAt,
 } from "./recovery_lab.ts";
 import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import { startReplayServer } from "../../../backup/recovery/replay_server.ts";
 
 const anyTime = { table: null, text: null, since: 0, until: Infinity, limit: 1 };
 
@@ -294,10 +295,18 @@ async function replayNothing(
   const owner = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
   // With the server_id of the source, the applier skips every event and reports no error.
   const options = [`--server-id=${server.sandbox.serverId}`];
-  const start = { mysqld: lab.mysqld, directory, owner, options, memoryBytes: 2 ** 26, signal };
+  const start = {
+    mysqld: lab.mysqld,
+    dataDirectory: `${directory}/data`,
+    workDirectory: directory,
+    owner,
+    options,
+    memoryBytes: 2 ** 26,
+    signal,
+  };
   const common = {
     repository,
-    server: await TemporaryServer.start(start),
+    server: await startReplayServer(start),
     signal,
     progress: () => {},
   };

@@ -5,7 +5,7 @@ import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { type RestoreOptions, runRestore } from "../../../backup/recovery/run_restore.ts";
 import type { Target } from "../../../backup/recovery/target.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
-import { connectToRestored } from "../../../backup/recovery/temporary_server.ts";
+import { connectToRestored } from "../../../backup/recovery/replay_server.ts";
 import { ArchivedServer, labRestoreHost } from "../../../lab/archived_server.ts";
 import { dialectOf, sourceKeyword } from "../../../mysql/sql/dialect.ts";
 

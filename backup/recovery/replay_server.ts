@@ -1,6 +1,6 @@
-/** Gives the temporary server of a restore the settings with which each transaction originally ran. */
+/** The temporary server of a restore: its account, and the settings with which each transaction originally ran. */
 import { isDeepStrictEqual } from "node:util";
-import type { Connection } from "../../mysql/client/client.ts";
+import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { type GtidSet, intersect, isEmpty, subtract, union } from "../../mysql/gtid.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
@@ -11,9 +11,19 @@ import {
   settingsOfHost,
   startOptions,
 } from "../server_settings.ts";
-import { readSystemTimeZone } from "../system_time_zone.ts";
+import { readSystemTimeZone, timeZoneFile } from "../system_time_zone.ts";
 import type { Plan } from "./plan.ts";
-import { stopServerIn, TemporaryServer, type TemporaryServerOptions } from "./temporary_server.ts";
+import {
+  crashRecoveryMs,
+  stopServerIn,
+  TemporaryServer,
+  type TemporaryServerOptions,
+} from "../temporary/server.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import type { Version } from "../../mysql/version.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
 
 /** A part of the replay that needs no restart of the server. */
 export interface Stage {
@@ -24,6 +34,13 @@ export interface Stage {
 
 type Report = (line: string) => void;
 
+/** The restored accounts keep their passwords, which the operator of an empty host may not have at hand. */
+export const restoreAccount = "xenon_restore";
+
+/** The applier silently skips events that carry its own server_id, so no member may ever have had this one. */
+const serverId = 4_294_967_294;
+const applierWorkers = 4;
+const connectMs = 5_000;
 const limits = { deadlineMs: 600_000 };
 
 /** At least one stage. A segment without settings keeps those before it, and a backup gets those of this host. */
@@ -55,8 +72,8 @@ export async function startWithSettings(
   const wanted = settings.systemTimeZone;
   // A mysqld with file capabilities ignores a private time zone file. The host's own zone may still match.
   for (const systemTimeZone of [wanted, ""]) {
-    await stopServerIn(start.directory);
-    const server = await TemporaryServer.start({ ...start, options, systemTimeZone });
+    await stopServerIn(start.workDirectory);
+    const server = await startReplayServer({ ...start, options }, systemTimeZone);
     await using connection = await server.connect();
     if (
       wanted !== "" && await readSystemTimeZone((sql) => connection.query(sql, limits)) !== wanted
@@ -73,6 +90,84 @@ export async function startWithSettings(
     "The temporary server does not accept the primary's system time zone: " +
       "run the restore as root, or set TZ to that zone",
   );
+}
+
+/** `systemTimeZone` is from `readSystemTimeZone`. An empty one keeps the zone of this process. */
+export async function startReplayServer(
+  start: TemporaryServerOptions,
+  systemTimeZone = "",
+): Promise<TemporaryServer> {
+  const { workDirectory: directory, owner } = start;
+  const version = await versionOf(start.mysqld);
+  const forServer = Deno.uid() === 0 ? { owner } : {};
+  await realDirectories.removeTree(`${directory}/relay`);
+  await realDirectories.make(`${directory}/relay`, owner);
+  await realDirectories.make(`${directory}/tmp`, owner);
+  const zoneFile = `${directory}/localtime`;
+  if (systemTimeZone) await writeAtomically(zoneFile, timeZoneFile(systemTimeZone), forServer);
+  // The prefix satisfies password policies that require every class of character.
+  const password = `Xr1-${crypto.getRandomValues(new Uint8Array(14)).toHex()}`;
+  const account = `${restoreAccount}@localhost`;
+  const init = `DROP USER IF EXISTS ${account};\n` +
+    `CREATE USER ${account} IDENTIFIED BY '${password}';\n` +
+    `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION;\n`;
+  await writeAtomically(`${directory}/init.sql`, init, forServer);
+  const server = await TemporaryServer.start({
+    ...start,
+    version,
+    options: [...replayOptions(directory, version), ...start.options],
+    account: { user: restoreAccount, password },
+    environment: systemTimeZone ? { TZ: `:${zoneFile}` } : {},
+    deadlineMs: crashRecoveryMs,
+  }).finally(() => Deno.remove(`${directory}/init.sql`));
+  await writeAtomically(
+    clientFileOf(server),
+    `[client]\nuser=${restoreAccount}\npassword="${password}"\nsocket="${server.socketPath}"\n`,
+  );
+  return server;
+}
+
+/** An option file for mysql and mysqldump, readable by its creator only. */
+export function clientFileOf({ directory }: TemporaryServer): string {
+  return `${directory}/client.cnf`;
+}
+
+/** Connects to the temporary server of a restore with the option file that it printed. */
+export async function connectToRestored(clientFile: string): Promise<Connection> {
+  const text = await Deno.readTextFile(clientFile);
+  const value = (name: string) => new RegExp(`^${name}="?([^"\\n]*)`, "m").exec(text)?.[1] ?? "";
+  const login = { user: value("user"), password: value("password"), socketPath: value("socket") };
+  return await Connection.connect({ ...login, connectMs });
+}
+
+function replayOptions(directory: string, version: Version): readonly string[] {
+  const replica = has(version, "variables with replica and source") ? "replica" : "slave";
+  const ordered = has(version, "ordered parallel apply by default");
+  return [
+    `--init-file=${directory}/init.sql`,
+    `--tmpdir=${directory}/tmp`,
+    "--gtid-mode=ON",
+    "--enforce-gtid-consistency=ON",
+    `--server-id=${serverId}`,
+    `--relay-log=${directory}/relay/relay`,
+    `--skip-${replica}-start`,
+    `--${replica}-parallel-workers=${applierWorkers}`,
+    ...ordered ? [] : [`--${replica}-parallel-type=LOGICAL_CLOCK`],
+    `--${replica}-preserve-commit-order=OFF`,
+    `--${replica}-pending-jobs-size-max=1G`,
+    // The primary has accepted every statement, perhaps because its settings were lenient.
+    "--max-allowed-packet=1G",
+    "--innodb-strict-mode=OFF",
+    // The applier keeps this mode. DATA DIRECTORY would name the files of the real server.
+    "--sql-mode=NO_DIR_IN_CREATE",
+    "--loose-restrict-fk-on-non-standard-key=OFF",
+    ...has(version, "mysql_native_password enabled by default")
+      ? []
+      : ["--loose-mysql-native-password=ON"],
+    // After a crash the replay continues from gtid_executed, which InnoDB keeps consistent with the data.
+    "--innodb-flush-log-at-trx-commit=0",
+    "--performance-schema=OFF",
+  ];
 }
 
 /** The agent sets these according to the server's role. */

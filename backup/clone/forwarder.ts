@@ -1,10 +1,9 @@
 /** Forwards TCP connections from a loopback port to one server, for a client that cannot name an IPv6 address. */
 import { connect, createServer, type Socket } from "node:net";
 import { once } from "node:events";
-import type { Forwarded } from "../../../backup/clone/clone.ts";
 
 /** Listens until it is disposed, which also closes every connection. */
-export async function forward(to: Forwarded["address"]): Promise<Forwarded> {
+export async function forward(to: { readonly host: string; readonly port: number }) {
   const sockets = new Set<Socket>();
   const server = createServer({ noDelay: true }, (client) => {
     const upstream = connect({ ...to, noDelay: true });

@@ -5,13 +5,45 @@
  * a private keyring file.
  */
 import { Buffer } from "node:buffer";
-import { realDirectories } from "../../../backup/files/real_directories.ts";
-import { tablespaceRoots } from "../../../backup/files/tablespaces.ts";
-import { below } from "../../../mysql/server/server_paths.ts";
-import type { ServerVariables } from "../../../mysql/server/server_variables.ts";
-import { isRecord, parseJson } from "../../base/schemas/json.ts";
-import type { Isolation, IsolationRequest, KeyringFile, Owner } from "../../../backup/ports.ts";
-import { writeAtomically } from "../../../lib/atomic_file.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { tablespaceRoots } from "../files/tablespaces.ts";
+import { below } from "../../mysql/server/server_paths.ts";
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import type { Owner } from "../ports.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
+
+export interface IsolationRequest {
+  /** Exists, and is removed with the job. */
+  readonly workDirectory: string;
+  readonly owner: Owner;
+  /** True if the real server will run on the copy and must be able to decrypt it. */
+  readonly sharesKeys: boolean;
+  /** True if it may use the directories of external tablespaces; CLONE refuses to write to unknown ones. */
+  readonly externalTablespaces?: boolean;
+}
+
+/** One kind of keyring that keeps its keys in a file. */
+export interface KeyringFile {
+  /** The component, or the variable of the plugin. */
+  readonly name: string;
+  /** The file of the real server; null if it does not use this kind. */
+  readonly real: string | null;
+  /** The file of the temporary server. */
+  readonly own: string;
+}
+
+export interface Isolation {
+  /** For the command line of the temporary server. */
+  readonly options: readonly string[];
+  /** Loads the keyring plugin, in a series that has one. A component needs no option. */
+  readonly keyringOptions: readonly string[];
+  readonly keyrings: readonly KeyringFile[];
+  /** The text of `mysqld.my` in the real data directory; null if there is none. */
+  readonly manifest: string | null;
+  /** Adds the master key of the copy to the real keyring. The real server must be stopped. */
+  readonly storeKeys: () => Promise<void>;
+}
 
 const components = ["component_keyring_file", "component_keyring_encrypted_file"];
 const filePlugin = "keyring_file.so";
@@ -20,7 +52,7 @@ const pluginVariables = ["keyring_file_data", "keyring_encrypted_file_data"];
 const installation = ["basedir", "lc_messages_dir"];
 
 /** Prepares the files of a temporary server below `workDirectory`. `variables` are those of the real server. */
-export async function isolateScratch(
+export async function isolateServer(
   variables: ServerVariables,
   { workDirectory, owner, sharesKeys, externalTablespaces = false }: IsolationRequest,
 ): Promise<Isolation> {

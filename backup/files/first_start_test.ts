@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { parseVersion } from "../../mysql/version.ts";
-import { persistedSettings, whyWritable } from "./persisted.ts";
+import { persistedSettings, whyWritable } from "./first_start.ts";
 
 function settings(version: string, before: unknown = null): unknown {
   const read = parseVersion(version);

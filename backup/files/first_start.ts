@@ -1,11 +1,73 @@
 /**
- * Builds mysqld-auto.cnf for the first start on copied data. It sets super_read_only and skips the
- * replica start, so that the server is safe even if systemd starts it instead of the agent.
+ * Prepares copied data for its first start, in a rebuild and in both kinds of restore. The server
+ * gets a new server_uuid, is read-only and does not replicate, even if systemd starts it instead of
+ * the agent.
  */
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { has } from "../../mysql/capabilities.ts";
-import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import type { LogLocation, ServerVariables } from "../../mysql/server/server_variables.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
+import type { Directories } from "../ports.ts";
+import { type Layout, targetOf } from "./moves.ts";
+
+/** In a copy by xtrabackup: its binary log position. */
+export const positionFileName = "xtrabackup_binlog_info";
+
+export interface FirstStart {
+  /** The version of the server that wrote the data. */
+  readonly version: string;
+  /** The directory whose persisted variables are kept, if any. */
+  readonly persistedIn: string | null;
+  /** Where this host's server keeps its binary log; null if it has none. */
+  readonly binaryLog: LogLocation | null;
+  readonly timestampMs: number;
+}
+
+/** Runs before `stageCopy` and `putInPlace`. */
+export async function prepareFirstStart(
+  directories: Directories,
+  layout: Layout,
+  { version, persistedIn, binaryLog, timestampMs }: FirstStart,
+): Promise<void> {
+  const [target, owner] = [targetOf(layout), layout.owner];
+  await directories.removeFile(`${target}/auto.cnf`);
+  const read = parseVersion(version);
+  const before = persistedIn === null
+    ? null
+    : await directories.read(`${persistedIn}/mysqld-auto.cnf`);
+  const text = read.ok ? persistedSettings(before, { version: read.version, timestampMs }) : null;
+  if (text !== null) await directories.write(`${target}/mysqld-auto.cnf`, text, owner);
+  await adoptBinaryLog(directories, layout, binaryLog);
+  await directories.give(target, owner);
+}
+
+/**
+ * xtrabackup 8.0 and later includes a binary log in a copy. The server reads its GTID set from that
+ * file, but the file has the donor's base name and the index has the donor's path. This renames it
+ * and writes a matching index. Other copies stay as they are.
+ */
+async function adoptBinaryLog(
+  directories: Directories,
+  layout: Layout,
+  log: LogLocation | null,
+): Promise<void> {
+  const [target, owner] = [targetOf(layout), layout.owner];
+  const position = await directories.read(`${target}/${positionFileName}`);
+  const base = /([^/\t]+)\.\d+\t/.exec(position ?? "")?.[1];
+  if (base === undefined) return;
+  const names = await directories.list(target) ?? [];
+  for (const name of names) {
+    if (name.endsWith(".index")) await directories.removeFile(`${target}/${name}`);
+  }
+  const numbers = names.filter((name) => name.startsWith(`${base}.`))
+    .map((name) => name.slice(base.length)).filter((number) => /^\.\d{6,}$/.test(number));
+  if (log === null || numbers.length === 0) return;
+  for (const number of base === log.base ? [] : numbers) {
+    await directories.rename(`${target}/${base}${number}`, `${target}/${log.base}${number}`);
+  }
+  const index = numbers.map((number) => `${log.folder}/${log.base}${number}\n`).join("");
+  await directories.write(`${target}${log.index.slice(log.index.lastIndexOf("/"))}`, index, owner);
+}
 
 /** An entry as SET PERSIST writes it. The server ignores entries without a user or a timestamp. */
 interface Entry {
@@ -17,7 +79,7 @@ type Entries = Readonly<Record<string, Entry>>;
 type Document = Readonly<Record<string, unknown>>;
 
 /**
- * The new file's text. Settings that an operator persisted in the old file (`before`) are kept.
+ * The text of mysqld-auto.cnf. Settings that an operator persisted in the old file (`before`) are kept.
  * Null if the version has no SET PERSIST; the command line or my.cnf must then set both options.
  */
 export function persistedSettings(

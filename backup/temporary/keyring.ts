@@ -3,13 +3,14 @@
  * keyring of its temporary server. That keyring file travels in the backup; the members' keyrings are never read.
  */
 import { dirname } from "node:path";
-import { writeAtomically } from "../lib/atomic_file.ts";
-import type { Connection } from "../mysql/client/client.ts";
-import { DatabaseError } from "../mysql/client/client_error.ts";
-import { quoteTable } from "../mysql/facts/engines.ts";
-import { realDirectories } from "./files/real_directories.ts";
-import { readInventory } from "./inventory.ts";
-import type { Isolation, KeyringFile, Owner } from "./ports.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
+import type { Connection } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { readInventory } from "../inventory.ts";
+import type { Isolation, KeyringFile } from "./isolation.ts";
+import type { Owner } from "../ports.ts";
 
 /** The data directory of a temporary server. */
 export interface KeyedData {

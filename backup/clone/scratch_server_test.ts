@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { realDirectories } from "../files/real_directories.ts";
-import { ScratchServer } from "./scratch_server.ts";
-import { ScratchTemplate } from "./scratch_template.ts";
+import * as v from "valibot";
+import { offerSchema } from "./offer.ts";
+import { recipientOptions, ScratchTemplate, startScratchServer } from "./scratch_server.ts";
 
 const owner = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
 const offer = {
@@ -21,7 +21,7 @@ function temporaryDirectory() {
 }
 
 function templateIn(parent: string, version: string): ScratchTemplate {
-  return new ScratchTemplate({ parent, directories: realDirectories, version, owner, offer });
+  return new ScratchTemplate({ parent, version, owner, offer });
 }
 
 Deno.test("a template is reused only for the same version and settings", async () => {
@@ -53,19 +53,17 @@ Deno.test("a template on which the server does not start is replaced", async () 
   await template.keep(`${path}/made`);
   const mysqld = `${path}/mysqld`;
   Deno.writeTextFileSync(mysqld, program(directory), { mode: 0o755 });
-  const starting = ScratchServer.start({
+  const starting = startScratchServer({
     isolation: { options: [], manifest: null },
     mysqld,
-    directory,
+    workDirectory: directory,
     owner,
-    directories: realDirectories,
     offer,
-    template,
+    stateDirectory: path,
     donor: "127.0.0.1:3306",
     signal: new AbortController().signal,
   });
-  // The message depends on whether the program exits before the first check of its process.
-  await assert.rejects(starting, /Cannot start the temporary|exited immediately/);
+  await assert.rejects(starting, /Cannot start the temporary/);
   const starts = Deno.readTextFileSync(`${path}/starts`).trim().split("\n");
   assert.deepEqual(starts, ["torn", "new"]);
   await template.take(`${path}/taken`);
@@ -76,9 +74,40 @@ Deno.test("a template on which the server does not start is replaced", async () 
 function program(directory: string): string {
   return `#!/bin/sh
 case "$*" in
-*--version*) echo "mysqld  Ver 9.7.0 for Linux on x86_64" ;;
+*--version*) echo 9.7.0 ;;
 *--initialize*) mkdir '${directory}/scratch' && touch '${directory}/scratch/new' ;;
 *) ls '${directory}/scratch' >>'${directory}/../starts'; exit 1 ;;
 esac
 `;
 }
+
+/** As the agent of an earlier version sends it. */
+const earlier = {
+  version: "8.0.40",
+  pageSize: 16_384,
+  dataFilePath: "ibdata1:12M:autoextend",
+  characterSet: "latin1",
+  collation: "latin1_swedish_ci",
+  libraries: ["semisync_master.so", "mysql_clone.so", "semisync_slave.so", "a.so\nuser=root"],
+  dataBytes: 0,
+};
+
+function optionsFor(offer: unknown): readonly string[] {
+  return recipientOptions(v.parse(offerSchema, offer), "b:3306");
+}
+
+Deno.test("the receiving server has the donor's character_set_filesystem", () => {
+  const set = (offer: unknown) => optionsFor(offer).filter((line) => line.includes("filesystem"));
+  assert.deepEqual(set({ ...earlier, fileNameCharacterSet: "utf8mb4" }), [
+    "--character-set-filesystem=utf8mb4",
+  ]);
+  assert.deepEqual(set(earlier), []);
+});
+
+Deno.test("the receiving server loads the donor's plugins under the donor's library names", () => {
+  assert.deepEqual(optionsFor(earlier).filter((line) => line.startsWith("--plugin-load-add")), [
+    "--plugin-load-add=mysql_clone.so",
+    "--plugin-load-add=semisync_master.so",
+    "--plugin-load-add=semisync_slave.so",
+  ]);
+});

@@ -1,0 +1,229 @@
+/**
+ * The temporary MySQL server that receives a clone, verifies a backup or replays binary logs. It
+ * reads no option file, because those name the real server's tablespaces, logs and keyring. It
+ * listens on its own socket only, runs no events and writes no binary log, so it cannot affect a
+ * cluster member on the same host.
+ */
+import { Connection } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
+import { checkProcess } from "../../mysql/server/server.ts";
+import {
+  argumentsOf,
+  livingProcess,
+  readPidFile,
+  type ServerProcess,
+} from "../../mysql/server/server_process.ts";
+import { pause } from "../../lib/real_clock.ts";
+import type { Version } from "../../mysql/version.ts";
+import { killOrphans } from "../orphan_processes.ts";
+import type { Owner } from "../ports.ts";
+import { realDirectories } from "../files/real_directories.ts";
+
+export interface TemporaryServerOptions {
+  readonly mysqld: string;
+  readonly dataDirectory: string;
+  /** An existing directory for its other files. One server uses it at a time. */
+  readonly workDirectory: string;
+  /** The server runs as this user if this process is root. */
+  readonly owner: Owner;
+  /** More options for the command line, which override the common ones. */
+  readonly options: readonly string[];
+  readonly memoryBytes: number;
+  readonly signal?: AbortSignal;
+}
+
+interface StartOptions extends TemporaryServerOptions {
+  readonly version: Version;
+  readonly account: { readonly user: string; readonly password: string };
+  readonly environment?: Readonly<Record<string, string>>;
+  /** The time that it may take to accept connections. */
+  readonly deadlineMs: number;
+}
+
+/** Crash recovery of a large copy can take hours. */
+export const crashRecoveryMs = 24 * 3_600_000;
+/** A socket's path has at most 107 bytes on Linux. */
+const socketPathMax = 100;
+const connectMs = 5_000;
+const pollMs = 50;
+const killedMs = 30_000;
+/** The cause of a failed start is followed by several general errors. */
+const startErrorsMax = 8;
+
+/** The message quotes the server's log, which may hold row data. The summary does not. */
+export class ServerFailure extends Error {
+  constructor(readonly summary: string, log: string) {
+    super(`${summary}: ${log}`);
+  }
+}
+
+/** A running server, which outlives this process. Disposing of it kills it. */
+export class TemporaryServer implements AsyncDisposable {
+  readonly version: Version;
+  readonly directory: string;
+  readonly owner: Owner;
+  readonly #account: StartOptions["account"];
+
+  private constructor(options: StartOptions, readonly socketPath: string) {
+    this.version = options.version;
+    this.directory = options.workDirectory;
+    this.owner = options.owner;
+    this.#account = options.account;
+  }
+
+  static async start(options: StartOptions): Promise<TemporaryServer> {
+    const { workDirectory, environment = {} } = options;
+    const server = new TemporaryServer(options, await prepareFiles(options));
+    try {
+      const pid = await startDetached(commandLine(options, server.socketPath), {
+        outputFile: `${workDirectory}/error.log`,
+        environment,
+      });
+      await server.#untilReady(livingProcess(pid), options);
+      return server;
+    } catch (error) {
+      await killServerIn(workDirectory);
+      throw error;
+    }
+  }
+
+  connect(): Promise<Connection> {
+    const login = { ...this.#account, socketPath: this.socketPath };
+    return Connection.connect({ ...login, connectMs, programName: "xenon-job" });
+  }
+
+  /** A clean shutdown. Throws if the server did not complete one. */
+  async stop(): Promise<void> {
+    await stopServerIn(this.directory);
+    // The server removes its pid file as the last step.
+    if (await realDirectories.realPath(`${this.directory}/mysqld.pid`) === null) return;
+    throw this.failure("The temporary server crashed");
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return killServerIn(this.directory);
+  }
+
+  failure(summary: string): ServerFailure {
+    return new ServerFailure(summary, lastErrors(this.directory));
+  }
+
+  async #untilReady(
+    process: ServerProcess | null,
+    { signal, deadlineMs }: StartOptions,
+  ): Promise<void> {
+    const endsAt = performance.now() + deadlineMs;
+    while (process !== null && checkProcess(process) !== "dead" && performance.now() < endsAt) {
+      signal?.throwIfAborted();
+      try {
+        await using _connection = await this.connect();
+        return;
+      } catch (error) {
+        if (!(error instanceof DatabaseError) || error.kind === "denied") throw error;
+      }
+      await pause(pollMs);
+    }
+    throw new ServerFailure(
+      "Cannot start the temporary MySQL server",
+      lastErrors(this.directory, startErrorsMax),
+    );
+  }
+}
+
+/** Runs a server that exits by itself. `failure` begins the message if it fails. */
+export async function runServer(
+  options: TemporaryServerOptions,
+  { deadlineMs, failure }: { readonly deadlineMs: number; readonly failure: string },
+): Promise<void> {
+  const { workDirectory, signal } = options;
+  const command = commandLine(options, await prepareFiles(options));
+  const result = await run(command, { deadlineMs, ownSession: true, ...signal && { signal } });
+  await killServerIn(workDirectory);
+  signal?.throwIfAborted();
+  if (succeeded(result)) return;
+  const log = lastErrors(workDirectory, startErrorsMax);
+  throw new ServerFailure(failure, `${describeResult(result)}; ${log}`);
+}
+
+/** Quotes the last lines of the server's log. A long line is cut after a word. */
+export function lastErrors(directory: string, count = 3): string {
+  const path = `${directory}/error.log`;
+  const lines = Deno.readTextFileSync(path).trimEnd().split("\n");
+  const errors = lines.filter((line) => line.includes("[ERROR]"));
+  const quoted = (errors.length > 0 ? errors : lines).slice(-count)
+    .map((line) => line.length > 600 ? `${line.slice(0, 600).replace(/\s+\S*$/, "")} ...` : line)
+    .join(" ");
+  return `${quoted} (see ${path})`;
+}
+
+function commandLine(
+  { mysqld, dataDirectory, workDirectory, owner, options, memoryBytes }: TemporaryServerOptions,
+  socket: string,
+): readonly string[] {
+  return [
+    mysqld,
+    "--no-defaults",
+    ...Deno.uid() === 0 ? [`--user=${owner.uid}`] : [],
+    `--datadir=${dataDirectory}`,
+    `--socket=${socket}`,
+    pidOption(workDirectory),
+    `--log-error=${workDirectory}/error.log`,
+    "--secure-file-priv=NULL",
+    "--skip-networking",
+    "--loose-mysqlx=0",
+    "--loose-auto-generate-certs=OFF",
+    "--loose-sha256-password-auto-generate-rsa-keys=OFF",
+    "--loose-caching-sha2-password-auto-generate-rsa-keys=OFF",
+    "--event-scheduler=OFF",
+    "--skip-log-bin",
+    `--innodb-buffer-pool-size=${memoryBytes}`,
+    "--innodb-buffer-pool-dump-at-shutdown=OFF",
+    ...options,
+  ];
+}
+
+/** Ends the server of an earlier run cleanly, if there is one. */
+export async function stopServerIn(directory: string): Promise<void> {
+  const process = livingProcess(readPidFile(`${directory}/mysqld.pid`));
+  if (process !== null && argumentsOf(process.pid).includes(pidOption(directory))) {
+    Deno.kill(process.pid, "SIGTERM");
+    while (checkProcess(process) !== "dead") await pause(pollMs);
+  }
+  // A server that was still starting has no pid file.
+  await killServerIn(directory);
+}
+
+/** Also finds a server that an earlier agent left running. */
+export async function killServerIn(directory: string): Promise<void> {
+  // Up to 0.3.0, the server that received a clone had an option file.
+  const own = [pidOption(directory), `--defaults-file=${directory}/scratch.cnf`];
+  const are = (args: readonly string[]) => args.some((arg) => own.includes(arg));
+  await killOrphans({ are, doing: `use ${directory}`, endMs: killedMs });
+  const elsewhere = await Deno.readLink(`${directory}/socket`).catch(() => null);
+  if (elsewhere !== null && /\/xenon-socket-\w+$/.test(elsewhere)) {
+    await Deno.remove(elsewhere, { recursive: true }).catch(() => {});
+  }
+  // The server refuses to start while the process id in a lock file exists, even as a zombie.
+  for (const name of ["socket", "mysql.sock.lock"]) {
+    await realDirectories.removeFile(`${directory}/${name}`);
+  }
+}
+
+/** Identifies the process. */
+function pidOption(directory: string): string {
+  return `--pid-file=${directory}/mysqld.pid`;
+}
+
+/** Empties the error log, and returns the path for the socket. */
+async function prepareFiles(
+  { workDirectory: directory, owner }: TemporaryServerOptions,
+): Promise<string> {
+  await realDirectories.write(`${directory}/error.log`, "", owner);
+  const path = `${directory}/mysql.sock`;
+  if (new TextEncoder().encode(path).length <= socketPathMax) return path;
+  const short = await Deno.makeTempDir({ dir: "/tmp", prefix: "xenon-socket-" });
+  await realDirectories.give(short, owner);
+  await Deno.symlink(short, `${directory}/socket`);
+  return `${short}/mysql.sock`;
+}

@@ -1,0 +1,53 @@
+/**
+ * Verifies a copy: starts a server on it once, lets it recover, reads its GTID set and inventory,
+ * and shuts it down cleanly. The queries run from an init file, so no client connects.
+ */
+import { versionOf } from "../../mysql/server/server.ts";
+import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
+import { quoteString } from "../../mysql/sql/quote.ts";
+import { dictionaryQueries, type Inventory, inventoryOf } from "../inventory.ts";
+import { crashRecoveryMs, runServer, type TemporaryServerOptions } from "./server.ts";
+
+/** What the server found in the copy. */
+export interface Started {
+  readonly executed: string;
+  readonly inventory: Inventory;
+}
+
+/** Rejects with the end of the error log if the server does not start. */
+export async function startOnce(options: TemporaryServerOptions): Promise<Started> {
+  const { dataDirectory, workDirectory } = options;
+  const initFile = `${workDirectory}/queries.sql`;
+  const version = await versionOf(options.mysqld);
+  const queries = [
+    "SELECT @@GLOBAL.gtid_executed",
+    ...dictionaryQueries(version, { complete: true }),
+  ];
+  const resultFile = (index: number) => `${workDirectory}/answer-${index}`;
+  // Without escapes, the line breaks of a GTID set stay as they are.
+  const lines = queries.map((sql, index) =>
+    `${sql} INTO OUTFILE ${quoteString(resultFile(index))} FIELDS ESCAPED BY '';\n`
+  );
+  Deno.writeTextFileSync(initFile, `${lines.join("")}SHUTDOWN;\n`, { mode: 0o644 });
+  const own = [
+    `--init-file=${initFile}`,
+    "--secure-file-priv=",
+    "--gtid-mode=ON",
+    "--enforce-gtid-consistency=ON",
+    "--server-id=4294967295",
+    `--relay-log=${workDirectory}/relay`,
+    "--performance-schema=OFF",
+    ...readOnlyStartOptions(version),
+  ];
+  await runServer({ ...options, options: [...own, ...options.options] }, {
+    deadlineMs: crashRecoveryMs,
+    failure: `Cannot start MySQL on the copy in "${dataDirectory}"`,
+  });
+  // Drop the generated server_uuid, so that every server restored from this copy gets its own.
+  Deno.removeSync(`${dataDirectory}/auto.cnf`);
+  const [executed = "", ...rest] = queries.map((_, index) =>
+    Deno.readTextFileSync(resultFile(index))
+  );
+  const entries = rest.join("").split("\n").filter((line) => line !== "");
+  return { executed: executed.trim(), inventory: inventoryOf(entries) };
+}
