@@ -67,7 +67,7 @@ export interface CopyControl {
   /** May be called at any rate. */
   readonly progress: (progress: CopyProgress) => void;
   /** Prints a message for the operator. It must contain no secrets. */
-  readonly report: (sentence: string) => void;
+  readonly report: (message: string) => void;
   /** Aborted on cancel and on agent shutdown. The call then stops its processes and rejects. */
   readonly signal: AbortSignal;
 }
@@ -108,4 +108,20 @@ export interface CopyMethod {
    * directories. Called before those are removed. Succeeds if there are none.
    */
   readonly abandon?: (request: CopyRequest) => Promise<void>;
+}
+
+/** The first method that `choice` allows and that has no problems, or else the problems of all. */
+export async function chooseMethod(
+  methods: readonly CopyMethod[],
+  choice: CopyChoice,
+  problemsOf: (method: CopyMethod) => Promise<readonly string[]>,
+): Promise<{ readonly method: CopyMethod | null; readonly problems: readonly string[] }> {
+  const allowed = methods.filter(({ name }) => choice === "auto" || name === choice);
+  const problems = allowed.length > 0 ? [] : [`This agent does not support the method "${choice}"`];
+  for (const method of allowed) {
+    const found = await problemsOf(method);
+    if (found.length === 0) return { method, problems: [] };
+    problems.push(...found.map((problem) => `${method.name}: ${problem}`));
+  }
+  return { method: null, problems };
 }

@@ -15,7 +15,7 @@ export interface DonorCandidate {
     /** A delayed replica is used only on request. */
     readonly delayed?: boolean;
     /** Its agent knows no leader. */
-    readonly unled?: boolean;
+    readonly hasNoLeader?: boolean;
     /** It has errant transactions, or has diverged. */
     readonly errant?: boolean;
     /** Its data may differ. It is used only on request, or if no other member qualifies. */
@@ -110,7 +110,7 @@ function leaderContactProblem(
   all: readonly DonorCandidate[],
 ): string | null {
   const led = all.some((one) => one.seen?.role === "LEADER");
-  return led && seen?.unled === true
+  return led && seen?.hasNoLeader === true
     ? `${id} cannot be the donor: it has no contact with the leader`
     : null;
 }

@@ -90,7 +90,7 @@ Deno.test("problemOf() accepts a busy donor only if it may be sending this copy"
 });
 
 Deno.test("chooseDonor() skips a replica without contact to an existing leader", () => {
-  const isolated = member("b:1", { unled: true });
+  const isolated = member("b:1", { hasNoLeader: true });
   assert.equal(chosen([leader, isolated]), "l:1");
   assert.match(chosen([leader, isolated], "b:1"), /no contact with the leader/);
   assert.equal(chosen([isolated]), "b:1");

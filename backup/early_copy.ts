@@ -27,7 +27,7 @@ export class EarlyCopy {
     if (signal.aborted) cancel();
     this.#running = this.#copying({ request, donorReady }, {
       signal: this.#abort.signal,
-      report: (sentence) => this.#report(sentence),
+      report: (message) => this.#report(message),
       progress: (progress) => this.#control?.progress(progress),
     });
     // `follow` reports the failure. A rebuild that ends before its copy step ignores it.
@@ -49,9 +49,9 @@ export class EarlyCopy {
     await this.#running?.catch(() => {});
   }
 
-  #report(sentence: string): void {
-    if (this.#control === null) this.#pendingMessage = sentence;
-    else this.#control.report(sentence);
+  #report(message: string): void {
+    if (this.#control === null) this.#pendingMessage = message;
+    else this.#control.report(message);
   }
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { CopyControl, CopyRequest } from "./copy_method.ts";
 import { type Copying, EarlyCopy, untilReady } from "./early_copy.ts";
 
-const wish: CopyRequest = {
+const request: CopyRequest = {
   donor: { id: "b:1", mysql: { host: "b", port: 3306 }, version: "8.0.36", dataBytes: null },
   target: "/data/copy",
   workDirectory: "/data/work",
@@ -27,9 +27,9 @@ Deno.test("an early copy waits for the donor, and follow() receives its last mes
   };
   const early = new EarlyCopy(copying);
   const { signal } = new AbortController();
-  early.begin(wish, { donorReady: ready.promise, signal });
+  early.begin(request, { donorReady: ready.promise, signal });
   const lines: string[] = [];
-  const following = early.follow(wish, follower(lines));
+  const following = early.follow(request, follower(lines));
   assert.deepEqual(lines, ["waiting"]);
   ready.resolve();
   assert.equal(await following, copied);
@@ -41,15 +41,15 @@ Deno.test("follow() starts a copy that has not started", async () => {
     await donorReady;
     return copied;
   });
-  assert.equal(await early.follow(wish, follower()), copied);
+  assert.equal(await early.follow(request, follower()), copied);
 });
 
 Deno.test("follow() reports an earlier failure", async () => {
   const early = new EarlyCopy(() => Promise.reject(new Error("no way to b:1")));
   const { signal } = new AbortController();
-  early.begin(wish, { donorReady: never, signal }).catch(() => {});
+  early.begin(request, { donorReady: never, signal }).catch(() => {});
   await new Promise((resolve) => setImmediate(resolve));
-  await assert.rejects(early.follow(wish, follower()), /no way to b:1/);
+  await assert.rejects(early.follow(request, follower()), /no way to b:1/);
 });
 
 Deno.test("end() waits for cleanup, and does nothing if no copy started", async () => {
@@ -65,7 +65,7 @@ Deno.test("end() waits for cleanup, and does nothing if no copy started", async 
   });
   await new EarlyCopy(() => Promise.resolve(copied)).end();
   const { signal } = new AbortController();
-  early.begin(wish, { donorReady: never, signal });
+  early.begin(request, { donorReady: never, signal });
   await early.end();
   assert.equal(cleaned, true);
 });
@@ -78,7 +78,7 @@ Deno.test("a cancel aborts the copy, even before it starts", async () => {
       await untilReady(donorReady, signal);
       return copied;
     });
-    const running = early.begin(wish, { donorReady: never, signal: cancel.signal });
+    const running = early.begin(request, { donorReady: never, signal: cancel.signal });
     cancel.abort(new Error("canceled"));
     await assert.rejects(running, /canceled/, when);
   }

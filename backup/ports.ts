@@ -7,38 +7,46 @@ import type { CopyProgress } from "./copy_method.ts";
 import type { DonorCandidate } from "./donor.ts";
 import type { FixedSettings } from "./fixed_settings.ts";
 import type { Inventory } from "./inventory.ts";
+import { type Json } from "../lib/json.ts";
 
-/** The running job. */
-export interface Task {
+/** The context of a running job. */
+export interface JobTask {
   readonly number: number;
-  /** The last checkpoint; null at the start. */
-  readonly memo: unknown;
-  /** True if an earlier agent process started the job. */
+  /** The request, as returned by the kind's `accept`. */
+  readonly request: unknown;
+  /** The last checkpoint, possibly from an earlier agent process; null at first. */
+  readonly checkpoint: unknown;
+  /** An earlier agent process started this job. */
   readonly resumed: boolean;
+  /** Aborted when an operator cancels the job, which then rolls back, or when the agent stops. */
   readonly signal: AbortSignal;
-  /** The signal was aborted by agent shutdown: leave everything in place for the restart. */
-  agentEnds(): boolean;
+  /**
+   * Whether the agent is stopping, in which case the job leaves everything for the next process.
+   */
+  agentIsStopping(): boolean;
+  /** Adds a line to the job's output. It must not contain a secret. */
   report(line: string): void;
   progress(progress: CopyProgress): void;
-  remember(step: {
-    readonly step: string;
-    readonly memo: Checkpoint;
-    readonly word?: "NONE" | "BACKUPING" | "APPLYLOGGING";
-    readonly apart?: string | null;
-  }): Promise<void>;
+  /** Persists the step, the checkpoint and all output. Call it before and after each step. */
+  save(step: JobStep): Promise<void>;
 }
 
-/** Any JSON value. Each kind of job defines its own shape. */
-export type Checkpoint =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Checkpoint[]
-  | { readonly [key: string]: Checkpoint };
+/** A job's position, for its journal and the node's status. */
+export interface JobStep {
+  /** The step's id, as stored in the journal. */
+  readonly step: string;
+  readonly checkpoint: Json;
+  /** The value of the Backup column, as in radondb/xenon. Defaults to NONE. */
+  readonly backupState?: "NONE" | "BACKUPING" | "APPLYLOGGING";
+  /**
+   * A status message while this job controls the server. The agent neither starts nor polls the
+   * server meanwhile, even after a restart. Null or omitted returns control to the agent.
+   */
+  readonly serverControl?: string | null;
+}
 
 /** The current state of the cluster, as its members report it. */
-export interface Survey {
+export interface ClusterState {
   /** Null if there is no leader. */
   readonly leader: { readonly id: string; readonly executed: string } | null;
   /** Whether this node is a member. A new host is not until "cluster add". */
@@ -60,15 +68,15 @@ export interface LocalNode {
   /** Both replication threads are running against the primary. */
   readonly follows: boolean;
   /** It has everything that the primary had when the receiver connected. */
-  readonly inStep: boolean;
+  readonly caughtUp: boolean;
   /** The executed plus retrieved GTID set; null while the server does not respond. */
-  readonly held: string | null;
+  readonly position: string | null;
   readonly executed: string;
   /** A message if this node has the only copy of data that its binary log cannot restore. */
   readonly onlyCopy: string | null;
   /** After a reset of its GTID history, the primary may lack any of its transactions. */
   readonly reusedGtids?: boolean;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 /** The local node. Every call has its own timeout and rejects with a message for the operator. */
@@ -76,7 +84,7 @@ export interface Host {
   /** `host:port` of this agent. */
   readonly self: string;
   local(): LocalNode;
-  survey(from: string | null): Promise<Survey>;
+  cluster(from: string | null): Promise<ClusterState>;
   /** Size of a donor's data files; null if it does not report it. */
   dataBytes(donor: string): Promise<number | null>;
   /** Null if the donor does not report them. */

@@ -9,7 +9,7 @@ const pollMs = 200;
 const absentMax = 3;
 
 /** Returns `gtid_executed` as soon as the server responds. */
-export async function untilAnswers(
+export async function waitForServer(
   { host, ticker }: { readonly host: Host; readonly ticker: Ticker },
   signal: AbortSignal,
 ): Promise<string> {

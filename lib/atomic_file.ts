@@ -3,6 +3,7 @@
  * synced. After a crash or power loss, the file has either its old or its new content.
  */
 import { dirname } from "node:path";
+import { writeAll } from "./directories.ts";
 
 export interface AtomicWriteOptions {
   /** Applied whatever the umask is. Default: readable by the owner only. */
@@ -58,7 +59,7 @@ async function writeSynced(path: string, bytes: Uint8Array, { mode, owner }: Ato
     truncate: true,
     mode: privateMode,
   });
-  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+  await writeAll(file, bytes);
   if (owner !== undefined) {
     const { uid, gid } = await file.stat();
     if (uid !== owner.uid || gid !== owner.gid) await Deno.chown(path, owner.uid, owner.gid);

@@ -1,3 +1,18 @@
+/** Types and helpers for JSON values. */
+
+export type Json =
+  | null
+  | boolean
+  | number
+  | string
+  | readonly Json[]
+  | { readonly [key: string]: Json };
+
+/** Branded strings stay as they are. */
+export type DeepReadonly<T> = unknown extends T ? T
+  : T extends string ? T
+  : { readonly [K in keyof T]: DeepReadonly<T[K]> };
+
 /** Returns undefined for invalid JSON, because the parser's error message would quote the text. */
 export function parseJson(text: string): unknown {
   try {

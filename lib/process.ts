@@ -12,7 +12,6 @@ import { getPriority, setPriority } from "node:os";
 import { describeEnd, type ProcessEnd, type ProcessResult } from "./process_end.ts";
 import { messageOf } from "./message_of.ts";
 
-export type { ProcessEnd, ProcessResult };
 
 export interface RunOptions {
   /** After this time the child is stopped. */
@@ -89,8 +88,12 @@ export function succeeded(result: ProcessResult): boolean {
 /** Describes the outcome, with the last line of standard error. */
 export function describeResult(result: ProcessResult): string {
   const program = result.command.join(" ").slice(0, shownCommandMax);
-  const lastLine = result.stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
+  const lastLine = lastErrorLine(result);
   return `"${program}" ${describeEnd(result)}${lastLine === "" ? "" : `: ${lastLine}`}`;
+}
+
+export function lastErrorLine({ stderrTail }: ProcessResult): string {
+  return stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
 }
 
 /**

@@ -10,20 +10,20 @@ const shownMax = 3;
 /** Why a location's entries cannot be renamed into a subdirectory, or null. */
 export async function mountPointProblem(
   directories: Directories,
-  place: DataLocation,
+  location: DataLocation,
 ): Promise<string | null> {
-  const device = await directories.device(place.folder);
+  const device = await directories.device(location.directory);
   const mounted: string[] = [];
-  for (const name of await directories.list(place.folder) ?? []) {
-    const path = `${place.folder}/${name}`;
-    if (!belongs(place, name)) continue;
+  for (const name of await directories.list(location.directory) ?? []) {
+    const path = `${location.directory}/${name}`;
+    if (!belongs(location, name)) continue;
     // Null for files, and for entries that the running server has removed since the listing.
     const own = await directories.device(path);
     if (own !== null && own !== device) mounted.push(path);
   }
   if (mounted.length === 0) return null;
   const shown = mounted.slice(0, shownMax).join(", ");
-  return `Cannot move the data in "${place.folder}" because other file systems are mounted in it ` +
+  return `Cannot move the data in "${location.directory}" reason other file systems are mounted in it ` +
     `(${shown}): mount them elsewhere`;
 }
 

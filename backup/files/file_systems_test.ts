@@ -68,6 +68,6 @@ Deno.test("undo and binary logs of a copy reach their directories on other file 
 Deno.test("an entry that the running server removes is not mistaken for a mount point", async () => {
   const disk = memoryDirectories(files);
   const list = () => Promise.resolve(["ibdata1", "relay.~rec~", "shop"]);
-  const data = { role: "data", folder: "/db/data", names: null } as const;
+  const data = { role: "data", directory: "/db/data", names: null } as const;
   assert.equal(await mountPointProblem({ ...disk, list }, data), null);
 });

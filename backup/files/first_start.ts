@@ -23,7 +23,7 @@ export interface FirstStart {
   readonly timestampMs: number;
 }
 
-/** Runs before `stageCopy` and `putInPlace`. */
+/** Runs before `stageCopy` and `installCopy`. */
 export async function prepareFirstStart(
   directories: Directories,
   layout: Layout,
@@ -65,7 +65,7 @@ async function adoptBinaryLog(
   for (const number of base === log.base ? [] : numbers) {
     await directories.rename(`${target}/${base}${number}`, `${target}/${log.base}${number}`);
   }
-  const index = numbers.map((number) => `${log.folder}/${log.base}${number}\n`).join("");
+  const index = numbers.map((number) => `${log.directory}/${log.base}${number}\n`).join("");
   await directories.write(`${target}${log.index.slice(log.index.lastIndexOf("/"))}`, index, owner);
 }
 

@@ -31,37 +31,37 @@ const depthMax = 4;
 /** Classifies the entries of the data directory, which is the first location. */
 export async function findHostFiles(
   directories: Directories,
-  places: readonly DataLocation[],
+  locations: readonly DataLocation[],
   variables: ServerVariables,
 ): Promise<HostFiles> {
-  const [data, ...others] = places;
+  const [data, ...others] = locations;
   if (data === undefined) return { kept: [], expected: [], links: [] };
-  const named = namedEntries(variables, data.folder);
+  const named = namedEntries(variables, data.directory);
   const system = (variables.get("innodb_data_file_path") ?? "").split(/[;:]/);
   const kept: string[] = [];
   const links: string[] = [];
-  for (const name of await directories.list(data.folder) ?? []) {
+  for (const name of await directories.list(data.directory) ?? []) {
     if (!belongs(data, name)) continue;
-    const path = `${data.folder}/${name}`;
+    const path = `${data.directory}/${name}`;
     const real = await directories.realPath(path) ?? path;
     const isLink = real !== path;
-    const isPlace = others.some(({ folder }) => `${folder}/`.startsWith(`${real}/`));
+    const isLocation = others.some(({ directory }) => `${directory}/`.startsWith(`${real}/`));
     // The server reaches a log directory through such a link; its content is replaced separately.
-    const stays = isPlace ? isLink : !system.includes(name) && !dataFile.test(name) &&
+    const stays = isLocation ? isLink : !system.includes(name) && !dataFile.test(name) &&
       await holdsHostFiles(directories, real, named.has(name));
     if (stays) kept.push(name);
     else if (isLink) links.push(`${path} -> ${real}`);
-    if (stays && isPlace) named.add(name);
+    if (stays && isLocation) named.add(name);
   }
   return { kept, links, expected: kept.filter((name) => named.has(name) || usualFile.test(name)) };
 }
 
 /** The same locations, with these entries of the data directory excluded from every move. */
 export function keeping(
-  places: readonly DataLocation[],
+  locations: readonly DataLocation[],
   kept: readonly string[],
 ): readonly DataLocation[] {
-  return places.map((place) => place.role === "data" ? { ...place, kept } : place);
+  return locations.map((location) => location.role === "data" ? { ...location, kept } : location);
 }
 
 /** An empty directory is a schema without tables, unless a variable names it. */

@@ -7,7 +7,7 @@ import type { Directories } from "../ports.ts";
 
 export interface JobDirectories {
   /** The holding directory for the old data. */
-  readonly aside: string;
+  readonly holding: string;
   /** For the copy and its temporary files. */
   readonly work: string;
 }
@@ -20,24 +20,24 @@ const numbersMax = 1_000;
  */
 export async function jobDirectories(
   directories: Directories,
-  places: readonly DataLocation[],
+  locations: readonly DataLocation[],
   job: number,
 ): Promise<JobDirectories> {
   for (let number = job; number < job + numbersMax; number++) {
-    const names = { aside: `${ownPrefix}old-${number}`, work: `${ownPrefix}job-${number}` };
-    if (await areFree(directories, places, names)) return names;
+    const names = { holding: `${ownPrefix}old-${number}`, work: `${ownPrefix}job-${number}` };
+    if (await areFree(directories, locations, names)) return names;
   }
   throw new Error(`Too many "${ownPrefix}*" directories exist: remove those that are not needed`);
 }
 
 async function areFree(
   directories: Directories,
-  places: readonly DataLocation[],
-  { aside, work }: JobDirectories,
+  locations: readonly DataLocation[],
+  { holding, work }: JobDirectories,
 ): Promise<boolean> {
-  for (const { folder } of separateLocations(places)) {
-    for (const name of [aside, work]) {
-      if (await directories.realPath(`${folder}/${name}`) !== null) return false;
+  for (const { directory } of separateLocations(locations)) {
+    for (const name of [holding, work]) {
+      if (await directories.realPath(`${directory}/${name}`) !== null) return false;
     }
   }
   return true;

@@ -11,20 +11,20 @@ import { jobDirectories } from "./job_directories.ts";
 import { rebuild } from "../rebuild/rebuild.ts";
 
 Deno.test("jobDirectories() skips a number that is used in any location", async () => {
-  const places = [
-    { role: "data", folder: "/db/data", names: null },
-    { role: "redo", folder: "/fast/redo", names: ["#innodb_redo"] },
+  const locations = [
+    { role: "data", directory: "/db/data", names: null },
+    { role: "redo", directory: "/fast/redo", names: ["#innodb_redo"] },
   ] as const;
   const disk = memoryDirectories({
     "/db/data/.xenon-old-1/ibdata1": "kept",
     "/fast/redo/.xenon-job-2/x": "left",
   });
-  assert.deepEqual(await jobDirectories(disk, places, 1), {
-    aside: ".xenon-old-3",
+  assert.deepEqual(await jobDirectories(disk, locations, 1), {
+    holding: ".xenon-old-3",
     work: ".xenon-job-3",
   });
-  assert.deepEqual(await jobDirectories(disk, places, 7), {
-    aside: ".xenon-old-7",
+  assert.deepEqual(await jobDirectories(disk, locations, 7), {
+    holding: ".xenon-old-7",
     work: ".xenon-job-7",
   });
 });

@@ -10,22 +10,16 @@ import type { LogLocation, ServerDirectories } from "../../mysql/server/server_v
 import { type Directories } from "../ports.ts";
 
 /** A directory and which of its entries belong to the server. */
-export interface DataLocation {
-  readonly role: "data" | "system" | "redo" | "undo" | "binaryLog" | "relayLog" | "tablespace";
-  readonly folder: string;
-  /** Patterns of whole names; null means everything. */
-  readonly names: readonly string[] | null;
-  /** Entries that belong to the host and are never moved; see host_files.ts. */
-  readonly kept?: readonly string[];
-}
-
-/** The stored form of a `DataLocation`. */
 export const locationSchema = v.object({
   role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
-  folder: v.string(),
+  directory: v.string(),
+  /** Patterns of whole names; null means everything. */
   names: v.nullable(v.pipe(v.array(v.string()), v.readonly())),
+  /** Entries that belong to the host and are never moved; see host_files.ts. */
   kept: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
 });
+
+export type DataLocation = Readonly<v.InferOutput<typeof locationSchema>>;
 
 /** The prefix of directories that jobs create. MySQL ignores hidden directories. */
 export const ownPrefix = ".xenon-";
@@ -38,14 +32,14 @@ const undoNames = ["undo_?\\d+", ".*\\.ibu"];
 export function locationsOf(directories: ServerDirectories): readonly DataLocation[] {
   const { data, redo, undo, system, systemFiles, binaryLog, relayLog } = directories;
   const all: DataLocation[] = [
-    { role: "data", folder: data, names: null },
-    { role: "system", folder: system, names: systemFiles.map(quoted) },
-    { role: "redo", folder: redo, names: redoNames },
-    { role: "undo", folder: undo, names: undoNames },
+    { role: "data", directory: data, names: null },
+    { role: "system", directory: system, names: systemFiles.map(quoted) },
+    { role: "redo", directory: redo, names: redoNames },
+    { role: "undo", directory: undo, names: undoNames },
     ...logLocations("binaryLog", binaryLog),
     ...logLocations("relayLog", relayLog),
   ];
-  return all.filter(({ role, folder }) => role === "data" || folder !== data);
+  return all.filter(({ role, directory }) => role === "data" || directory !== data);
 }
 
 function logLocations(
@@ -56,41 +50,41 @@ function logLocations(
   const slash = log.index.lastIndexOf("/");
   const [indexDirectory, indexName] = [log.index.slice(0, slash), log.index.slice(slash + 1)];
   const numbered = `${quoted(log.base)}\\.\\d{6,}`;
-  if (indexDirectory === log.folder) {
-    return [{ role, folder: log.folder, names: [numbered, quoted(indexName)] }];
+  if (indexDirectory === log.directory) {
+    return [{ role, directory: log.directory, names: [numbered, quoted(indexName)] }];
   }
   return [
-    { role, folder: log.folder, names: [numbered] },
-    { role, folder: indexDirectory, names: [quoted(indexName)] },
+    { role, directory: log.directory, names: [numbered] },
+    { role, directory: indexDirectory, names: [quoted(indexName)] },
   ];
 }
 
 /** Whether an entry belongs to the server. Job directories never do. */
-export function belongs(place: DataLocation, name: string): boolean {
+export function belongs(location: DataLocation, name: string): boolean {
   if (name.startsWith(ownPrefix) || name === "lost+found") return false;
   // Each run of mysqld, even with --help, creates this file and removes it at once.
   if (name.toLowerCase().endsWith(".lower-test")) return false;
-  if (place.kept?.includes(name)) return false;
-  return place.names === null || matches(place.names, name);
+  if (location.kept?.includes(name)) return false;
+  return location.names === null || matches(location.names, name);
 }
 
 /** Files left by a start in an empty directory. They contain no transactions. */
 const debris = /^(auto\.cnf|.*\.index)$/;
 
 /** Whether an entry can contain transactions. */
-export function mayHoldData(place: DataLocation, name: string): boolean {
-  return belongs(place, name) && !debris.test(name);
+export function mayHoldData(location: DataLocation, name: string): boolean {
+  return belongs(location, name) && !debris.test(name);
 }
 
 /**
  * The destination of a copied entry: the first location that matches its name, or the data
  * directory.
  */
-export function locationFor(places: readonly DataLocation[], name: string): DataLocation {
+export function locationFor(locations: readonly DataLocation[], name: string): DataLocation {
   const found =
-    places.find(({ role, names }) =>
+    locations.find(({ role, names }) =>
       role !== "tablespace" && names !== null && matches(names, name)
-    ) ?? places[0];
+    ) ?? locations[0];
   if (found === undefined) {
     throw new Error("Cannot install the new data: the data directory is unknown");
   }
@@ -98,10 +92,10 @@ export function locationFor(places: readonly DataLocation[], name: string): Data
 }
 
 /** The data directory and the locations outside it. Those inside move with it. */
-export function separateLocations(places: readonly DataLocation[]): readonly DataLocation[] {
-  const data = places.find(({ role }) => role === "data");
-  return places.filter(({ role, folder }) =>
-    role === "data" || !folder.startsWith(`${data?.folder}/`)
+export function separateLocations(locations: readonly DataLocation[]): readonly DataLocation[] {
+  const data = locations.find(({ role }) => role === "data");
+  return locations.filter(({ role, directory }) =>
+    role === "data" || !directory.startsWith(`${data?.directory}/`)
   );
 }
 
@@ -147,12 +141,12 @@ function quoted(name: string): string {
 /** Resolves symbolic links, and drops locations that turn out to be the data directory. */
 export async function realLocations(
   directories: Directories,
-  places: readonly DataLocation[],
+  locations: readonly DataLocation[],
 ): Promise<readonly DataLocation[]> {
   const real: DataLocation[] = [];
-  for (const place of places) {
-    const folder = await realPathOf(directories, place.folder);
-    if (folder !== real[0]?.folder) real.push({ ...place, folder });
+  for (const location of locations) {
+    const directory = await realPathOf(directories, location.directory);
+    if (directory !== real[0]?.directory) real.push({ ...location, directory });
   }
   return real;
 }
@@ -163,4 +157,8 @@ export async function realPathOf(directories: Directories, path: string): Promis
   if (real !== null || path === "") return real ?? path;
   const slash = path.lastIndexOf("/");
   return `${await realPathOf(directories, path.slice(0, slash))}${path.slice(slash)}`;
+}
+
+export function isWithin(path: string, directory: string): boolean {
+  return `${path}/`.startsWith(`${directory}/`);
 }

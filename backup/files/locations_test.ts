@@ -16,30 +16,30 @@ const plain: ServerDirectories = {
   undo: data,
   system: data,
   systemFiles: ["ibdata1"],
-  binaryLog: { folder: data, base: "binlog", index: `${data}/binlog.index` },
-  relayLog: { folder: data, base: "relay", index: `${data}/relay.index` },
+  binaryLog: { directory: data, base: "binlog", index: `${data}/binlog.index` },
+  relayLog: { directory: data, base: "relay", index: `${data}/relay.index` },
 };
 
 Deno.test("locationsOf() returns one location if everything is in the data directory", () => {
-  const places = locationsOf(plain);
-  assert.deepEqual(places.map(({ role }) => role), ["data"]);
-  assert.equal(locationFor(places, "undo_001").folder, data);
+  const locations = locationsOf(plain);
+  assert.deepEqual(locations.map(({ role }) => role), ["data"]);
+  assert.equal(locationFor(locations, "undo_001").directory, data);
 });
 
 Deno.test("locationFor() sends each copied file to the directory that the server reads it from", () => {
-  const places = locationsOf({
+  const locations = locationsOf({
     ...plain,
     redo: "/fast/redo",
     undo: `${data}/undo`,
-    binaryLog: { folder: "/logs", base: "bin.log", index: "/index/bin.index" },
+    binaryLog: { directory: "/logs", base: "bin.log", index: "/index/bin.index" },
   });
-  assert.equal(locationFor(places, "#innodb_redo").folder, "/fast/redo");
-  assert.equal(locationFor(places, "undo_002").folder, `${data}/undo`);
-  assert.equal(locationFor(places, "undo001").folder, `${data}/undo`, "MySQL 5.7");
-  assert.equal(locationFor(places, "bin.log.000042").folder, "/logs");
-  assert.equal(locationFor(places, "bin.index").folder, "/index");
-  assert.equal(locationFor(places, "mysql.ibd").folder, data);
-  assert.deepEqual(separateLocations(places).map(({ folder }) => folder), [
+  assert.equal(locationFor(locations, "#innodb_redo").directory, "/fast/redo");
+  assert.equal(locationFor(locations, "undo_002").directory, `${data}/undo`);
+  assert.equal(locationFor(locations, "undo001").directory, `${data}/undo`, "MySQL 5.7");
+  assert.equal(locationFor(locations, "bin.log.000042").directory, "/logs");
+  assert.equal(locationFor(locations, "bin.index").directory, "/index");
+  assert.equal(locationFor(locations, "mysql.ibd").directory, data);
+  assert.deepEqual(separateLocations(locations).map(({ directory }) => directory), [
     data,
     "/fast/redo",
     "/logs",
@@ -50,7 +50,7 @@ Deno.test("locationFor() sends each copied file to the directory that the server
 Deno.test("belongs() excludes unrelated files in a shared directory, and job directories", () => {
   const logs = locationsOf({
     ...plain,
-    binaryLog: { folder: "/logs", base: "bin", index: "/logs/bin.index" },
+    binaryLog: { directory: "/logs", base: "bin", index: "/logs/bin.index" },
   }).find(({ role }) => role === "binaryLog");
   assert.ok(logs !== undefined);
   const names = ["bin.000001", "bin.index", "bin.000001.gz", "xbin.000001", "syslog", "bin.1"];

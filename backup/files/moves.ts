@@ -11,7 +11,7 @@ const discardedMax = 1_000;
 
 /** The part of a checkpoint that determines paths. */
 export interface Layout {
-  readonly places: readonly DataLocation[];
+  readonly locations: readonly DataLocation[];
   readonly owner: Owner;
   /** The name of the job's work directory, the same in every location. */
   readonly work: string;
@@ -20,16 +20,16 @@ export interface Layout {
 }
 
 /** With the name of the holding directories for the old data. */
-type RebuildLayout = Layout & { readonly aside: string };
+type RebuildLayout = Layout & { readonly holding: string };
 
 /** The holding directory for a location's old entries. */
-function asideOf({ aside }: RebuildLayout, place: DataLocation): string {
-  return `${place.folder}/${aside}`;
+function holdingOf({ holding }: RebuildLayout, location: DataLocation): string {
+  return `${location.directory}/${holding}`;
 }
 
 /** The job's work directory, removed at the end. */
 export function workOf(layout: Layout): string {
-  return `${dataOf(layout).folder}/${layout.work}`;
+  return `${dataOf(layout).directory}/${layout.work}`;
 }
 
 /** The directory that receives the copy. */
@@ -38,50 +38,50 @@ export function targetOf(layout: Layout): string {
 }
 
 /** The location of the data directory. */
-export function dataOf({ places }: Layout): DataLocation {
-  const data = places.find(({ role }) => role === "data");
+export function dataOf({ locations }: Layout): DataLocation {
+  const data = locations.find(({ role }) => role === "data");
   if (data === undefined) throw new Error("Cannot rebuild: the data directory is unknown");
   return data;
 }
 
 /** Moves the old data to the holding directories, and returns their paths. */
-export async function moveAside(
+export async function moveOld(
   directories: Directories,
   layout: RebuildLayout,
 ): Promise<readonly string[]> {
   const moved: string[] = [];
-  for (const place of separateLocations(layout.places)) {
-    const entries = await entriesOf(directories, place);
+  for (const location of separateLocations(layout.locations)) {
+    const entries = await entriesOf(directories, location);
     if (entries.length === 0) continue;
-    const aside = asideOf(layout, place);
-    await directories.make(aside, layout.owner);
-    await moveAll(directories, { names: entries, from: place.folder, to: aside });
-    moved.push(aside);
+    const holding = holdingOf(layout, location);
+    await directories.make(holding, layout.owner);
+    await moveAll(directories, { names: entries, from: location.directory, to: holding });
+    moved.push(holding);
   }
   return moved;
 }
 
 /**
  * Copies files destined for another file system into the job's directory there, so that
- * `putInPlace` only has to rename.
+ * `installCopy` only has to rename.
  */
 export async function stageCopy(directories: Directories, layout: Layout): Promise<void> {
   const target = targetOf(layout);
   const data = dataOf(layout);
   const device = await directories.device(target);
   for (const name of await directories.list(target) ?? []) {
-    const place = locationFor(layout.places, name);
-    if (place === data && data.kept?.includes(name)) {
+    const location = locationFor(layout.locations, name);
+    if (location === data && data.kept?.includes(name)) {
       if (await directories.device(`${target}/${name}`) !== null) {
         throw new Error(
-          `The copy has a schema "${name}", and "${data.folder}/${name}" holds other files: ` +
+          `The copy has a schema "${name}", and "${data.directory}/${name}" holds other files: ` +
             "move them out of the data directory",
         );
       }
       await directories.removeFile(`${target}/${name}`);
-    } else if (await deviceFor(directories, place.folder) !== device) {
-      const staged = stagedOf(layout, place);
-      for (const directory of [place.folder, `${place.folder}/${layout.work}`, staged]) {
+    } else if (await deviceFor(directories, location.directory) !== device) {
+      const staged = stagedOf(layout, location);
+      for (const directory of [location.directory, `${location.directory}/${layout.work}`, staged]) {
         await directories.make(directory, layout.owner);
       }
       await directories.copy(name, target, staged);
@@ -91,35 +91,35 @@ export async function stageCopy(directories: Directories, layout: Layout): Promi
   await directories.sync(target);
 }
 
-function stagedOf({ work }: Layout, { folder }: DataLocation): string {
-  return `${folder}/${work}/staged`;
+function stagedOf({ work }: Layout, { directory }: DataLocation): string {
+  return `${directory}/${work}/staged`;
 }
 
 /** Moves the finished copy to where the server reads it. */
-export async function putInPlace(directories: Directories, layout: Layout): Promise<void> {
+export async function installCopy(directories: Directories, layout: Layout): Promise<void> {
   const target = targetOf(layout);
   for (const name of await directories.list(target) ?? []) {
-    const place = locationFor(layout.places, name);
-    await directories.make(place.folder, layout.owner);
-    await directories.move(name, target, place.folder);
+    const location = locationFor(layout.locations, name);
+    await directories.make(location.directory, layout.owner);
+    await directories.move(name, target, location.directory);
   }
   // A log directory inside the data directory moved with the old data, and the server needs it.
-  for (const place of layout.places.filter(({ role }) => role !== "tablespace")) {
-    const staged = stagedOf(layout, place);
-    await directories.make(place.folder, layout.owner);
+  for (const location of layout.locations.filter(({ role }) => role !== "tablespace")) {
+    const staged = stagedOf(layout, location);
+    await directories.make(location.directory, layout.owner);
     const names = await directories.list(staged) ?? [];
-    await moveAll(directories, { names, from: staged, to: place.folder });
+    await moveAll(directories, { names, from: staged, to: location.directory });
   }
   await directories.sync(target);
 }
 
 /**
  * First half of a rollback: removes the new files, while all old data is in the holding
- * directories. Its completion must be journaled before `putBack` starts.
+ * directories. Its completion must be journaled before `restoreOld` starts.
  */
-export async function takeOut(directories: Directories, layout: Layout): Promise<void> {
-  for (const place of separateLocations(layout.places)) {
-    await discard(directories, layout, { place, names: await entriesOf(directories, place) });
+export async function removeCopy(directories: Directories, layout: Layout): Promise<void> {
+  for (const location of separateLocations(layout.locations)) {
+    await discard(directories, layout, { location, names: await entriesOf(directories, location) });
   }
 }
 
@@ -127,13 +127,13 @@ export async function takeOut(directories: Directories, layout: Layout): Promise
 export async function discard(
   directories: Directories,
   layout: Layout,
-  { place, names }: { readonly place: DataLocation; readonly names: readonly string[] },
+  { location, names }: { readonly location: DataLocation; readonly names: readonly string[] },
 ): Promise<void> {
   if (names.length === 0) return;
-  const work = `${place.folder}/${layout.work}`;
+  const work = `${location.directory}/${layout.work}`;
   await directories.make(work, layout.owner);
   const discarded = await newDirectory(directories, `${work}/discarded`, layout.owner);
-  await moveAll(directories, { names, from: place.folder, to: discarded });
+  await moveAll(directories, { names, from: location.directory, to: discarded });
 }
 
 /** Durable on return, because the caller then writes a checkpoint or removes the other copy. */
@@ -167,28 +167,28 @@ async function newDirectory(
  * Second half of a rollback: moves the old entries back. An entry that collides with an old one was
  * left by a server started in the empty directory, and is discarded.
  */
-export async function putBack(
+export async function restoreOld(
   directories: Directories,
   layout: RebuildLayout,
 ): Promise<void> {
-  for (const place of separateLocations(layout.places)) {
-    const aside = asideOf(layout, place);
-    const names = await directories.list(aside) ?? [];
-    const present = await entriesOf(directories, place);
+  for (const location of separateLocations(layout.locations)) {
+    const holding = holdingOf(layout, location);
+    const names = await directories.list(holding) ?? [];
+    const present = await entriesOf(directories, location);
     await discard(directories, layout, {
-      place,
+      location,
       names: names.filter((name) => present.includes(name)),
     });
-    await moveAll(directories, { names, from: aside, to: place.folder });
-    await directories.removeTree(aside);
+    await moveAll(directories, { names, from: holding, to: location.directory });
+    await directories.removeTree(holding);
   }
   await removeWork(directories, layout);
 }
 
 /** Removes the job's work directories. */
 export async function removeWork(directories: Directories, layout: Layout): Promise<void> {
-  for (const place of separateLocations(layout.places)) {
-    await directories.removeTree(`${place.folder}/${layout.work}`);
+  for (const location of separateLocations(layout.locations)) {
+    await directories.removeTree(`${location.directory}/${layout.work}`);
   }
 }
 
@@ -208,9 +208,9 @@ export async function oldDirectories(
   layout: RebuildLayout,
 ): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const place of separateLocations(layout.places)) {
-    const aside = asideOf(layout, place);
-    if (await directories.list(aside) !== null) found.push(aside);
+  for (const location of separateLocations(layout.locations)) {
+    const holding = holdingOf(layout, location);
+    if (await directories.list(holding) !== null) found.push(holding);
   }
   return found;
 }
@@ -218,8 +218,8 @@ export async function oldDirectories(
 /** The server's files in this location. */
 export async function entriesOf(
   directories: Directories,
-  place: DataLocation,
+  location: DataLocation,
 ): Promise<readonly string[]> {
-  const names = await directories.list(place.folder) ?? [];
-  return names.filter((name) => belongs(place, name));
+  const names = await directories.list(location.directory) ?? [];
+  return names.filter((name) => belongs(location, name));
 }

@@ -9,6 +9,7 @@ import { syncDirectory } from "./directory.ts";
 import { ownPrefix } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import { unlessMissing } from "../../lib/directories.ts";
 
 const directoryMode = 0o750;
 const fileMode = 0o640;
@@ -26,7 +27,7 @@ export const realDirectories: Directories = {
     }
   },
   async realPath(path) {
-    return await orNull(Deno.realPath(path));
+    return await unlessMissing(Deno.realPath(path));
   },
   async move(name, from, to) {
     try {
@@ -48,13 +49,13 @@ export const realDirectories: Directories = {
   },
   async sync(directory) {
     try {
-      await orNull(syncDirectory(directory, { deep: false }));
+      await unlessMissing(syncDirectory(directory, { deep: false }));
     } catch (error) {
       throw failure(`sync the directory ${JSON.stringify(directory)}`, error);
     }
   },
   async make(directory, owner) {
-    if (await orNull(Deno.stat(directory)) !== null) return;
+    if (await unlessMissing(Deno.stat(directory)) !== null) return;
     await realDirectories.makeNew(directory, owner);
   },
   async makeNew(directory, owner) {
@@ -68,7 +69,7 @@ export const realDirectories: Directories = {
     }
   },
   async owner(path) {
-    const info = await orNull(Deno.stat(path));
+    const info = await unlessMissing(Deno.stat(path));
     return info === null ? null : { uid: info.uid ?? 0, gid: info.gid ?? 0 };
   },
   async ownerNamed(user) {
@@ -92,9 +93,9 @@ export const realDirectories: Directories = {
     await Deno.writeTextFile(path, text, { mode: fileMode });
     await own(path, owner);
   },
-  read: (path) => orNull(Deno.readTextFile(path)),
+  read: (path) => unlessMissing(Deno.readTextFile(path)),
   async removeFile(path) {
-    await orNull(Deno.remove(path));
+    await unlessMissing(Deno.remove(path));
   },
   async removeTree(path) {
     const parts = path.split("/");
@@ -102,41 +103,32 @@ export const realDirectories: Directories = {
     if (!path.startsWith("/") || !ours || parts.includes("..")) {
       throw new Error(`Refusing to remove ${JSON.stringify(path)}: it is not a job directory`);
     }
-    await orNull(Deno.remove(path, { recursive: true }));
+    await unlessMissing(Deno.remove(path, { recursive: true }));
   },
   async freeBytes(directory) {
     let existing = directory;
-    while (await orNull(Deno.stat(existing)) === null) {
+    while (await unlessMissing(Deno.stat(existing)) === null) {
       existing = existing.slice(0, existing.lastIndexOf("/")) || "/";
     }
     return await freeBytes(existing);
   },
   async device(path) {
     // On overlay file systems, files (unlike directories) report the device of their layer.
-    const info = await orNull(Deno.lstat(path));
+    const info = await unlessMissing(Deno.lstat(path));
     return info?.isDirectory === true ? info.dev : null;
   },
 };
 
 /** A rename would silently replace an empty directory. */
 async function refuseExisting(path: string): Promise<void> {
-  if (await orNull(Deno.lstat(path)) !== null) throw new Error("the destination already exists");
+  if (await unlessMissing(Deno.lstat(path)) !== null) throw new Error("the destination already exists");
 }
 
 async function own(path: string, { uid, gid }: Owner): Promise<void> {
   if (Deno.uid() === 0) await lchown(path, uid, gid);
 }
 
-async function orNull<T>(work: Promise<T>): Promise<T | null> {
-  try {
-    return await work;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw error;
-  }
-}
-
 function failure(what: string, cause: unknown): Error {
-  const because = messageOf(cause);
-  return new Error(`Cannot ${what}: ${because}`, { cause });
+  const reason = messageOf(cause);
+  return new Error(`Cannot ${what}: ${reason}`, { cause });
 }

@@ -7,6 +7,7 @@ import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { directoryOf } from "../inventory.ts";
 import { type DataLocation, realPathOf } from "./locations.ts";
 import type { Directories } from "../ports.ts";
+import { isWithin } from "./locations.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
 
@@ -21,7 +22,7 @@ export async function tablespaceLocations(
     readonly data: string;
     readonly donorFiles: readonly string[];
   },
-): Promise<{ readonly places: readonly DataLocation[]; readonly problems: readonly string[] }> {
+): Promise<{ readonly locations: readonly DataLocation[]; readonly problems: readonly string[] }> {
   const roots = tablespaceRoots(variables);
   const realRoots = await Promise.all(roots.map((root) => realPathOf(directories, root)));
   const found = new Set<string>();
@@ -40,12 +41,12 @@ export async function tablespaceLocations(
       );
     }
   }
-  const places = [...found].map((folder): DataLocation => ({
+  const locations = [...found].map((directory): DataLocation => ({
     role: "tablespace",
-    folder,
+    directory,
     names: [tablespaceFile],
   }));
-  return { places, problems };
+  return { locations, problems };
 }
 
 /** The directories in which a server with these variables looks for tablespaces, besides its data directory. */
@@ -56,8 +57,8 @@ export function tablespaceRoots(variables: ServerVariables): readonly string[] {
 }
 
 /** Does the rebuild replace tablespaces outside the data directory? */
-export function hasTablespaces({ places }: { readonly places: readonly DataLocation[] }): boolean {
-  return places.some(({ role }) => role === "tablespace");
+export function hasTablespaces({ locations }: { readonly locations: readonly DataLocation[] }): boolean {
+  return locations.some(({ role }) => role === "tablespace");
 }
 
 /** InnoDB searches recursively and skips hidden directories. */
@@ -77,6 +78,3 @@ async function withTablespaces(
   return found;
 }
 
-function isWithin(path: string, directory: string): boolean {
-  return `${path}/`.startsWith(`${directory}/`);
-}

@@ -2,10 +2,9 @@
  * The local backup directory: backup names, validation and retention. xenon writes only to a
  * directory that contains nothing but backups, and removes only its own complete backups.
  */
+import { isWithin, ownPrefix } from "../files/locations.ts";
 
 const nameShape = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ$/;
-/** The prefix of the hidden directories that jobs work in. */
-const partPrefix = ".xenon-";
 const dayMs = 86_400_000;
 
 /** A backup is named after its start time in UTC, so names sort chronologically. */
@@ -15,7 +14,7 @@ export function backupName(startedAt: Date): string {
 
 /** The temporary name of a backup until it is complete and verified. */
 export function partName(name: string): string {
-  return `${partPrefix}${name}`;
+  return `${ownPrefix}${name}`;
 }
 
 /** Names of complete backups, oldest first. */
@@ -25,7 +24,7 @@ export function backupsIn(names: readonly string[]): readonly string[] {
 
 /** Why a directory with these entries cannot hold backups, or null. */
 export function backupDirectoryProblem(directory: string, names: readonly string[]): string | null {
-  const isOurs = (name: string) => nameShape.test(name) || name.startsWith(partPrefix);
+  const isOurs = (name: string) => nameShape.test(name) || name.startsWith(ownPrefix);
   const foreign = names.filter((name) => !isOurs(name) && name !== "lost+found");
   if (foreign.length === 0) return null;
   const shown = foreign.slice(0, 3).map((name) => JSON.stringify(name)).join(", ");
@@ -35,8 +34,7 @@ export function backupDirectoryProblem(directory: string, names: readonly string
 
 /** A message if the backup directory and the data directory contain one another. */
 export function whyOverlaps(backups: string, data: string): string | null {
-  const within = (inner: string, outer: string) => `${inner}/`.startsWith(`${outer}/`);
-  if (!within(backups, data) && !within(data, backups)) return null;
+  if (!isWithin(backups, data) && !isWithin(data, backups)) return null;
   return `Cannot write a backup to "${backups}" because it overlaps the data directory "${data}": ` +
     "use another directory";
 }

@@ -4,7 +4,7 @@ import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
-import type { Directories, Host, Task } from "../ports.ts";
+import type { Directories, Host, JobTask } from "../ports.ts";
 import type { Started } from "../temporary/start_once.ts";
 import type { TemporaryServerOptions } from "../temporary/server.ts";
 
@@ -28,7 +28,7 @@ export type BackupRequest = Readonly<v.InferOutput<typeof requestSchema>>;
 export interface BackupOptions {
   readonly host: Pick<
     Host,
-    "self" | "survey" | "variables" | "dataBytes" | "fixedSettings" | "inventory"
+    "self" | "cluster" | "variables" | "dataBytes" | "fixedSettings" | "inventory"
   >;
   readonly directories: Directories;
   /** In the order in which "auto" tries them. */
@@ -56,7 +56,6 @@ export interface BackupOptions {
   readonly now: () => Date;
 }
 
-export type BackupTask = Task & { readonly wish: unknown };
 
 /** Throws a message for the operator if the request is invalid. */
 export function decodeBackupRequest(value: unknown): BackupRequest {

@@ -14,26 +14,13 @@ import { contentsOf } from "../files/checksums.ts";
 import { copyFiles } from "../files/copy_files.ts";
 import { syncDirectory } from "../files/directory.ts";
 import { separateLocations } from "../files/locations.ts";
-import {
-  dataOf,
-  discard,
-  putInPlace,
-  removeWork,
-  stageCopy,
-  targetOf,
-  workOf,
-} from "../files/moves.ts";
+import { dataOf, discard, putInPlace, removeWork, stageCopy, targetOf, workOf, installCopy } from "../files/moves.ts";
 import { listed, uncopiedTables } from "../inventory_checks.ts";
 import type { Directories, Host } from "../ports.ts";
-import { gtidsOfCopy, untilAnswers } from "../verify.ts";
+import { gtidsOfCopy, untilAnswers, waitForServer } from "../verify.ts";
 import { dataName, differences, type Manifest } from "./manifest.ts";
 import { decodeRestoreRequest } from "./request.ts";
-import {
-  checkpointSchema,
-  type RestoreCheckpoint,
-  type RestoreOptions,
-  type RestoreTask,
-} from "./restore_checkpoint.ts";
+import { checkpointSchema, type RestoreCheckpoint, type RestoreOptions, type RestoreTask, type JobTask } from "./restore_checkpoint.ts";
 import { checkRestore, dataEntries, locationProblems, shownMax } from "./restore_checks.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
 
@@ -41,7 +28,7 @@ import { prepareFirstStart } from "../files/first_start.ts";
 const completed = "completed OK!";
 
 /** Starts or resumes a restore. Returns the job's final message. */
-export async function restore(options: RestoreOptions, task: RestoreTask): Promise<string> {
+export async function restore(options: RestoreOptions, task: JobTask): Promise<string> {
   if (task.resumed) return await resume(options, task);
   const { checkpoint, manifest } = await checkRestore(options, task);
   await stopAndRecheck(options, task, { checkpoint, manifest });
@@ -53,8 +40,8 @@ export async function restore(options: RestoreOptions, task: RestoreTask): Promi
   });
 }
 
-async function resume(options: RestoreOptions, task: RestoreTask): Promise<string> {
-  const checkpoint = task.memo === null ? null : v.parse(checkpointSchema, task.memo);
+async function resume(options: RestoreOptions, task: JobTask): Promise<string> {
+  const checkpoint = task.checkpoint === null ? null : v.parse(checkpointSchema, task.checkpoint);
   switch (checkpoint?.phase) {
     case "done":
       return completed;
@@ -73,7 +60,7 @@ async function resume(options: RestoreOptions, task: RestoreTask): Promise<strin
       break;
     case "stopping":
     case undefined:
-      await task.remember({ step: "R0", memo: null, apart: null });
+      await task.save({ step: "R0", checkpoint: null, serverControl: null });
   }
   throw new Error(
     "The agent restarted during the restore, which was rolled back: " +
@@ -83,12 +70,12 @@ async function resume(options: RestoreOptions, task: RestoreTask): Promise<strin
 
 /** Assumes membership if the cluster cannot be queried. */
 async function isMember({ host }: RestoreOptions): Promise<boolean> {
-  return await host.survey(null).then(({ member }) => member, () => true);
+  return await host.cluster(null).then(({ member }) => member, () => true);
 }
 
 /** A host can be added only after its restore, so only the final checkpoint was missing. */
-async function markDone(task: RestoreTask, checkpoint: RestoreCheckpoint): Promise<string> {
-  await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
+async function markDone(task: JobTask, checkpoint: RestoreCheckpoint): Promise<string> {
+  await task.save({ step: "R8", checkpoint: { ...checkpoint, phase: "done" }, serverControl: null });
   task.report("This node has joined a cluster, so the restore had finished: nothing was changed");
   return completed;
 }
@@ -96,16 +83,16 @@ async function markDone(task: RestoreTask, checkpoint: RestoreCheckpoint): Promi
 /** Pauses automatic restarts, stops the server, and checks that its directories are still empty. */
 async function stopAndRecheck(
   { host, directories }: RestoreOptions,
-  task: RestoreTask,
+  task: JobTask,
   { checkpoint, manifest }: { readonly checkpoint: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
   await enter(task, { ...checkpoint, phase: "stopping" }, "R2");
   try {
     await host.stopServer();
-    const problems = await locationProblems(directories, checkpoint.places, manifest);
+    const problems = await locationProblems(directories, checkpoint.locations, manifest);
     if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
   } catch (error) {
-    if (!task.agentEnds()) await task.remember({ step: "R2", memo: null, apart: null });
+    if (!task.agentIsStopping()) await task.save({ step: "R2", checkpoint: null, serverControl: null });
     throw error;
   }
 }
@@ -113,12 +100,12 @@ async function stopAndRecheck(
 /** Copies the files, verifies them against the manifest, and prepares the first start. */
 async function copyAndVerify(
   { host, directories, date }: RestoreOptions,
-  task: RestoreTask,
+  task: JobTask,
   { checkpoint, manifest }: { readonly checkpoint: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
   const { owner, backup } = checkpoint;
   const [work, target] = [workOf(checkpoint), targetOf(checkpoint)];
-  await directories.make(dataOf(checkpoint).folder, owner);
+  await directories.make(dataOf(checkpoint).directory, owner);
   await directories.make(work, owner);
   await directories.make(target, owner);
   await copyFiles({ from: `${backup}/${dataName}`, to: target, manifest }, task);
@@ -145,25 +132,25 @@ async function copyAndVerify(
 /** Installs the completed copy, starts the server and verifies it. */
 async function installAndStart(
   options: RestoreOptions,
-  task: RestoreTask,
+  task: JobTask,
   checkpoint: RestoreCheckpoint,
 ): Promise<string> {
   const { directories, host } = options;
   if (checkpoint.phase === "placing") {
     await enter(task, checkpoint, "R6");
-    await putInPlace(directories, checkpoint);
-    task.report(`Installed the data in ${dataOf(checkpoint).folder}`);
+    await installCopy(directories, checkpoint);
+    task.report(`Installed the data in ${dataOf(checkpoint).directory}`);
   }
   await enter(task, { ...checkpoint, phase: "starting" }, "R7");
   await host.startServer();
-  const executed = await untilAnswers(options, task.signal);
+  const executed = await waitForServer(options, task.signal);
   await host.forgetSource();
   await refuseIncomplete(host, task, checkpoint);
   const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
   if (serverLacksSome) await host.setPurged(set);
   task.report("MySQL is running and has all transactions of the backup");
   await removeWork(directories, checkpoint);
-  await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
+  await task.save({ step: "R8", checkpoint: { ...checkpoint, phase: "done" }, serverControl: null });
   host.pollNow();
   task.report(`Next: run "xenon cluster add ${host.self}" on a cluster member`);
   return completed;
@@ -172,7 +159,7 @@ async function installAndStart(
 /** Backups of xenon 0.2.0 and earlier were not checked for tables that their method does not copy. */
 async function refuseIncomplete(
   host: Host,
-  task: RestoreTask,
+  task: JobTask,
   checkpoint: RestoreCheckpoint,
 ): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
@@ -183,7 +170,7 @@ async function refuseIncomplete(
     inventory.missingGrant !== null && "the agent's account cannot see all of its tables",
   ].filter((problem) => problem !== false).join("; ");
   if (problems === "") return;
-  if (decodeRestoreRequest(task.wish).force) {
+  if (decodeRestoreRequest(task.request).force) {
     return task.report(`warning: incomplete backup: ${problems}`);
   }
   throw new Error(
@@ -194,14 +181,14 @@ async function refuseIncomplete(
 /** Rolls back after a failure or a cancel. */
 async function withRollback(
   options: RestoreOptions,
-  { task, checkpoint }: { readonly task: RestoreTask; readonly checkpoint: RestoreCheckpoint },
+  { task, checkpoint }: { readonly task: JobTask; readonly checkpoint: RestoreCheckpoint },
   work: () => Promise<string>,
 ): Promise<string> {
   try {
     return await work();
   } catch (error) {
     // The restarted agent resumes from the checkpoint.
-    if (task.agentEnds()) throw error;
+    if (task.agentIsStopping()) throw error;
     await undo(options, task, checkpoint).catch((undoError) => {
       throw new Error(
         `${messageOf(error)}; the rollback failed (${
@@ -217,16 +204,16 @@ async function withRollback(
 /** The directories were empty, so everything in them came from the backup. */
 async function undo(
   { host, directories }: RestoreOptions,
-  task: RestoreTask,
+  task: JobTask,
   checkpoint: RestoreCheckpoint,
 ): Promise<void> {
   // Journal the rollback before removing files, so that a restarted agent does not resume.
-  const apart = `job ${task.number} is rolling back a restore`;
-  await task.remember({ step: "R0", memo: { ...checkpoint, phase: "undoing" }, apart });
+  const serverControl = `job ${task.number} is rolling back a restore`;
+  await task.save({ step: "R0", checkpoint: { ...checkpoint, phase: "undoing" }, serverControl });
   await host.stopServer();
   await discardFiles(directories, checkpoint);
   await removeWork(directories, checkpoint);
-  await task.remember({ step: "R0", memo: null, apart: null });
+  await task.save({ step: "R0", checkpoint: null, serverControl: null });
 }
 
 /** Moves the server's files into the job's work directory, which is removed at the end. */
@@ -234,17 +221,17 @@ async function discardFiles(
   directories: Directories,
   checkpoint: RestoreCheckpoint,
 ): Promise<void> {
-  for (const place of separateLocations(checkpoint.places)) {
-    await discard(directories, checkpoint, { place, names: await dataEntries(directories, place) });
+  for (const location of separateLocations(checkpoint.locations)) {
+    await discard(directories, checkpoint, { location, names: await dataEntries(directories, location) });
   }
 }
 
 async function enter(
-  task: RestoreTask,
+  task: JobTask,
   checkpoint: RestoreCheckpoint,
   step: string,
 ): Promise<void> {
   task.signal.throwIfAborted();
-  const apart = `job ${task.number} is restoring it`;
-  await task.remember({ step, memo: checkpoint, apart });
+  const serverControl = `job ${task.number} is restoring it`;
+  await task.save({ step, checkpoint, serverControl });
 }

@@ -1,7 +1,7 @@
 /** What a restore of a local backup needs from its host, and what it stores in the job journal. */
 import * as v from "valibot";
 import { copyMethodNames } from "../copy_method.ts";
-import type { Directories, Host, Task, Ticker } from "../ports.ts";
+import type { Directories, Host, JobTask, Ticker } from "../ports.ts";
 import { locationSchema } from "../files/locations.ts";
 
 export interface RestoreOptions {
@@ -14,7 +14,6 @@ export interface RestoreOptions {
   readonly date: () => number;
 }
 
-export type RestoreTask = Task & { readonly wish: unknown };
 
 export const checkpointSchema = v.object({
   /**
@@ -26,7 +25,7 @@ export const checkpointSchema = v.object({
   backup: v.string(),
   gtids: v.string(),
   method: v.optional(v.picklist(copyMethodNames), "clone"),
-  places: v.pipe(v.array(locationSchema), v.readonly()),
+  locations: v.pipe(v.array(locationSchema), v.readonly()),
   owner: v.object({ uid: v.number(), gid: v.number() }),
   work: v.string(),
 });

@@ -21,7 +21,7 @@ import {
   whyNotRestorable,
 } from "./manifest.ts";
 import { decodeRestoreRequest } from "./request.ts";
-import type { RestoreCheckpoint, RestoreOptions, RestoreTask } from "./restore_checkpoint.ts";
+import type { RestoreCheckpoint, RestoreOptions, JobTask } from "./restore_checkpoint.ts";
 
 /** Files left by a start without data. They are worthless and would collide with the backup's. */
 const leftover = /^auto\.cnf$|\.index$/;
@@ -33,15 +33,15 @@ export const shownMax = 5;
 const spaceFactor = 1.05;
 
 /** Finds the backup, and throws with every reason why it cannot be restored here. */
-export async function checkRestore(options: RestoreOptions, task: RestoreTask): Promise<{
+export async function checkRestore(options: RestoreOptions, task: JobTask): Promise<{
   readonly checkpoint: RestoreCheckpoint;
   readonly manifest: Manifest;
 }> {
   const { host, directories } = options;
-  await task.remember({ step: "R1", memo: null });
+  await task.save({ step: "R1", checkpoint: null });
   const { backup, manifest, sealed } = await findBackup(
     directories,
-    decodeRestoreRequest(task.wish).from,
+    decodeRestoreRequest(task.request).from,
   );
   task.report(`Backup: ${backup}, taken from ${manifest.source} at ${manifest.endedAt}`);
   if (!sealed) {
@@ -50,25 +50,25 @@ export async function checkRestore(options: RestoreOptions, task: RestoreTask): 
   const variables = await host.variables();
   const named = directoriesOf(variables);
   const real = named === null ? [] : await realLocations(directories, locationsOf(named));
-  const places = keeping(real, (await findHostFiles(directories, real, variables)).expected);
+  const locations = keeping(real, (await findHostFiles(directories, real, variables)).expected);
   const problems = [
     whyNotRestorable(manifest, await options.serverVersion()),
     ...fixedProblems({ of: "the backup", settings: manifest.settings ?? null }, variables),
     whyWritable(manifest.serverVersion, variables),
     ...await nodeProblems(host),
     named === null ? "the data directory is unknown: set datadir in the option file" : null,
-    ...await locationProblems(directories, places, manifest),
+    ...await locationProblems(directories, locations, manifest),
   ].filter((problem) => problem !== null);
   if (problems.length > 0) {
     throw new Error(`Cannot restore; nothing was changed: ${problems.join("; ")}`);
   }
-  const data = places[0]?.folder ?? "";
+  const data = locations[0]?.directory ?? "";
   const owner = await directories.owner(data) ??
     await directories.ownerNamed(variables.get("user"));
-  const { work } = await jobDirectories(directories, places, task.number);
+  const { work } = await jobDirectories(directories, locations, task.number);
   const { gtids, method } = manifest;
   task.report(`Preflight checks passed; restoring into ${data}`);
-  return { checkpoint: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
+  return { checkpoint: { phase: "copying", backup, gtids, method, locations, owner, work }, manifest };
 }
 
 /** `from` is a backup, or a directory of backups, in which case the newest is used. */
@@ -88,7 +88,7 @@ async function findBackup(directories: Directories, from: string) {
 /** A cluster member must get its data from the cluster, which has newer transactions. */
 async function nodeProblems(host: Host): Promise<readonly string[]> {
   const problems: string[] = [];
-  const { member, leader } = await host.survey(null);
+  const { member, leader } = await host.cluster(null);
   if (member) {
     problems.push(
       leader === null
@@ -106,22 +106,22 @@ async function nodeProblems(host: Host): Promise<readonly string[]> {
 /** Every server directory must be empty, at a permitted path, and have enough free space. */
 export async function locationProblems(
   directories: Directories,
-  places: readonly DataLocation[],
+  locations: readonly DataLocation[],
   { bytes }: Manifest,
 ): Promise<readonly string[]> {
   const problems: string[] = [];
-  for (const place of places) {
-    const wrong = pathProblem(place.folder, place.role);
+  for (const location of locations) {
+    const wrong = pathProblem(location.directory, location.role);
     if (wrong !== null) problems.push(wrong);
-    const names = (await dataEntries(directories, place)).filter((name) => !leftover.test(name));
+    const names = (await dataEntries(directories, location)).filter((name) => !leftover.test(name));
     if (names.length === 0) continue;
     const shown = names.slice(0, shownMax).join(", ");
     problems.push(
-      `"${place.folder}" is not empty (${shown}), and a restore never replaces data: move the ` +
+      `"${location.directory}" is not empty (${shown}), and a restore never replaces data: move the ` +
         "files away, or use xenon mysql rebuildme",
     );
   }
-  const data = places[0]?.folder;
+  const data = locations[0]?.directory;
   const free = data === undefined ? Infinity : await directories.freeBytes(data);
   if (free < bytes * spaceFactor) {
     problems.push(
@@ -134,8 +134,8 @@ export async function locationProblems(
 /** The server's files in this directory. */
 export async function dataEntries(
   directories: Directories,
-  place: DataLocation,
+  location: DataLocation,
 ): Promise<readonly string[]> {
-  const names = await directories.list(place.folder) ?? [];
-  return names.filter((name) => belongs(place, name) && !harmless.test(name));
+  const names = await directories.list(location.directory) ?? [];
+  return names.filter((name) => belongs(location, name) && !harmless.test(name));
 }

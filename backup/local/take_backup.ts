@@ -19,7 +19,7 @@ import {
 import {
   type BackupOptions,
   type BackupRequest,
-  type BackupTask,
+  type JobTask,
   decodeBackupRequest,
   decodePart,
 } from "./request.ts";
@@ -42,6 +42,7 @@ import type { Owner } from "../ports.ts";
 import { realPathOf } from "../files/locations.ts";
 import { plural } from "../../lib/plural.ts";
 import { gtidsOfCopy, missingFrom } from "../verify.ts";
+import { chooseMethod } from "../copy_method.ts";
 
 /** Allows for logs and temporary files. */
 const spaceFactor = 1.1;
@@ -64,19 +65,19 @@ interface Backup {
 }
 
 /** Returns the job's final message. A failure or a cancel leaves no files behind. */
-export async function takeBackup(options: BackupOptions, task: BackupTask): Promise<string> {
+export async function takeBackup(options: BackupOptions, task: JobTask): Promise<string> {
   if (task.resumed) return await discardInterrupted(options, task);
   const backup = await reserve(options, await choose(options, task));
   const done = await make(options, backup, task);
-  await task.remember({ step: "S7", memo: null });
+  await task.save({ step: "S7", checkpoint: null });
   await removeExpired(options, backup, task);
   return `${done}: completed OK!`;
 }
 
 /** Copies, verifies and publishes the backup. Returns a summary. */
-async function make(options: BackupOptions, backup: Backup, task: BackupTask): Promise<string> {
+async function make(options: BackupOptions, backup: Backup, task: JobTask): Promise<string> {
   try {
-    await task.remember({ step: "S2", memo: { part: backup.part } });
+    await task.save({ step: "S2", checkpoint: { part: backup.part } });
     await options.directories.make(backup.copy.workDirectory, backup.copy.owner);
     task.report(`Writing the backup to ${backup.part} until it is verified`);
     const addTables = await options.watchTables?.(backup.method.name);
@@ -87,7 +88,7 @@ async function make(options: BackupOptions, backup: Backup, task: BackupTask): P
     return `${backup.request.to}/${backup.name} holds ${sizeOf(manifest)}`;
   } catch (error) {
     // On agent shutdown, the restarted agent cleans up.
-    if (!task.agentEnds()) await options.directories.removeTree(backup.part);
+    if (!task.agentIsStopping()) await options.directories.removeTree(backup.part);
     throw error;
   }
 }
@@ -95,9 +96,9 @@ async function make(options: BackupOptions, backup: Backup, task: BackupTask): P
 /** An interrupted transfer cannot be resumed, so its files are removed. */
 async function discardInterrupted(
   { methods, directories, limits }: BackupOptions,
-  task: BackupTask,
+  task: JobTask,
 ): Promise<never> {
-  const part = decodePart(task.memo);
+  const part = decodePart(task.checkpoint);
   if (part !== null) {
     const copy = {
       target: `${part}/${dataName}`,
@@ -117,12 +118,12 @@ async function discardInterrupted(
 }
 
 /** Selects the donor and the method, and runs the preflight checks. Changes nothing. */
-async function choose(options: BackupOptions, task: BackupTask): Promise<Backup> {
+async function choose(options: BackupOptions, task: JobTask): Promise<Backup> {
   const { host, limits } = options;
-  const request = decodeBackupRequest(task.wish);
-  await task.remember({ step: "S1", memo: null });
-  const survey = await host.survey(request.from);
-  const choice = chooseDonor(survey.members, { self: host.self, from: request.from });
+  const request = decodeBackupRequest(task.request);
+  await task.save({ step: "S1", checkpoint: null });
+  const cluster = await host.cluster(request.from);
+  const choice = chooseDonor(cluster.members, { self: host.self, from: request.from });
   const { owner, problems } = await checkDestination(options, request.to);
   if (choice.kind === "none") throw cannot([...choice.problems, ...problems]);
   const { id, seen } = choice.donor;
@@ -142,7 +143,11 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
     startedAt,
   );
   const full = dataBytes === null ? null : await spaceProblem(options, request.to, dataBytes);
-  const method = await chooseMethod(options, { request, copy: draft.copy, task, inventory });
+  const methods = byPreference(options, inventory);
+  const method = await chooseMethod(methods, request.method, async (one) => [
+    ...inventory === null ? [] : copyProblems(options, inventory, one),
+    ...await one.check(draft.copy, task),
+  ]);
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
@@ -183,30 +188,11 @@ async function spaceProblem(
       "disk space, or use another directory";
 }
 
-/** The first usable method, or the problems of all methods. */
-async function chooseMethod(
-  options: BackupOptions,
-  { request, copy, task, inventory }: {
-    readonly inventory: Inventory | null;
-    readonly request: BackupRequest;
-    readonly copy: CopyRequest;
-    readonly task: BackupTask;
-  },
-): Promise<{ readonly method: CopyMethod | null; readonly problems: readonly string[] }> {
-  const reasons: string[] = [];
-  const lost = ({ name }: CopyMethod) =>
-    inventory === null ? 0 : uncopiedTables(inventory, name).length;
-  const { methods, watchTables } = options;
-  for (const method of watchTables ? methods.toSorted((a, b) => lost(a) - lost(b)) : methods) {
-    if (request.method !== "auto" && request.method !== method.name) continue;
-    const problems = [
-      ...inventory === null ? [] : copyProblems(options, inventory, method),
-      ...await method.check(copy, task),
-    ];
-    if (problems.length === 0) return { method, problems: [] };
-    reasons.push(...problems.map((problem) => `${method.name}: ${problem}`));
-  }
-  return { method: null, problems: reasons };
+/** A backup that may leave tables out prefers the method that copies the most. */
+function byPreference({ methods, watchTables }: BackupOptions, inventory: Inventory | null) {
+  if (watchTables === undefined || inventory === null) return methods;
+  const lost = ({ name }: CopyMethod) => uncopiedTables(inventory, name).length;
+  return methods.toSorted((a, b) => lost(a) - lost(b));
 }
 
 function copyProblems(
@@ -256,11 +242,11 @@ function named<Nameless extends Pick<Backup, "request" | "copy">>(
 }
 
 /** Returns the GTID set if the method reports it. */
-async function copyAndPrepare({ method, copy, part }: Backup, task: BackupTask) {
-  await task.remember({ step: "S3", memo: { part }, word: "BACKUPING" });
+async function copyAndPrepare({ method, copy, part }: Backup, task: JobTask) {
+  await task.save({ step: "S3", checkpoint: { part }, backupState: "BACKUPING" });
   const { gtids } = await method.copy(copy, task);
   task.report(`Copied the data from ${copy.donor.id} with ${method.name}`);
-  await task.remember({ step: "S4", memo: { part }, word: "APPLYLOGGING" });
+  await task.save({ step: "S4", checkpoint: { part }, backupState: "APPLYLOGGING" });
   await method.prepare?.(copy, task);
   if (method.prepare !== undefined) task.report("Prepared the backup");
   return gtids;
@@ -272,7 +258,7 @@ async function verify(
   { backup, task, gtids, addTables }: {
     readonly addTables: CopyIdleTables | undefined;
     readonly backup: Backup;
-    readonly task: BackupTask;
+    readonly task: JobTask;
     readonly gtids: string | null;
   },
 ): Promise<Manifest> {
@@ -341,7 +327,7 @@ async function finish(
 async function removeExpired(
   { directories, retention, now }: BackupOptions,
   { request, name: made }: Backup,
-  task: BackupTask,
+  task: JobTask,
 ): Promise<void> {
   const names: string[] = [];
   for (const name of backupsIn(await directories.list(request.to) ?? [])) {

@@ -1,6 +1,6 @@
 /** Backups in temporary directories, with a fake copy method and real files and checksums. */
 import assert from "node:assert/strict";
-import type { BackupOptions, BackupTask } from "./request.ts";
+import type { BackupOptions, JobTask } from "./request.ts";
 import type { CopyMethod } from "../copy_method.ts";
 import type { DonorCandidate } from "../donor.ts";
 import { plainInventory } from "../inventory.ts";
@@ -68,7 +68,7 @@ function options(place: Place, { members, dataBytes, ...change }: Change = {}): 
   return {
     host: {
       self: "self:8801",
-      survey: () =>
+      cluster: () =>
         Promise.resolve({
           leader: null,
           member: true,
@@ -93,33 +93,33 @@ function options(place: Place, { members, dataBytes, ...change }: Change = {}): 
 }
 
 /** A job that records its checkpoints. */
-function task(place: Place, change: Partial<BackupTask> = {}) {
+function task(place: Place, change: Partial<JobTask> = {}) {
   const words: string[] = [];
-  const memos: unknown[] = [];
-  const job: BackupTask = {
+  const checkpoints: unknown[] = [];
+  const job: JobTask = {
     number: 1,
-    wish: { to: place.to, from: null, method: "auto" },
-    memo: null,
+    request: { to: place.to, from: null, method: "auto" },
+    checkpoint: null,
     resumed: false,
     signal: new AbortController().signal,
-    agentEnds: () => false,
+    agentIsStopping: () => false,
     report: () => {},
     progress: () => {},
-    remember: ({ memo, word = "NONE" }) => {
-      memos.push(memo);
-      words.push(word);
+    save: ({ checkpoint, backupState = "NONE" }) => {
+      checkpoints.push(checkpoint);
+      words.push(backupState);
       return Promise.resolve();
     },
     ...change,
   };
-  return { job, words, memos };
+  return { job, words, checkpoints };
 }
 
 Deno.test("a backup gets its final name once it is complete and has a manifest", async () => {
   using place = new Place();
   const { job, words } = task(place);
-  const sentence = await takeBackup(options(place), job);
-  assert.match(sentence, /2026-01-02T03-04-05Z holds 1 file, .*: completed OK!$/);
+  const message = await takeBackup(options(place), job);
+  assert.match(message, /2026-01-02T03-04-05Z holds 1 file, .*: completed OK!$/);
   assert.deepEqual(place.names(), ["2026-01-02T03-04-05Z"]);
   const directory = `${place.to}/2026-01-02T03-04-05Z`;
   assert.deepEqual(place.names(directory), ["data", "manifest.json"]);
@@ -170,9 +170,9 @@ Deno.test("a backup refuses the data directory and a directory with other files"
   Deno.mkdirSync(place.to);
   Deno.writeTextFileSync(`${place.to}/letter`, "dear");
   await assert.rejects(takeBackup(options(place), task(place).job), /contains other files/);
-  const wish = { to: `${place.path}/data/backups`, from: null, method: "auto" };
+  const request = { to: `${place.path}/data/backups`, from: null, method: "auto" };
   await assert.rejects(
-    takeBackup(options(place), task(place, { wish }).job),
+    takeBackup(options(place), task(place, { request }).job),
     /use another directory/,
   );
   assert.deepEqual(place.names(), ["letter"]);
@@ -204,7 +204,7 @@ Deno.test("a run that deletes all older backups because of their age warns", asy
 
 Deno.test("a backup interrupted by an agent restart is removed", async () => {
   using place = new Place();
-  const { job, memos } = task(place, { agentEnds: () => true });
+  const { job, checkpoints } = task(place, { agentIsStopping: () => true });
   const stuck = { ...method, prepare: () => Promise.reject(new Error("the agent ends")) };
   await assert.rejects(takeBackup(options(place, { methods: [stuck] }), job), /agent ends/);
   assert.equal(place.names().length, 1);
@@ -216,7 +216,7 @@ Deno.test("a backup interrupted by an agent restart is removed", async () => {
       return Promise.resolve();
     },
   };
-  const resumed = task(place, { resumed: true, memo: memos.at(-1) }).job;
+  const resumed = task(place, { resumed: true, checkpoint: checkpoints.at(-1) }).job;
   const taking = takeBackup(options(place, { methods: [next] }), resumed);
   await assert.rejects(taking, /restarted during the backup, and the partial backup was removed/);
   assert.deepEqual(place.names(), []);
@@ -237,8 +237,8 @@ Deno.test("a new directory is refused if a symbolic link above it leads into the
   using place = new Place();
   const opts = options(place);
   Deno.symlinkSync(`${place.path}/data`, `${place.path}/link`);
-  const wish = { to: `${place.path}/link/my/backups`, from: null, method: "auto" };
-  await assert.rejects(takeBackup(opts, task(place, { wish }).job), /use another directory/);
+  const request = { to: `${place.path}/link/my/backups`, from: null, method: "auto" };
+  await assert.rejects(takeBackup(opts, task(place, { request }).job), /use another directory/);
   assert.deepEqual(place.names(`${place.path}/data`), []);
 });
 

@@ -39,15 +39,15 @@ const checkpointSchema = v.object({
    * cannot arrive by replication.
    */
   wanted: v.string(),
-  places: v.pipe(v.array(locationSchema), v.readonly()),
+  locations: v.pipe(v.array(locationSchema), v.readonly()),
   /** Where this host's server keeps its binary log. */
   binaryLog: v.optional(
-    v.nullable(v.object({ folder: v.string(), base: v.string(), index: v.string() })),
+    v.nullable(v.object({ directory: v.string(), base: v.string(), index: v.string() })),
     null,
   ),
   owner: ownerSchema,
   /** Names of this job's holding and work directories, the same in every location. */
-  aside: v.string(),
+  holding: v.string(),
   work: v.string(),
   /** The server was running before the rebuild. */
   ran: v.boolean(),

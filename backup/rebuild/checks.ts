@@ -27,10 +27,12 @@ import { type JobDirectories, jobDirectories } from "../files/job_directories.ts
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { targetOf, workOf } from "../files/moves.ts";
 import { whyWritable } from "../files/first_start.ts";
-import type { Directories, Host, LocalNode, Survey } from "../ports.ts";
+import type { Directories, Host, LocalNode, ClusterState } from "../ports.ts";
 import { findLocations, type FoundLocations } from "./locations.ts";
 import { hasTablespaces, tablespaceLocations } from "../files/tablespaces.ts";
 import { plural } from "../../lib/plural.ts";
+import { chooseMethod } from "../copy_method.ts";
+import { type Ticker } from "../ports.ts";
 
 export interface RebuildRequest {
   readonly from: string | null;
@@ -42,19 +44,26 @@ export interface RebuildRequest {
   readonly automatic: boolean;
 }
 
-export interface CheckOptions {
+export interface RebuildOptions {
   readonly host: Host;
   readonly directories: Directories;
+  readonly ticker: Ticker;
   /** In order of preference. */
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
-  readonly request: RebuildRequest;
-  readonly job: number;
   /** A manual rebuild discards at most this many errant transactions. */
   readonly localTransactionsMax: number;
   /** The configured data directory; null if only the server's options define it. */
   readonly configuredDirectory: string | null;
   readonly keepOld: boolean;
+  /** Unix time in milliseconds, for mysqld-auto.cnf. */
+  readonly date: () => number;
+  readonly markSuspect: (serverUuid: string, donor: string) => Promise<void>;
+}
+
+interface CheckOptions extends RebuildOptions {
+  readonly request: RebuildRequest;
+  readonly job: number;
   readonly control: CopyControl;
 }
 
@@ -77,24 +86,24 @@ const spareBytes = 512 * 1024 * 1024;
  * Runs all checks that are independent of each other, so that one problem does not hide another.
  */
 export async function checkRebuild(options: CheckOptions): Promise<CheckResult> {
-  const { host, request, control } = options;
-  const [{ local, survey }, found] = await Promise.all([
+  const { host, request, control, methods, limits } = options;
+  const [{ local, cluster }, found] = await Promise.all([
     readClusterState(options),
     findLocations(options),
   ]);
   control.report(
-    survey.leader === null ? "The cluster has no primary" : `Primary: ${survey.leader.id}`,
+    cluster.leader === null ? "The cluster has no primary" : `Primary: ${cluster.leader.id}`,
   );
-  const choice = chooseDonor(survey.members, { self: host.self, from: request.from });
+  const choice = chooseDonor(cluster.members, { self: host.self, from: request.from });
   if (choice.kind === "donor") control.report(`Donor: ${choice.donor.id} (${choice.why})`);
-  const extra = errantTransactions(local, survey);
+  const extra = errantTransactions(local, cluster);
   const problems = [
-    ...clusterProblems(options, { local, survey }),
+    ...clusterProblems(options, { local, cluster }),
     ...(choice.kind === "none" ? choice.problems : []),
     ...found.problems,
     ...await errantProblems(options, { local, extra, empty: !found.holdsData }),
   ];
-  if (choice.kind === "none" || found.places.length === 0) return { kind: "problems", problems };
+  if (choice.kind === "none" || found.locations.length === 0) return { kind: "problems", problems };
   const { id } = choice.donor;
   const [dataBytes, settings, inventory] = await Promise.all([
     host.dataBytes(id),
@@ -106,26 +115,26 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   if (open !== null) problems.push(open);
   const external = await tablespaceLocations(options.directories, {
     variables: found.variables,
-    data: found.places[0]?.folder ?? "",
+    data: found.locations[0]?.directory ?? "",
     donorFiles: inventory?.externalFiles ?? [],
   });
   problems.push(...external.problems);
-  if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, survey));
-  const places = [...found.places, ...external.places];
-  const named = await jobDirectories(options.directories, places, options.job);
-  const seen = { choice, survey, found: { ...found, places }, local, extra, dataBytes, named };
+  if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, cluster));
+  const locations = [...found.locations, ...external.locations];
+  const named = await jobDirectories(options.directories, locations, options.job);
+  const seen = { choice, cluster, found: { ...found, locations }, local, extra, dataBytes, named };
   const draft = initialCheckpoint(options, seen);
-  const copying = await copyProblems(options, draft, inventory);
-  if (copying.kind === "problems" || problems.length > 0) {
-    const more = copying.kind === "problems" ? copying.problems : [];
-    return { kind: "problems", problems: [...problems, ...more] };
-  }
+  const { method, problems: unusable } = await chooseMethod(methods, request.method, async (one) => [
+    ...inventory === null ? [] : inventoryProblems(inventory, { method: one.name, purpose: "rebuild" }),
+    ...await one.check(copyRequestOf(draft, limits), control),
+  ]);
+  problems.push(...unusable, ...await spaceProblems(options, draft));
+  if (method === null || problems.length > 0) return { kind: "problems", problems };
   for (const link of found.links) {
     control.report(
       `warning: the rebuild replaces the symbolic link ${link}; its target is not removed`,
     );
   }
-  const { method } = copying;
   const checkpoint = { ...draft, method: method.name };
   return { kind: "ready", checked: { checkpoint, method, extra, oldData: found.oldData } };
 }
@@ -133,7 +142,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
 /**
  * With one voter fewer the primary may need no acknowledgement. A witness must be removed first.
  */
-function blockedProblem(donor: string, self: string, { members }: Survey): string {
+function blockedProblem(donor: string, self: string, { members }: ClusterState): string {
   const leaving = members.find(({ seen }) => seen?.role === "WITNESS")?.id ?? self;
   return `Commits on ${donor} are waiting for a replica, which blocks any copy of it: bring ` +
     `another replica back, or run "xenon cluster remove ${leaving} --wait" on the primary, rebuild ` +
@@ -143,7 +152,7 @@ function blockedProblem(donor: string, self: string, { members }: Survey): strin
 /** Reads this node before the primary; see `errantTransactions`. */
 async function readClusterState({ host, request }: CheckOptions) {
   const local = await freshLocal(host);
-  return { local, survey: await host.survey(request.from) };
+  return { local, cluster: await host.cluster(request.from) };
 }
 
 /**
@@ -152,12 +161,12 @@ async function readClusterState({ host, request }: CheckOptions) {
  */
 async function freshLocal(host: Host): Promise<LocalNode> {
   const seen = host.local();
-  if (seen.held === null) return seen;
+  if (seen.position === null) return seen;
   try {
-    const held = formatLine(union(parse(seen.held), parse(await host.executed())));
-    return { ...seen, held };
+    const position = formatLine(union(parse(seen.position), parse(await host.executed())));
+    return { ...seen, position };
   } catch {
-    return { ...seen, held: null };
+    return { ...seen, position: null };
   }
 }
 
@@ -177,19 +186,19 @@ export function copyRequestOf(checkpoint: RebuildCheckpoint, limits: CopyLimits)
 /**
  * Transactions that the primary lacks. This node was read first, so new writes do not show up here.
  */
-function errantTransactions(local: LocalNode, survey: Survey): GtidSet | null {
-  if (local.held === null || survey.leader === null) return null;
-  if (local.reusedGtids) return parse(local.held);
-  return subtract(parse(local.held), parse(survey.leader.executed));
+function errantTransactions(local: LocalNode, cluster: ClusterState): GtidSet | null {
+  if (local.position === null || cluster.leader === null) return null;
+  if (local.reusedGtids) return parse(local.position);
+  return subtract(parse(local.position), parse(cluster.leader.executed));
 }
 
 function clusterProblems(
   { host, request }: CheckOptions,
-  { local, survey }: { readonly local: LocalNode; readonly survey: Survey },
+  { local, cluster }: { readonly local: LocalNode; readonly cluster: ClusterState },
 ): readonly string[] {
   const problems: string[] = [];
-  const { members, voters, quorum } = survey;
-  if (local.role === "LEADER" || survey.leader?.id === host.self) {
+  const { members, voters, quorum } = cluster;
+  if (local.role === "LEADER" || cluster.leader?.id === host.self) {
     problems.push(
       `This node is the primary: run "xenon cluster switchover" first`,
     );
@@ -270,7 +279,7 @@ function initialCheckpoint(
   { keepOld }: CheckOptions,
   seen: {
     readonly choice: DonorChoice & { readonly kind: "donor" };
-    readonly survey: Survey;
+    readonly cluster: ClusterState;
     readonly found: FoundLocations;
     readonly local: LocalNode;
     readonly extra: GtidSet | null;
@@ -278,7 +287,7 @@ function initialCheckpoint(
     readonly named: JobDirectories;
   },
 ): RebuildCheckpoint {
-  const { choice, survey, found, local, extra, dataBytes, named } = seen;
+  const { choice, cluster, found, local, extra, dataBytes, named } = seen;
   const { id } = choice.donor;
   const { mysql = { host: "", port: 0 }, version = "", executed = "" } = choice.donor.seen ?? {};
   return {
@@ -287,51 +296,18 @@ function initialCheckpoint(
     donor: { id, mysql, version, dataBytes },
     // A commit that is waiting for an acknowledgement is not in a copy of the primary; it arrives
     // by replication.
-    wanted: survey.leader === null || survey.leader.id === id ? executed : survey.leader.executed,
-    places: found.places,
+    wanted: cluster.leader === null || cluster.leader.id === id ? executed : cluster.leader.executed,
+    locations: found.locations,
     binaryLog: directoriesOf(found.variables)?.binaryLog ?? null,
     owner: found.owner,
     ...named,
     ran: local.running,
     // Data that could not be checked for errant transactions is never deleted.
     keepOld: keepOld || local.reusedGtids === true || (extra === null && found.holdsData),
-    member: survey.member,
-    suspect: isSuspect(survey.members, id),
+    member: cluster.member,
+    suspect: isSuspect(cluster.members, id),
     gtids: null,
   };
-}
-
-type Copying =
-  | { readonly kind: "method"; readonly method: CopyMethod }
-  | { readonly kind: "problems"; readonly problems: readonly string[] };
-
-/** The first usable method, or the problems of all methods. */
-async function copyProblems(
-  options: CheckOptions,
-  checkpoint: RebuildCheckpoint,
-  inventory: Inventory | null,
-): Promise<Copying> {
-  const { methods, request, control, limits } = options;
-  const wanted = methods.filter(({ name }) => request.method === "auto" || name === request.method);
-  const space = await spaceProblems(options, checkpoint);
-  const problems: string[] = [];
-  for (const method of wanted) {
-    const kind = { method: method.name, purpose: "rebuild" } as const;
-    const found = [
-      ...inventory === null ? [] : inventoryProblems(inventory, kind),
-      ...await method.check(copyRequestOf(checkpoint, limits), control),
-    ];
-    if (found.length === 0) {
-      return space.length === 0
-        ? { kind: "method", method }
-        : { kind: "problems", problems: space };
-    }
-    problems.push(...found.map((problem) => `${method.name}: ${problem}`));
-  }
-  if (wanted.length === 0) {
-    problems.push(`This agent does not support the method "${request.method}"`);
-  }
-  return { kind: "problems", problems: [...problems, ...space] };
 }
 
 /** The old data is kept until the new server is verified, so the disk must hold both. */
@@ -340,7 +316,7 @@ async function spaceProblems(
   checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const { dataBytes, id } = checkpoint.donor;
-  const directory = checkpoint.places[0]?.folder ?? "";
+  const directory = checkpoint.locations[0]?.directory ?? "";
   const free = await directories.freeBytes(directory);
   const needed = (dataBytes ?? 0) + spareBytes;
   if (free >= needed) return [];

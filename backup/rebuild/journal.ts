@@ -1,11 +1,15 @@
 /** The journal of one rebuild. Each phase is written to disk before it starts. */
 import type { Phase, RebuildCheckpoint } from "./checkpoint.ts";
-import type { Task } from "../ports.ts";
+import type { JobTask } from "../ports.ts";
 
 /** The backup states of radondb/xenon, shown in the status table. */
 export type BusyState = "BACKUPING" | "APPLYLOGGING";
 
-/** Step IDs are stored in journals and shown in JSON; plan.ts defines them. */
+/**
+ * Journals and the JSON field `step` use the step IDs of radondb/xenon: S1 and S3 check, S4 stops
+ * MySQL, S8 moves the old data, S9 copies, S10 prepares and installs, S11 starts MySQL, and S16 to
+ * S18 wait for replication.
+ */
 const applying: readonly string[] = ["S10", "S11", "S16"];
 
 const phaseTexts: Readonly<Record<Phase, string>> = {
@@ -28,10 +32,10 @@ export function busyStateOf(step: string): BusyState {
 
 /** Writes checkpoints, for rollback and for resuming after an agent restart. */
 export class RebuildJournal {
-  readonly #task: Task;
+  readonly #task: JobTask;
   #last: RebuildCheckpoint | null = null;
 
-  constructor(task: Task) {
+  constructor(task: JobTask) {
     this.#task = task;
   }
 
@@ -48,11 +52,11 @@ export class RebuildJournal {
 
   async write(checkpoint: RebuildCheckpoint, step: string): Promise<RebuildCheckpoint> {
     const ours = checkpoint.phase === "checking" || checkpoint.phase === "following";
-    const apart = ours
+    const serverControl = ours
       ? null
       : `job ${this.#task.number} is rebuilding it (${phaseTexts[checkpoint.phase]})`;
     this.#last = checkpoint;
-    await this.#task.remember({ step, memo: checkpoint, word: busyStateOf(step), apart });
+    await this.#task.save({ step, checkpoint, backupState: busyStateOf(step), serverControl });
     return checkpoint;
   }
 }

@@ -15,7 +15,7 @@ import {
 import type { Directories, Host, Owner } from "../ports.ts";
 
 export interface FoundLocations {
-  readonly places: readonly DataLocation[];
+  readonly locations: readonly DataLocation[];
   /** Directories that contain server files. */
   readonly oldData: readonly string[];
   /** False if none of them can contain a transaction. */
@@ -29,11 +29,7 @@ export interface FoundLocations {
 
 /** Locates the server's files from its variables, with symbolic links resolved. */
 export async function findLocations(
-  { host, directories, configuredDirectory }: {
-    readonly host: Pick<Host, "variables">;
-    readonly directories: Directories;
-    readonly configuredDirectory: string | null;
-  },
+  { host, directories, configuredDirectory }: RebuildOptions,
 ): Promise<FoundLocations> {
   const variables = await host.variables().catch((error) => error as Error);
   if (variables instanceof Error) return notFound(variables.message);
@@ -43,7 +39,7 @@ export async function findLocations(
     return notFound("The data directory is unknown: set datadir in the server's option file");
   }
   const real = await realLocations(directories, locationsOf(named));
-  const data = real[0]?.folder ?? named.data;
+  const data = real[0]?.directory ?? named.data;
   const problems: (string | null)[] = [];
   if (configuredDirectory !== null && await realPathOf(directories, configuredDirectory) !== data) {
     problems.push(
@@ -52,24 +48,24 @@ export async function findLocations(
     );
   }
   const { kept, expected, links } = await findHostFiles(directories, real, variables);
-  const places = keeping(real, kept);
+  const locations = keeping(real, kept);
   const oldData: string[] = [];
   let holdsData = false;
-  for (const place of places) {
-    const { folder, role } = place;
-    const names = await directories.list(folder) ?? [];
+  for (const location of locations) {
+    const { directory, role } = location;
+    const names = await directories.list(directory) ?? [];
     problems.push(
-      pathProblem(folder, role),
+      pathProblem(directory, role),
       role === "data"
-        ? contentProblem(folder, names.filter((one) => !expected.includes(one)))
+        ? contentProblem(directory, names.filter((one) => !expected.includes(one)))
         : null,
-      await mountPointProblem(directories, place),
+      await mountPointProblem(directories, location),
     );
-    if (names.some((name) => belongs(place, name))) oldData.push(folder);
-    holdsData ||= names.some((name) => mayHoldData(place, name));
+    if (names.some((name) => belongs(location, name))) oldData.push(directory);
+    holdsData ||= names.some((name) => mayHoldData(location, name));
   }
   return {
-    places,
+    locations,
     oldData,
     holdsData,
     links,
@@ -80,6 +76,6 @@ export async function findLocations(
 }
 
 function notFound(problem: string): FoundLocations {
-  const none = { places: [], oldData: [], holdsData: false, links: [] };
+  const none = { locations: [], oldData: [], holdsData: false, links: [] };
   return { ...none, owner: { uid: 0, gid: 0 }, variables: new Map(), problems: [problem] };
 }

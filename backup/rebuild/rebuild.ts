@@ -11,31 +11,30 @@ import { formatLine, isEmpty } from "../../mysql/gtid.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { CopyMethod } from "../copy_method.ts";
 import { decodeCheckpoint, type RebuildCheckpoint } from "./checkpoint.ts";
-import { dataOf, oldDirectories, putBack, removeWork, takeOut, workOf } from "../files/moves.ts";
-import { afterRestart, rebuildPlan, rollbackPlan } from "./plan.ts";
-import type { Task } from "../ports.ts";
+import { dataOf, oldDirectories, restoreOld, removeWork, removeCopy, workOf } from "../files/moves.ts";
+import { afterRestart, rollbackPlan } from "./plan.ts";
+import type { JobTask } from "../ports.ts";
 import { type Checked, checkRebuild, copyRequestOf, type RebuildRequest } from "./checks.ts";
 import { busyStateOf, RebuildJournal } from "./journal.ts";
 import { continueRebuild, type RebuildOptions, replace, type Run } from "./steps.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
 
-export type { RebuildOptions } from "./steps.ts";
 
 /** Starts a rebuild, or resumes one from its checkpoint. */
 export async function rebuild(
   options: RebuildOptions,
-  task: Task,
+  task: JobTask,
   request: RebuildRequest,
 ): Promise<string> {
   const startedAt = options.ticker.now();
   const run: Run = { options, task, record: new RebuildJournal(task), startedAt };
-  return task.resumed ? await resume(run, decodeCheckpoint(task.memo)) : await begin(run, request);
+  return task.resumed ? await resume(run, decodeCheckpoint(task.checkpoint)) : await begin(run, request);
 }
 
 async function begin(run: Run, request: RebuildRequest): Promise<string> {
   const { options, task } = run;
   // Mark this node busy before reading the others: if two nodes start at once, one sees the other.
-  if (!request.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
+  if (!request.dryRun) await task.save({ step: "S1", checkpoint: null, backupState: busyStateOf("S1") });
   const result = await checkRebuild({ ...options, request, job: task.number, control: task });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { method } = result.checked;
@@ -55,20 +54,20 @@ async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string
     );
   }
   const { phase } = begun;
-  if (next === "goOn") {
+  if (next === "resume") {
     task.report(`The agent restarted in the rebuild phase "${phase}": resuming`);
     return await withRollback(run, begun, () => continueRebuild(run, begun));
   }
   task.report(`The agent restarted in the rebuild phase "${phase}": rolling back`);
-  const because = "The agent restarted during the rebuild";
-  await undo(run, begun, because);
+  const reason = "The agent restarted during the rebuild";
+  await undo(run, begun, reason);
   throw new Error(
-    `${because}: rolled back to the old data. Run "xenon mysql rebuildme" again`,
+    `${reason}: rolled back to the old data. Run "xenon mysql rebuildme" again`,
   );
 }
 
 /** Prints one line per problem. The error repeats them all for the job status. */
-function refusal(task: Task, problems: readonly string[]): Error {
+function refusal(task: JobTask, problems: readonly string[]): Error {
   for (const problem of problems) task.report(`problem: ${problem}`);
   const found = plural(problems.length, "problem");
   return new Error(
@@ -77,20 +76,29 @@ function refusal(task: Task, problems: readonly string[]): Error {
   );
 }
 
-function printPlan(task: Task, { checkpoint, oldData, method }: Checked): string {
-  const plan = rebuildPlan({
-    method: method.name,
-    donor: checkpoint.donor.id,
-    runs: checkpoint.ran,
-    oldData,
-    aside: checkpoint.aside,
-    prepares: method.prepare !== undefined,
-    member: checkpoint.member,
-    keepOld: checkpoint.keepOld,
-  });
-  for (const { does, notNeeded } of plan.slice(3)) {
-    task.report(notNeeded === null ? `Would ${does}` : `Would skip (${notNeeded}): ${does}`);
-  }
+/** For --dry-run: the steps after the preflight checks. */
+function printPlan(task: JobTask, { checkpoint, oldData, method }: Checked): string {
+  const { donor, holding, ran, member, keepOld } = checkpoint;
+  const step = (action: string, skipped: string | null = null) =>
+    task.report(skipped === null ? `Would ${action}` : `Would skip (${skipped}): ${action}`);
+  const empty = oldData.length === 0 ? "there is no old data" : null;
+  const alone = member ? null : "this node is not in a cluster yet";
+  step("make this node a learner");
+  step("pause automatic restarts of MySQL");
+  step("stop MySQL", ran ? null : "MySQL is not running");
+  step("wait for the donor to catch up");
+  step(`move the old data to ${oldData.map((path) => `${path}/${holding}`).join(", ")}`, empty);
+  step(`copy the data from ${donor.id} with ${method.name}`);
+  step("prepare and install the new data");
+  step("start MySQL");
+  step("wait until MySQL accepts connections");
+  step("verify that the new data has the primary's transactions");
+  step("reset the replication settings copied from the donor");
+  step("set gtid_purged", method.prepare ? null : "a clone includes its GTID set");
+  step("return control of MySQL to the agent");
+  step("wait for replication to start", alone);
+  step("wait for the replica to catch up", alone);
+  step(keepOld ? "keep the old data" : "remove the old data", empty);
   return "Dry run: nothing was changed on this node";
 }
 
@@ -115,23 +123,23 @@ async function withRollback(
   try {
     return await work();
   } catch (error) {
-    if (run.task.agentEnds()) throw error;
+    if (run.task.agentIsStopping()) throw error;
     const now = run.record.last ?? checkpoint;
-    const because = messageOf(error);
+    const reason = messageOf(error);
     switch (rollbackPlan(now.phase)) {
       case "nothing":
         throw error;
       case "none":
-        throw new Error(await noRollbackMessage(run, now, because));
+        throw new Error(await noRollbackMessage(run, now, reason));
       case "rollBack":
-        run.task.report(`${because}: rolling back`);
-        await undo(run, now, because);
-        throw new Error(`${because}; rolled back to the old data, nothing was lost`);
+        run.task.report(`${reason}: rolling back`);
+        await undo(run, now, reason);
+        throw new Error(`${reason}; rolled back to the old data, nothing was lost`);
     }
   }
 }
 
-async function undo(run: Run, checkpoint: RebuildCheckpoint, because: string): Promise<void> {
+async function undo(run: Run, checkpoint: RebuildCheckpoint, reason: string): Promise<void> {
   try {
     const { methods, limits } = run.options;
     const method: CopyMethod | undefined = methods.find(({ name }) => name === checkpoint.method);
@@ -140,10 +148,10 @@ async function undo(run: Run, checkpoint: RebuildCheckpoint, because: string): P
     await rollBack(run, at);
   } catch (error) {
     const why = messageOf(error);
-    const data = dataOf(checkpoint).folder;
+    const data = dataOf(checkpoint).directory;
     throw new Error(
-      `${because}; the rollback failed (${why}) and MySQL was not started. The old data is in ` +
-        `${data}/${checkpoint.aside}. Fix the cause and restart the agent to retry the rollback; or stop ` +
+      `${reason}; the rollback failed (${why}) and MySQL was not started. The old data is in ` +
+        `${data}/${checkpoint.holding}. Fix the cause and restart the agent to retry the rollback; or stop ` +
         `the agent, move the files back to ${data}, remove ${
           workOf(checkpoint)
         }, and start the agent`,
@@ -177,11 +185,11 @@ async function rollBack(run: Run, checkpoint: RebuildCheckpoint): Promise<void> 
   if (isAside && await host.serverRuns()) await host.stopServer();
   if (phase === "undoing") {
     await host.stopServer();
-    await takeOut(directories, checkpoint);
+    await removeCopy(directories, checkpoint);
     at = await record.write({ ...checkpoint, phase: "movingAside" }, "undo");
   }
   if (phase === "stopping") await removeWork(directories, at);
-  else await putBack(directories, at);
+  else await restoreOld(directories, at);
   if (checkpoint.ran) await startOld(run);
   await record.write({ ...at, phase: "checking" }, "undo");
 }
@@ -198,10 +206,10 @@ async function startOld({ options, task }: Run): Promise<void> {
 async function noRollbackMessage(
   { options }: Run,
   checkpoint: RebuildCheckpoint,
-  because: string,
+  reason: string,
 ): Promise<string> {
   const old = await oldDirectories(options.directories, checkpoint);
   const kept = old.length === 0 ? "" : `; the old data is kept in ${old.join(", ")}`;
-  return `${because}; not rolled back, because the new server may have acknowledged transactions` +
+  return `${reason}; not rolled back, reason the new server may have acknowledged transactions` +
     `${kept}. Run "xenon cluster status" to see its state`;
 }

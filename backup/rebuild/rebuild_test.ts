@@ -8,7 +8,7 @@ import {
   others,
   own,
   rebuildRequest,
-  surveyOf,
+  clusterOf,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import { rebuild } from "./rebuild.ts";
@@ -46,7 +46,7 @@ Deno.test("rebuild() reports all steps in order", async () => {
   assert.equal(await rebuild(optionsOf(node), task, rebuildRequest), "completed OK!");
   assert.deepEqual(lines.map((line) => line.replace(/^Copied .*/, "Copied")), output);
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
-  assert.equal(journal.apart, null);
+  assert.equal(journal.serverControl, null);
   assert.equal(journal.step, "S18", "the step that is shown is the last one");
 });
 
@@ -65,7 +65,7 @@ Deno.test("any failure before the agent takes over the new server restores the o
       fault,
     );
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, fault);
-    assert.equal(journal.apart, null, fault);
+    assert.equal(journal.serverControl, null, fault);
     assert.equal(node.running, true, fault);
   }
 });
@@ -88,13 +88,13 @@ Deno.test("a transient donor failure while the server stops only delays the copy
   const waiting: CopyMethod = {
     ...method,
     begin: (_, { donorReady }) => void (ready = donorReady),
-    copy: async (wish, control) => {
+    copy: async (request, control) => {
       await ready;
-      return await method.copy(wish, control);
+      return await method.copy(request, control);
     },
   };
   const report = (line: string) =>
-    void (line.startsWith("Automatic restarts") && (node.failing = "survey"));
+    void (line.startsWith("Automatic restarts") && (node.failing = "cluster"));
   const task = { ...taskOf().task, report };
   assert.equal(await rebuild(optionsOf(node, waiting), task, rebuildRequest), "completed OK!");
   assert.equal(node.failing, "", "it was missed");
@@ -126,7 +126,7 @@ Deno.test("a cancel at any step rolls back until the agent takes over the new se
       assert.equal(ended, "completed OK!", step);
       assert.equal(node.data, "new", step);
     }
-    assert.equal(journal.apart, null, step);
+    assert.equal(journal.serverControl, null, step);
     assert.equal(node.running, true, step);
   }
 });
@@ -136,11 +136,11 @@ Deno.test("a restarted agent rolls back an interrupted copy and ends its process
   const first = taskOf();
   const running = rebuild(optionsOf(node, methodOf(node, "hangs")), first.task, rebuildRequest);
   while (!node.calls.includes("copy")) await Promise.resolve();
-  first.abort.abort("agentEnds");
+  first.abort.abort("agentIsStopping");
   await assert.rejects(running);
   assert.notEqual(node.data, "old", "the agent that ends leaves everything as it is");
-  assert.match(first.journal.apart ?? "", /job 7 is rebuilding it/);
-  const next = taskOf(undefined, first.journal.memo, true);
+  assert.match(first.journal.serverControl ?? "", /job 7 is rebuilding it/);
+  const next = taskOf(undefined, first.journal.checkpoint, true);
   await assert.rejects(rebuild(optionsOf(node), next.task, rebuildRequest), /rolled back/);
   assert.ok(node.calls.includes("abandon"));
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
@@ -154,12 +154,12 @@ Deno.test("a restarted agent resumes once the new data is in place", async () =>
   const executed = () => {
     // The preflight checks also call this, before the server is stopped.
     if (!node.calls.includes("stopServer")) return options.host.executed();
-    first.abort.abort("agentEnds");
+    first.abort.abort("agentIsStopping");
     return Promise.reject(new Error("the agent is gone"));
   };
   const dying = { ...options, host: { ...options.host, executed } };
   await assert.rejects(rebuild(dying, first.task, rebuildRequest));
-  const next = taskOf(undefined, first.journal.memo, true);
+  const next = taskOf(undefined, first.journal.checkpoint, true);
   assert.equal(await rebuild(optionsOf(node), next.task, rebuildRequest), "completed OK!");
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
 });
@@ -168,7 +168,7 @@ Deno.test("after the agent takes over the new server, a cancel keeps both new an
   const node = new FakeNode();
   const { task, abort } = taskOf();
   const options = optionsOf(node);
-  const local = () => ({ ...options.host.local(), inStep: false });
+  const local = () => ({ ...options.host.local(), caughtUp: false });
   const wait = () => {
     abort.abort(new Error("An operator canceled the job"));
     return Promise.reject(abort.signal.reason as Error);
@@ -189,7 +189,7 @@ Deno.test("after the agent takes over the new server, a cancel keeps both new an
 Deno.test("all problems are reported at once, and nothing is changed", async () => {
   const node = new FakeNode({ "/db/data/letters.txt": "private" });
   node.role = "LEADER";
-  node.survey = { ...node.survey, members: node.survey.members.slice(0, 1) };
+  node.cluster = { ...node.cluster, members: node.cluster.members.slice(0, 1) };
   const { task, lines } = taskOf();
   await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /\(4 problems\)/);
   const problems = lines.filter((line) => line.startsWith("problem: ")).join("\n");
@@ -197,7 +197,7 @@ Deno.test("all problems are reported at once, and nothing is changed", async () 
   assert.match(problems, /Only 0 other voters/);
   assert.match(problems, /No donor is available/);
   assert.match(problems, /no MySQL data/);
-  assert.deepEqual(node.calls, ["executed", "survey"]);
+  assert.deepEqual(node.calls, ["executed", "cluster"]);
 });
 
 Deno.test("settings fixed at initialization are compared before any file moves", async () => {
@@ -216,13 +216,13 @@ Deno.test("settings fixed at initialization are compared before any file moves",
 
 Deno.test("errant transactions block a rebuild, and are saved before a forced one", async () => {
   const node = new FakeNode();
-  node.held = `${others}:1-10,${own}:1-3`;
+  node.position = `${others}:1-10,${own}:1-3`;
   const { task } = taskOf();
   await assert.rejects(
     rebuild(optionsOf(node), task, rebuildRequest),
     /3 transactions that the primary lacks/,
   );
-  assert.deepEqual(node.calls, ["executed", "survey"]);
+  assert.deepEqual(node.calls, ["executed", "cluster"]);
   const forced = taskOf();
   await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   const { calls } = node;
@@ -243,7 +243,7 @@ Deno.test("transactions committed since the last poll are counted", async () => 
     rebuild(fresh, taskOf().task, rebuildRequest),
     /2 transactions that the primary lacks/,
   );
-  assert.deepEqual(node.calls, ["survey"]);
+  assert.deepEqual(node.calls, ["cluster"]);
 });
 
 Deno.test("a forced rebuild keeps the old data of a dead server", async () => {
@@ -270,7 +270,7 @@ Deno.test("files left by failed starts in an emptied data directory do not count
 Deno.test("a rebuild of a new host ends with the command that adds it", async () => {
   const node = new FakeNode({});
   node.running = false;
-  node.survey = { ...node.survey, member: false, voters: [] };
+  node.cluster = { ...node.cluster, member: false, voters: [] };
   const { task, lines } = taskOf();
   assert.equal(
     await rebuild(optionsOf(node), task, { ...rebuildRequest, from: "b:1" }),
@@ -286,15 +286,17 @@ Deno.test("a dry run shows the steps and touches nothing", async () => {
   const end = await rebuild(optionsOf(node), task, { ...rebuildRequest, dryRun: true });
   assert.equal(end, "Dry run: nothing was changed on this node");
   assert.ok(lines.includes("Would move the old data to /db/data/.xenon-old-7"));
-  assert.deepEqual(node.calls, ["executed", "survey"]);
+  assert.ok(lines.includes("Would skip (a clone includes its GTID set): set gtid_purged"));
+  assert.equal(lines.at(-1), "Would remove the old data");
+  assert.deepEqual(node.calls, ["executed", "cluster"]);
 });
 
 Deno.test("a rebuild is refused while it would leave too few healthy voters, unless it is forced", async () => {
   const node = new FakeNode();
-  const { members } = node.survey;
-  const gone = { ...node.survey, members: members.filter(({ id }) => id !== "c:1") };
-  for (const survey of [gone, surveyOf(`${others}:1-10`, false)]) {
-    node.survey = survey;
+  const { members } = node.cluster;
+  const gone = { ...node.cluster, members: members.filter(({ id }) => id !== "c:1") };
+  for (const cluster of [gone, clusterOf(`${others}:1-10`, false)]) {
+    node.cluster = cluster;
     const refused = rebuild(optionsOf(node), taskOf().task, rebuildRequest);
     await assert.rejects(refused, /Only 1 other voter is healthy/);
   }
@@ -308,12 +310,12 @@ Deno.test("a node is marked busy from before it reads the cluster until the rebu
   const { task, words } = taskOf();
   const options = optionsOf(node);
   const seen: (string | undefined)[] = [];
-  const survey: typeof options.host.survey = (from) => {
+  const cluster: typeof options.host.cluster = (from) => {
     seen.push(words.at(-1));
-    return options.host.survey(from);
+    return options.host.cluster(from);
   };
-  await rebuild({ ...options, host: { ...options.host, survey } }, task, rebuildRequest);
-  assert.ok(seen.every((word) => word === "BACKUPING"), seen.join(" "));
+  await rebuild({ ...options, host: { ...options.host, cluster } }, task, rebuildRequest);
+  assert.ok(seen.every((backupState) => backupState === "BACKUPING"), seen.join(" "));
   assert.ok(words.length > 5 && !words.includes("NONE"), words.join(" "));
   const dry = taskOf();
   await rebuild(options, dry.task, { ...rebuildRequest, dryRun: true });

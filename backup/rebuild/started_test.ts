@@ -48,6 +48,6 @@ Deno.test("a server started while files move is not mistaken for the new one", a
     );
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, last);
     assert.equal(node.running, true, "the old server");
-    assert.equal(journal.apart, null);
+    assert.equal(journal.serverControl, null);
   }
 });

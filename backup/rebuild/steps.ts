@@ -8,34 +8,21 @@ import { inventoryProblems, listed } from "../inventory_checks.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import {
   dataOf,
-  moveAside,
+  moveOld,
   oldDirectories,
-  putInPlace,
+  installCopy,
   removeOld,
   removeWork,
   stageCopy,
   workOf,
 } from "../files/moves.ts";
-import type { Directories, Host, LocalNode, Task, Ticker } from "../ports.ts";
+import type { Directories, Host, LocalNode, JobTask, Ticker } from "../ports.ts";
 import { copyRequestOf } from "./checks.ts";
 import type { RebuildJournal } from "./journal.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
-import { gtidsOfCopy, missingFrom, untilAnswers } from "../verify.ts";
+import { gtidsOfCopy, missingFrom, waitForServer } from "../verify.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
-
-export interface RebuildOptions {
-  readonly host: Host;
-  readonly directories: Directories;
-  readonly ticker: Ticker;
-  readonly methods: readonly CopyMethod[];
-  readonly limits: CopyLimits;
-  readonly localTransactionsMax: number;
-  readonly configuredDirectory: string | null;
-  readonly keepOld: boolean;
-  /** Unix time in milliseconds, for mysqld-auto.cnf. */
-  readonly date: () => number;
-  readonly markSuspect: (serverUuid: string, donor: string) => Promise<void>;
-}
+import { type RebuildOptions } from "./checks.ts";
 
 /** Timeout for replication to start, and again for catching up. */
 const followMsMax = 600_000;
@@ -48,7 +35,7 @@ const completed = "completed OK!";
 /** A rebuild in progress. */
 export interface Run {
   readonly options: RebuildOptions;
-  readonly task: Task;
+  readonly task: JobTask;
   readonly record: RebuildJournal;
   /** When this agent process started or resumed it. */
   readonly startedAt: number;
@@ -65,7 +52,7 @@ export async function replace(
   let at = await run.record.enter(checkpoint, "stopping", "S4");
   task.report("This node is a learner during the rebuild: it does not vote or run for election");
   task.report("Automatic restarts of MySQL are paused");
-  await directories.make(dataOf(at).folder, at.owner);
+  await directories.make(dataOf(at).directory, at.owner);
   await directories.make(workOf(at), at.owner);
   using early = beginCopy(run, at, method);
   if (host.local().running) {
@@ -74,11 +61,12 @@ export async function replace(
   } else {
     task.report("MySQL is already stopped");
   }
-  await checkDonorAgain(run, at, { maySend: early.begunAt !== null });
+  await untilDonorReady(run, at, { maySend: early.begunAt !== null, signal: task.signal });
+  task.report(`Donor ${at.donor.id} is ready`);
   early.donorReady();
   await stopAgain(run);
   at = await run.record.enter(at, "movingAside", "S8");
-  const moved = await moveAside(directories, at);
+  const moved = await moveOld(directories, at);
   await ensureStopped(run);
   task.report(
     moved.length === 0 ? "No old data to move" : `Moved the old data to ${moved.join(", ")}`,
@@ -122,7 +110,7 @@ function beginCopy(run: Run, checkpoint: RebuildCheckpoint, method: CopyMethod):
   // data has moved.
   const begin = hasTablespaces(checkpoint) ? undefined : method.begin;
   if (begin !== undefined) {
-    // A failure here may be transient. If it is not, `checkDonorAgain` reports it.
+    // A failure here may be transient. If it is not, the check in `replace` reports it.
     const until = { maySend: false, signal: AbortSignal.any([signal, over.signal]) };
     const donorReady = untilDonorReady(run, checkpoint, until)
       .catch(() => later.promise);
@@ -133,15 +121,6 @@ function beginCopy(run: Run, checkpoint: RebuildCheckpoint, method: CopyMethod):
     donorReady: later.resolve,
     [Symbol.dispose]: () => over.abort(),
   };
-}
-
-async function checkDonorAgain(
-  run: Run,
-  checkpoint: RebuildCheckpoint,
-  how: { readonly maySend: boolean },
-): Promise<void> {
-  await untilDonorReady(run, checkpoint, { ...how, signal: run.task.signal });
-  run.task.report(`Donor ${checkpoint.donor.id} is ready`);
 }
 
 /**
@@ -156,7 +135,7 @@ async function untilDonorReady(
   const { id } = checkpoint.donor;
   const endsAt = ticker.now() + catchUpMsMax;
   for (;;) {
-    const { members } = await host.survey(id);
+    const { members } = await host.cluster(id);
     const donor = members.find((member) => member.id === id);
     const problem = donor === undefined
       ? `${id} is no longer a member`
@@ -186,7 +165,7 @@ async function copy(
   const copied = await method.copy(request, task);
   task.report(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
   // An unreachable primary is no reason to discard the copy.
-  const { members } = await run.options.host.survey(at.donor.id).catch(() => ({ members: [] }));
+  const { members } = await run.options.host.cluster(at.donor.id).catch(() => ({ members: [] }));
   at = { ...at, gtids: copied.gtids, suspect: at.suspect || isSuspect(members, at.donor.id) };
   if (method.prepare === undefined) {
     task.report("The new data needs no prepare phase");
@@ -197,7 +176,7 @@ async function copy(
   }
   await prepareFirstStart(directories, at, {
     version: at.donor.version,
-    persistedIn: `${dataOf(at).folder}/${at.aside}`,
+    persistedIn: `${dataOf(at).directory}/${at.holding}`,
     binaryLog: at.binaryLog,
     timestampMs: run.options.date(),
   });
@@ -211,7 +190,7 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
   let at = checkpoint;
   if (at.phase === "placing") {
     await ensureStopped(run);
-    await putInPlace(directories, at);
+    await installCopy(directories, at);
     // From here on, a running server must have started on the new data.
     await ensureStopped(run);
     at = await run.record.enter(at, "starting", "S11");
@@ -231,7 +210,7 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
 
 /** Replaces the old server's record, so it runs only once a rollback is impossible. */
 async function markSuspect({ options, task }: Run, checkpoint: RebuildCheckpoint): Promise<void> {
-  const path = `${dataOf(checkpoint).folder}/auto.cnf`;
+  const path = `${dataOf(checkpoint).directory}/auto.cnf`;
   const [, uuid] = /^server-uuid=(\S+)/m.exec(await options.directories.read(path) ?? "") ?? [];
   if (uuid === undefined) throw new Error(`Cannot read the new server's UUID from ${path}`);
   await options.markSuspect(uuid, checkpoint.donor.id);
@@ -244,7 +223,7 @@ async function start(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { task } = run;
   await host.startServer();
   task.report("Started MySQL");
-  const executed = await untilAnswers(run.options, task.signal);
+  const executed = await waitForServer(run.options, task.signal);
   task.report("MySQL accepts connections");
   const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
   const missing = missingFrom(set, checkpoint.wanted);
@@ -291,7 +270,7 @@ async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   await until(run, "start replicating", ({ follows }) => follows);
   task.report("Replicating from the primary");
   await run.record.write(checkpoint, "S17");
-  await until(run, "catch up with the primary", ({ inStep }) => inStep);
+  await until(run, "catch up with the primary", ({ caughtUp }) => caughtUp);
   task.report("Caught up with the primary");
   await run.record.write(checkpoint, "S18");
 }
@@ -306,7 +285,7 @@ async function until(
   while (!holds(host.local())) {
     if (ticker.now() >= endsAt) {
       throw new Error(
-        `Timed out waiting for the rebuilt server to ${what}: ${host.local().sentence}`,
+        `Timed out waiting for the rebuilt server to ${what}: ${host.local().message}`,
       );
     }
     await ticker.wait(pollMs, run.task.signal);

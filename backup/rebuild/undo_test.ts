@@ -54,11 +54,11 @@ async function killedInUndo(node: FakeNode, killedAt: number) {
 Deno.test("after a kill at any point of a rollback, the restarted agent finishes the rollback", async () => {
   for (let killedAt = 1; killedAt <= 7; killedAt++) {
     const node = new FakeNode(oldFiles);
-    const { memo } = await killedInUndo(node, killedAt);
-    const next = taskOf(undefined, memo, true);
+    const { checkpoint } = await killedInUndo(node, killedAt);
+    const next = taskOf(undefined, checkpoint, true);
     await assert.rejects(rebuild(optionsWith(node), next.task, rebuildRequest), /rolled back/);
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, `move ${killedAt}`);
-    assert.equal(next.journal.apart, null);
+    assert.equal(next.journal.serverControl, null);
   }
 });
 
@@ -75,12 +75,12 @@ Deno.test("after a failed rollback the server stays stopped, and a restarted age
     rebuild(broken, task, rebuildRequest),
     /restart the agent to retry the rollback/,
   );
-  assert.match(journal.apart ?? "", /job 7 is rebuilding it/);
-  const next = taskOf(undefined, journal.memo, true);
+  assert.match(journal.serverControl ?? "", /job 7 is rebuilding it/);
+  const next = taskOf(undefined, journal.checkpoint, true);
   await assert.rejects(
     rebuild(options, next.task, rebuildRequest),
     /rolled back to the old data/,
   );
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
-  assert.equal(next.journal.apart, null);
+  assert.equal(next.journal.serverControl, null);
 });

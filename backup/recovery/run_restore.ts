@@ -50,7 +50,7 @@ import { applyFilter, checkSelection } from "./table_filter.ts";
 import { allTables, describeSelection, describeTarget } from "./target.ts";
 import { stopServerIn, type TemporaryServer } from "../temporary/server.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
-import { entriesOf, type Layout, putInPlace, removeWork, stageCopy } from "../files/moves.ts";
+import { entriesOf, type Layout, installCopy, removeWork, stageCopy } from "../files/moves.ts";
 import { type DataLocation, locationsOf, realLocations } from "../files/locations.ts";
 import { isolateServer } from "../temporary/isolation.ts";
 
@@ -194,16 +194,16 @@ async function resumable(run: Run): Promise<RestoreState | null> {
 }
 
 async function assertEmpty(run: Run): Promise<void> {
-  for (const place of await destinations(run)) {
-    const entries = place.role === "data"
-      ? (await realDirectories.list(place.folder) ?? []).filter((name) =>
+  for (const location of await destinations(run)) {
+    const entries = location.role === "data"
+      ? (await realDirectories.list(location.directory) ?? []).filter((name) =>
         name !== workName && name !== "lost+found"
       )
-      : await entriesOf(realDirectories, place);
+      : await entriesOf(realDirectories, location);
     if (entries.length === 0) continue;
     const shown = entries.slice(0, 3).join(", ");
     throw new Error(
-      `${place.folder} is not empty (${shown}) and a restore never replaces files: ` +
+      `${location.directory} is not empty (${shown}) and a restore never replaces files: ` +
         (run.result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
     );
   }
@@ -218,16 +218,16 @@ async function isHostData({ host, directory, result }: Run): Promise<boolean> {
 /** Only the host's own data uses its redo, undo and system tablespace directories. */
 async function destinations(run: Run): Promise<readonly DataLocation[]> {
   const named = await isHostData(run) ? directoriesOf(run.host.variables) : null;
-  if (named === null) return layoutOf(run).places;
+  if (named === null) return layoutOf(run).locations;
   return await realLocations(
     realDirectories,
     locationsOf({ ...named, binaryLog: null, relayLog: null }),
   );
 }
 
-function layoutOf({ directory, owner }: Run, places?: readonly DataLocation[]): Layout {
-  places ??= [{ role: "data", folder: directory, names: null }];
-  return { places, owner, work: workName, copy: dataName };
+function layoutOf({ directory, owner }: Run, locations?: readonly DataLocation[]): Layout {
+  locations ??= [{ role: "data", directory, names: null }];
+  return { locations, owner, work: workName, copy: dataName };
 }
 
 /** The account that MySQL runs as on this host. */
@@ -462,7 +462,7 @@ async function install(run: Run, { locations }: RestoreState): Promise<null> {
   const { work, directory, owner, host, reporter } = run;
   const layout = layoutOf(run, locations);
   await stageCopy(realDirectories, layout);
-  await putInPlace(realDirectories, layout);
+  await installCopy(realDirectories, layout);
   const isolation = await isolateServer(host.variables, {
     workDirectory: work,
     owner,

@@ -144,17 +144,17 @@ export function successorsIn(segments: readonly Segment[]): ReadonlyMap<string, 
   );
 }
 
-export function isReadable({ recipients }: Encrypted, held: readonly string[]): boolean {
-  return recipients.length === 0 || recipients.some((recipient) => held.includes(recipient));
+export function isReadable({ recipients }: Encrypted, available: readonly string[]): boolean {
+  return recipients.length === 0 || recipients.some((recipient) => available.includes(recipient));
 }
 
-/** The keys that these items need in addition to `held`. An entry is one key, or a choice: "KEY or KEY". */
+/** The keys that these items need in addition to `available`. An entry is one key, or a choice: "KEY or KEY". */
 export function keysNeeded(
   items: readonly Encrypted[],
-  held: readonly string[] = [],
+  available: readonly string[] = [],
 ): readonly string[] {
   const choices = new Map(
-    items.filter((item) => !isReadable(item, held))
+    items.filter((item) => !isReadable(item, available))
       .map(({ recipients }) => [recipients.toSorted().join(" or "), new Set(recipients)]),
   );
   return [...choices].filter(([, choice]) =>

@@ -1,6 +1,7 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
 import { writeAtomically } from "../../lib/atomic_file.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
+import { unlessMissing } from "../../lib/directories.ts";
 
 export class DirectoryStore implements Store {
   readonly #root: string;
@@ -67,12 +68,3 @@ function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }
 
-/** Null instead of a "not found" error. */
-export async function unlessMissing<T>(work: Promise<T>): Promise<T | null> {
-  try {
-    return await work;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw error;
-  }
-}

@@ -5,6 +5,7 @@ import type { Transform } from "node:stream";
 import { finished } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 import type { Bytes } from "./store.ts";
+import { quoteShell } from "../../lib/shell.ts";
 
 export type Chunks = AsyncIterable<Uint8Array>;
 
@@ -59,8 +60,7 @@ export async function isInstalled(program: string): Promise<boolean> {
 export async function* throughPrograms(commands: readonly Command[], input?: Chunks): Chunks {
   const [first, second] = commands;
   if (first === undefined) return yield* input ?? [];
-  const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`;
-  const script = commands.map((words) => words.map(quoted).join(" ")).join(" | ");
+  const script = commands.map((words) => words.map(quoteShell).join(" ")).join(" | ");
   const command = second === undefined ? first : ["bash", "-o", "pipefail", "-c", script];
   const child = spawn(command, input !== undefined);
   const errors = new Response(child.stderr).text();
@@ -118,18 +118,18 @@ function stop(child: Deno.ChildProcess): void {
 
 /** Regroups a stream into parts of `size` bytes; the last one may be shorter. */
 export async function* inParts(input: Chunks, size: number): AsyncIterable<Bytes> {
-  let held: Uint8Array[] = [];
+  let pending: Uint8Array[] = [];
   let bytes = 0;
   for await (let chunk of input) {
     while (bytes + chunk.length >= size) {
       const rest = chunk.subarray(size - bytes);
-      yield Buffer.concat([...held, chunk.subarray(0, size - bytes)]);
-      [held, bytes, chunk] = [[], 0, rest];
+      yield Buffer.concat([...pending, chunk.subarray(0, size - bytes)]);
+      [pending, bytes, chunk] = [[], 0, rest];
     }
-    held.push(chunk);
+    pending.push(chunk);
     bytes += chunk.length;
   }
-  if (bytes > 0) yield Buffer.concat(held);
+  if (bytes > 0) yield Buffer.concat(pending);
 }
 
 /** Runs `work` on up to `width` items at a time, and yields the results in order. */

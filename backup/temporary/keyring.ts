@@ -11,6 +11,7 @@ import { realDirectories } from "../files/real_directories.ts";
 import { readInventory } from "../inventory.ts";
 import type { Isolation, KeyringFile } from "./isolation.ts";
 import type { Owner } from "../ports.ts";
+import { type Inspection } from "../ports.ts";
 
 /** The data directory of a temporary server. */
 export interface KeyedData {
@@ -24,6 +25,7 @@ const localManifest = "mysqld.my";
 const fileComponent = '{"components": "file://component_keyring_file"}';
 /** A keyring file without keys still has a header. */
 const emptyBytesMax = 100;
+/** A server that has just started reads its whole data dictionary from disk. */
 const limits = { deadlineMs: 600_000 };
 
 /** Before the temporary server starts: gives it a keyring, with the keys that came with the data. */
@@ -80,19 +82,28 @@ export async function assertDecryptable(
 ): Promise<void> {
   const keyring = await usedKeyring(isolation);
   if (keyring === null) return;
-  const { encryptedTables } = await readInventory((sql) => connection.query(sql, limits), {
-    complete: true,
-  });
-  for (const table of encryptedTables) {
-    await connection.query(`SELECT 1 FROM ${quoteTable(table)} LIMIT 1`, limits).catch((cause) => {
-      if (!(cause instanceof DatabaseError && cause.kind === "sql")) throw cause;
-      throw new Error(
-        `Cannot read the encrypted table ${table.schema}.${table.name}: configure ${keyring.name} ` +
-          "for this host's mysqld, or leave the table out with --exclude",
-        { cause },
-      );
-    });
+  const [table] = (await inspectTables(connection, { complete: true })).unreadable;
+  if (table === undefined) return;
+  throw new Error(
+    `Cannot read the encrypted table ${table}: configure ${keyring.name} ` +
+      "for this host's mysqld, or leave the table out with --exclude",
+  );
+}
+
+/** Lists the tables of a server that was started on a copy, and opens the encrypted ones. */
+export async function inspectTables(connection: Connection, scope = { complete: false }): Promise<Inspection> {
+  const ask = (sql: string) => connection.query(sql, limits);
+  const inventory = await readInventory(ask, scope);
+  const unreadable: string[] = [];
+  for (const table of inventory.encryptedTables) {
+    try {
+      await ask(`SELECT 1 FROM ${quoteTable(table)} LIMIT 1`);
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;
+      unreadable.push(`${table.schema}.${table.name}`);
+    }
   }
+  return { inventory, unreadable };
 }
 
 async function usedKeyring({ keyrings }: Isolation): Promise<KeyringFile | null> {

@@ -18,7 +18,7 @@ export interface ServerLocation {
 
 export interface XtrabackupRequest {
   /** The directory of xtrabackup and xbstream. */
-  readonly toolFolder: string;
+  readonly toolDirectory: string;
   /** See `optionFile`. */
   readonly optionFile: string;
   readonly server: ServerLocation;
@@ -34,7 +34,7 @@ export interface XtrabackupRequest {
 }
 
 export interface PrepareRequest {
-  readonly toolFolder: string;
+  readonly toolDirectory: string;
   readonly directory: string;
   /** Such as "2GB". */
   readonly useMemory: string;
@@ -70,7 +70,7 @@ export function backupCommand(request: XtrabackupRequest): readonly string[] {
     ? [`--host=${server.host}`, `--port=${server.port}`]
     : [`--socket=${server.socket}`];
   return [
-    `${request.toolFolder}/xtrabackup`,
+    `${request.toolDirectory}/xtrabackup`,
     // xtrabackup accepts this option only as the first argument.
     `--defaults-file=${request.optionFile}`,
     ...connection,
@@ -88,10 +88,10 @@ export function backupCommand(request: XtrabackupRequest): readonly string[] {
 
 /** Makes a copy startable. It needs no server and no password. */
 export function prepareCommand(
-  { toolFolder, directory, useMemory }: PrepareRequest,
+  { toolDirectory, directory, useMemory }: PrepareRequest,
 ): readonly string[] {
   return [
-    `${toolFolder}/xtrabackup`,
+    `${toolDirectory}/xtrabackup`,
     // Written by --backup. The option files of this host name the files of its real server.
     `--defaults-file=${directory}/backup-my.cnf`,
     `--use-memory=${useMemory}`,
@@ -102,13 +102,13 @@ export function prepareCommand(
 
 /** Unpacks standard input into an existing directory. */
 export function receiveCommand(
-  { toolFolder, directory, parallel }: {
-    readonly toolFolder: string;
+  { toolDirectory, directory, parallel }: {
+    readonly toolDirectory: string;
     readonly directory: string;
     readonly parallel: number;
   },
 ): readonly string[] {
-  return [`${toolFolder}/xbstream`, "-x", `--parallel=${parallel}`, "-C", directory];
+  return [`${toolDirectory}/xbstream`, "-x", `--parallel=${parallel}`, "-C", directory];
 }
 
 /**

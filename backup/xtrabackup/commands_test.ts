@@ -15,7 +15,7 @@ const two = "8a94f357-aab4-11df-86ab-c80aa9429444";
 
 Deno.test("backupCommand() names the option file first and no password at all", () => {
   const command = backupCommand({
-    toolFolder: "/opt/bin",
+    toolDirectory: "/opt/bin",
     optionFile: "/run/x/options.cnf",
     server: { user: "root", host: "localhost", port: 3306, socket: null },
     workDirectory: "/run/x",

@@ -50,7 +50,7 @@ export class Receiving {
     return killOrphans({ are, doing: `unpack into "${target}"`, endMs });
   }
 
-  async judge(target: string): Promise<Copied> {
+  async verify(target: string): Promise<Copied> {
     const read = (name: string) => readPart(target, name);
     for (const name of infoFileNames) await read(name);
     const checkpoints = await read(infoFileNames[0]);
@@ -72,7 +72,7 @@ export class Receiving {
       if (keyringConfigName.test(name)) await Deno.remove(`${target}/${name}`);
     }
     const request = {
-      toolFolder: this.#toolDirectory,
+      toolDirectory: this.#toolDirectory,
       directory: target,
       useMemory: limits.useMemory,
     };
@@ -87,8 +87,8 @@ export class Receiving {
     const unfinished = whyUnfinished(result.stderrTail);
     if (!succeeded(result) || unfinished !== null) {
       const full = await freeBytes(target).then((free) => free < fullBytes, () => false);
-      const because = full ? `the disk of "${target}" is full` : unfinished ?? "see above";
-      throw new Error(`xtrabackup --prepare ${describeEnd(result)}: ${because}`);
+      const reason = full ? `the disk of "${target}" is full` : unfinished ?? "see above";
+      throw new Error(`xtrabackup --prepare ${describeEnd(result)}: ${reason}`);
     }
     await chownTree(target, owner);
   }

@@ -3,6 +3,7 @@ import type { ProcessResult } from "../../lib/process.ts";
 import { describeEnd } from "../../lib/process_end.ts";
 import { explainSsh, type SshIdentity, type SshTarget } from "./ssh.ts";
 import { whyUnfinished } from "./commands.ts";
+import { lastErrorLine, succeeded } from "../../lib/process.ts";
 
 /** The outcomes of both programs. */
 export interface SendEnds {
@@ -38,7 +39,7 @@ export function whyNotSent(
 }
 
 function sourceFault(result: ProcessResult): string | null {
-  if (isGood(result)) return prefixed("xtrabackup", whyUnfinished(result.stderrTail));
+  if (succeeded(result)) return prefixed("xtrabackup", whyUnfinished(result.stderrTail));
   if (result.ended.how === "notStarted" || endedWith(result, 127)) {
     return "xtrabackup cannot be started: check [backup] xtrabackup-bindir on the donor";
   }
@@ -51,27 +52,23 @@ function sinkFault(
   target: SshTarget,
   identity: SshIdentity,
 ): string | null {
-  if (isGood(result)) return null;
+  if (succeeded(result)) return null;
   const explained = explainSsh(result.stderrTail, target, identity);
   if (explained !== null) return explained;
   if (endedWith(result, 255)) return cut(`ssh to ${target.host} failed: ${lastLine(result)}`);
   return cut(`xbstream on ${target.host} ${describeEnd(result)}: ${lastLine(result)}`);
 }
 
-function isGood({ ended }: ProcessResult): boolean {
-  return ended.how === "exit" && ended.code === 0;
-}
-
 function endedWith({ ended }: ProcessResult, code: number): boolean {
   return ended.how === "exit" && ended.code === code;
 }
 
-function prefixed(program: string, because: string | null): string | null {
-  return because === null ? null : cut(`${program} did not finish: ${because}`);
+function prefixed(program: string, reason: string | null): string | null {
+  return reason === null ? null : cut(`${program} did not finish: ${reason}`);
 }
 
 function lastLine(result: ProcessResult): string {
-  return result.stderrTail.trimEnd().split("\n").at(-1)?.trim() || "no error output";
+  return lastErrorLine(result) || "no error output";
 }
 
 function cut(text: string): string {

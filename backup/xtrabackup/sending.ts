@@ -25,10 +25,11 @@ import {
   receiveCommand,
   type ServerLocation,
 } from "./commands.ts";
+import { lastErrorLine } from "../../lib/process.ts";
 
 export interface SendingSettings {
   /** The directory of xtrabackup on this host. */
-  readonly toolFolder: string;
+  readonly toolDirectory: string;
   readonly identity: SshIdentity;
   readonly server: ServerLocation;
   /** The MySQL password. It is written only to a private file that is removed after the copy. */
@@ -74,16 +75,16 @@ export class Sending {
     readonly problems: readonly string[];
     readonly toolVersion: string | null;
   }> {
-    const place = sshTargetProblem(destination);
-    if (place !== null) return { problems: [place], toolVersion: null };
-    const { toolFolder } = this.#settings;
+    const problem = sshTargetProblem(destination);
+    if (problem !== null) return { problems: [problem], toolVersion: null };
+    const { toolDirectory } = this.#settings;
     const [toolVersion, login, grants] = await Promise.all([
-      toolVersionIn(toolFolder),
+      toolVersionIn(toolDirectory),
       this.#whyNoLogin(destination),
       this.#whyNotGranted(),
     ]);
     const tool = toolVersion === null
-      ? [`xtrabackup is not in "${toolFolder}": install Percona XtraBackup`]
+      ? [`xtrabackup is not in "${toolDirectory}": install Percona XtraBackup`]
       : [];
     return { problems: [...tool, ...grants, ...login === null ? [] : [login]], toolVersion };
   }
@@ -94,7 +95,7 @@ export class Sending {
     control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
   ): Promise<{ readonly because: string | null; readonly bytes: number }> {
     const { destination, target, parallel, throttle } = order;
-    const { toolFolder, identity, server, password, transport } = this.#settings;
+    const { toolDirectory, identity, server, password, transport } = this.#settings;
     const { defaultsFile, parentDirectory } = this.#settings;
     const wrong = sshTargetProblem(destination);
     if (wrong !== null) return { because: wrong, bytes: 0 };
@@ -105,19 +106,19 @@ export class Sending {
       const text = optionFile(defaultsFile, password(), transport);
       Deno.writeTextFileSync(options, text, { mode: 0o600, createNew: true });
       const request = {
-        ...{ toolFolder, optionFile: options, server, workDirectory, parallel, throttle },
-        hasVersionCheck: await hasVersionCheck(toolFolder),
+        ...{ toolDirectory, optionFile: options, server, workDirectory, parallel, throttle },
+        hasVersionCheck: await hasVersionCheck(toolDirectory),
         stopsApplier: applier !== null,
       };
       const receive = receiveCommand({
-        toolFolder: destination.toolFolder,
+        toolDirectory: destination.toolFolder,
         directory: target,
         parallel,
       });
       return await sendCopy({
         source: backupCommand(request),
         sink: sshCommand(destination, identity, receive),
-        place: destination,
+        destination,
         identity,
         workDirectory,
       }, { deadlineMs: sendMs, silenceMs, ...control });
@@ -198,9 +199,8 @@ export class Sending {
     ]);
     const result = await run(command, { deadlineMs: loginMs, ownSession: true });
     if (succeeded(result)) return null;
-    const lastLine = result.stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
     return explainSsh(result.stderrTail, destination, identity) ??
-      `ssh to ${destination.host} failed: ${lastLine || "no error output"}`;
+      `ssh to ${destination.host} failed: ${lastErrorLine(result) || "no error output"}`;
   }
 }
 

@@ -2,6 +2,7 @@
  * Builds the ssh command from the donor to the recipient, and explains ssh errors. It runs
  * unattended, so the host key must be known and the login must not need a password.
  */
+import { quoteShell } from "../../lib/shell.ts";
 
 /** A login on another host. */
 export interface SshTarget {
@@ -58,7 +59,7 @@ export function sshCommand(
     target.user,
     "--",
     target.host,
-    remote.map(quoted).join(" "),
+    remote.map(quoteShell).join(" "),
   ];
 }
 
@@ -175,8 +176,4 @@ function at({ host, port }: SshTarget): string {
 /** ssh splits this option's value at spaces and expands percent signs. */
 function quotedPath(path: string): string {
   return `"${path.replaceAll("%", "%%")}"`;
-}
-
-function quoted(arg: string): string {
-  return /^[A-Za-z0-9_\/.,:=@-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", `'\\''`)}'`;
 }

@@ -7,7 +7,7 @@ import {
   sshTargetProblem,
 } from "./ssh.ts";
 
-const place: SshTarget = { user: "mysql", host: "192.168.0.2", port: 22 };
+const destination: SshTarget = { user: "mysql", host: "192.168.0.2", port: 22 };
 const identity: SshIdentity = { key: null, knownHosts: null, compress: false };
 
 Deno.test("sshCommand() never prompts, accepts only known host keys, and sends keepalives", () => {

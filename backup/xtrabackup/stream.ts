@@ -6,13 +6,14 @@
 import { run, type RunOptions } from "../../lib/process.ts";
 import { whyNotSent } from "./send_result.ts";
 import { type SshIdentity, type SshTarget } from "./ssh.ts";
+import { succeeded } from "../../lib/process.ts";
 
 export interface StreamRequest {
   /** See backupCommand in commands.ts. */
   readonly source: readonly string[];
   /** See sshCommand in ssh.ts. */
   readonly sink: readonly string[];
-  readonly place: SshTarget;
+  readonly destination: SshTarget;
   readonly identity: SshIdentity;
   /** An existing private directory. */
   readonly workDirectory: string;
@@ -81,10 +82,10 @@ class Pipeline {
   }
 
   async run(): Promise<string | null> {
-    const { workDirectory, source, sink, place, identity } = this.#request;
+    const { workDirectory, source, sink, destination, identity } = this.#request;
     const pipe = `${workDirectory}/pipe`;
     const made = await run(["mkfifo", "-m", "600", "--", pipe], { deadlineMs: fifoMs });
-    if (made.ended.how !== "exit" || made.ended.code !== 0) {
+    if (!succeeded(made)) {
       return `cannot create a FIFO in "${workDirectory}": ${made.stderrTail.trim()}`;
     }
     const cancel = () => this.#end("it was canceled");
@@ -98,7 +99,7 @@ class Pipeline {
       ]);
       const ends = { source: sourceEnd, sink: sinkEnd };
       const outcome = { ...ends, first: this.#first ?? "source", stopped: this.#stopped };
-      return whyNotSent(outcome, place, identity);
+      return whyNotSent(outcome, destination, identity);
     } finally {
       clearInterval(watch);
       clearTimeout(this.#linger);
@@ -118,7 +119,7 @@ class Pipeline {
     };
     const result = await run(command, options);
     this.#endGroup(side);
-    const failed = result.ended.how !== "exit" || result.ended.code !== 0;
+    const failed = !succeeded(result);
     this.#first ??= side;
     // Stop at once if the receiver fails. If the sender fails, let the receiver drain the pipe.
     if (side === "sink" && failed) this.#stop.abort();

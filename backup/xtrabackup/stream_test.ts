@@ -14,8 +14,8 @@ async function send(source: string, sink = receiver) {
     onBytes: () => {},
   };
   try {
-    const wish = { source: ["sh", "-c", source], sink, place, identity, workDirectory };
-    return await sendCopy(wish, limits);
+    const request = { source: ["sh", "-c", source], sink, place, identity, workDirectory };
+    return await sendCopy(request, limits);
   } finally {
     await Deno.remove(workDirectory, { recursive: true });
   }

@@ -4,6 +4,7 @@ import { formatTime } from "../../backup/recovery/target.ts";
 import { plural } from "../../lib/plural.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { formatBytes } from "../jobs/lines.ts";
+import { quoteShell } from "../../lib/shell.ts";
 
 export function planLines(
   { backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids, warnings }: Plan,
@@ -26,13 +27,13 @@ export function planLines(
 
 /** `directory` is null for the default one. */
 export function serverLines(clientFile: string, directory: string | null): string[] {
-  const client = `--defaults-file=${shellWord(clientFile)}`;
+  const client = `--defaults-file=${quoteShell(clientFile)}`;
   return [
     "The restored data is in a temporary, read-only server.",
     `Connect:       mysql ${client}`,
     `Copy a table:  mysqldump ${client} --set-gtid-purged=OFF DATABASE TABLE | mysql -h PRIMARY DATABASE`,
     `Remove it:     xenon restore --stop${
-      directory === null ? "" : ` --dir ${shellWord(directory)}`
+      directory === null ? "" : ` --dir ${quoteShell(directory)}`
     }`,
   ];
 }
@@ -45,8 +46,4 @@ export function datadirLines(directory: string): string[] {
     "  2. On each other host, run: xenon mysql rebuildme --from THIS_HOST",
     "  3. On this host, run: xenon cluster add OTHER_HOSTS",
   ];
-}
-
-function shellWord(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

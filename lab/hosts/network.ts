@@ -19,6 +19,7 @@ import {
   signalOne,
   sweepDeadRuns,
 } from "./cleanup.ts";
+import { quoteShell } from "../../lib/shell.ts";
 
 /** Every host's interface has this name inside its namespace. */
 export const hostInterface = "eth0";
@@ -116,7 +117,7 @@ export class Host {
     // A server is recognised by its program name. The library that fakes the agent's clock would
     // hang it.
     const mysqld = `${directory}/mysqld`;
-    const command = this.command([sandbox.mysqld]).map(quoted).join(" ");
+    const command = this.command([sandbox.mysqld]).map(quoteShell).join(" ");
     Deno.writeTextFileSync(mysqld, `#!/bin/sh\nunset LD_PRELOAD\nexec ${command} "$@"\n`, {
       mode: 0o755,
     });
@@ -309,8 +310,4 @@ function reserveSubnet(): { readonly number: number; readonly reservation: Deno.
     }
   }
   throw new Error(`Cannot build the hosts: all ${subnets} subnets are in use`);
-}
-
-function quoted(word: string): string {
-  return `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -35,7 +35,7 @@ export interface ServerDirectories {
 
 /** Numbered files `BASE.000001` and the file that lists them. */
 export interface LogLocation {
-  readonly folder: string;
+  readonly directory: string;
   readonly base: string;
   /** Absolute path. */
   readonly index: string;
@@ -73,14 +73,14 @@ function logLocation(
   // A running server reports log_bin as ON or OFF, whereas an option file gives a name.
   if (log.base === "" || /^(on|off|0|1|true|false)$/i.test(log.base)) return null;
   const path = resolve(data, log.base);
-  const [folder, name] = splitPath(path);
+  const [directory, name] = splitPath(path);
   const base = name.replace(/\.[^.]*$/, "");
   // `mysqld --help` prints the default index without its directory, which is that of the log.
   if (log.index === "" || log.index === `${base}.index`) {
-    return { folder, base, index: `${folder}/${base}.index` };
+    return { directory, base, index: `${directory}/${base}.index` };
   }
   const index = resolve(data, log.index);
-  return { folder, base, index: splitPath(index)[1].includes(".") ? index : `${index}.index` };
+  return { directory, base, index: splitPath(index)[1].includes(".") ? index : `${index}.index` };
 }
 
 /** Every directory in which a full disk stops commits, the data directory first. */
@@ -89,7 +89,7 @@ export function writtenDirectories(values: ServerVariables): readonly string[] {
   if (directories === null) return [];
   const { data, redo, undo, system, binaryLog, relayLog } = directories;
   return [
-    ...new Set([data, redo, undo, system, binaryLog?.folder ?? data, relayLog?.folder ?? data]),
+    ...new Set([data, redo, undo, system, binaryLog?.directory ?? data, relayLog?.directory ?? data]),
   ];
 }
 

@@ -30,9 +30,9 @@ Deno.test("directoriesOf() finds all directories in the output of mysqld --help"
     undo: "/srv/my sql/undo",
     system: "/srv/my sql",
     systemFiles: ["ibdata1", "ibdata2"],
-    binaryLog: { folder: "/logs", base: "bin", index: "/logs/bin.index" },
+    binaryLog: { directory: "/logs", base: "bin", index: "/logs/bin.index" },
     relayLog: {
-      folder: "/srv/my sql",
+      directory: "/srv/my sql",
       base: "host-relay-bin",
       index: "/srv/my sql/host-relay-bin.index",
     },

@@ -2,7 +2,7 @@
 import type { CopyMethod } from "../../backup/copy_method.ts";
 import { type MemoryDirectories, memoryDirectories } from "./directories.ts";
 import { type Inventory, plainInventory } from "../../backup/inventory.ts";
-import type { Checkpoint, Host, Inspection, LocalNode, Survey, Task } from "../../backup/ports.ts";
+import type { Json, Host, Inspection, LocalNode, ClusterState, JobTask } from "../../backup/ports.ts";
 import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
 import type { RebuildRequest } from "../../backup/rebuild/checks.ts";
 
@@ -22,9 +22,9 @@ export class FakeNode {
   readonly disk: MemoryDirectories;
   readonly calls: string[] = [];
   running = true;
-  held = `${others}:1-10`;
+  position = `${others}:1-10`;
   role = "FOLLOWER";
-  survey: Survey = surveyOf(`${others}:1-10`);
+  cluster: ClusterState = clusterOf(`${others}:1-10`);
   /** The call with this name fails once. */
   failing = "";
   /** The new server comes up; false for one that dies. */
@@ -52,7 +52,7 @@ export class FakeNode {
     return {
       self: "a:1",
       local: () => this.#local(),
-      survey: () => call("survey", () => this.survey),
+      cluster: () => call("cluster", () => this.cluster),
       dataBytes: () => Promise.resolve(1_000),
       fixedSettings: () => Promise.resolve(this.donorSettings),
       inventory: () => Promise.resolve(this.donorInventory),
@@ -64,7 +64,7 @@ export class FakeNode {
       serverRuns: () => Promise.resolve(this.running),
       pollNow: () => {},
       executed: () =>
-        this.running ? call("executed", () => this.held) : Promise.reject(new Error("no server")),
+        this.running ? call("executed", () => this.position) : Promise.reject(new Error("no server")),
       forgetSource: () => call("forgetSource", () => {}),
       setPurged: (gtids) => call(`setPurged ${gtids}`, () => {}),
       whyItDied: () => "its log is full of sorrow",
@@ -75,23 +75,23 @@ export class FakeNode {
   }
 
   #local(): LocalNode {
-    const { role, running, held } = this;
+    const { role, running, position } = this;
     return {
       role,
       alive: running,
       running,
       follows: running,
-      inStep: running,
-      held: running ? held : null,
-      executed: held,
+      caughtUp: running,
+      position: running ? position : null,
+      executed: position,
       onlyCopy: null,
-      sentence: "",
+      message: "",
     };
   }
 }
 
 /** The survey of three healthy members. */
-export function surveyOf(executed: string, replicates = true): Survey {
+export function clusterOf(executed: string, replicates = true): ClusterState {
   const member = (id: string, role: string) => ({
     id,
     seen: {
@@ -160,23 +160,24 @@ export function optionsOf(node: FakeNode, method = methodOf(node)): RebuildOptio
 }
 
 /** A job whose journal outlives its agent. */
-export function taskOf(abort = new AbortController(), memo: Checkpoint = null, resumed = false) {
+export function taskOf(abort = new AbortController(), checkpoint: Json = null, resumed = false) {
   const lines: string[] = [];
   const words: string[] = [];
-  const journal = { memo, apart: null as string | null, step: "" };
-  const task: Task = {
+  const journal = { checkpoint, serverControl: null as string | null, step: "" };
+  const task: JobTask = {
     number: 7,
-    memo,
+    request: null,
+    checkpoint,
     resumed,
     signal: abort.signal,
-    agentEnds: () => abort.signal.aborted && abort.signal.reason === "agentEnds",
+    agentIsStopping: () => abort.signal.aborted && abort.signal.reason === "agentIsStopping",
     report: (line) => void lines.push(line),
     progress: () => {},
-    remember: ({ step, memo, apart = null, word = "NONE" }) => {
-      words.push(word);
+    save: ({ step, checkpoint, serverControl = null, backupState = "NONE" }) => {
+      words.push(backupState);
       // Round-trip through JSON, as a real journal does.
-      journal.memo = JSON.parse(JSON.stringify(memo));
-      journal.apart = apart;
+      journal.checkpoint = JSON.parse(JSON.stringify(checkpoint));
+      journal.serverControl = serverControl;
       journal.step = step;
       return Promise.resolve();
     },

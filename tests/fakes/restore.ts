@@ -2,21 +2,21 @@
 import { contentsOf } from "../../backup/files/checksums.ts";
 import { plainInventory } from "../../backup/inventory.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
-import type { Host, Inspection, LocalNode, Survey } from "../../backup/ports.ts";
+import type { Host, Inspection, LocalNode, ClusterState } from "../../backup/ports.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
-import type { RestoreOptions, RestoreTask } from "../../backup/local/restore_checkpoint.ts";
+import type { RestoreOptions, JobTask } from "../../backup/local/restore_checkpoint.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 const name = "2026-01-02T03-04-05Z";
 
 /** A backup, and a host that has no data. */
-export class Place implements Disposable {
+export class RestoreFixture implements Disposable {
   readonly path = Deno.makeTempDirSync({ prefix: "xenon-restore-" });
   readonly data = `${this.path}/host/data`;
   readonly backup = `${this.path}/backups/${name}`;
   readonly done: string[] = [];
   local: Partial<LocalNode> = {};
-  survey: Partial<Survey> = {};
+  cluster: Partial<ClusterState> = {};
   inspection: Inspection = { inventory: plainInventory, unreadable: [] };
   startServer = () => Promise.resolve();
 
@@ -79,21 +79,21 @@ export class Place implements Disposable {
         alive: false,
         running: false,
         follows: false,
-        inStep: false,
-        held: null,
+        caughtUp: false,
+        position: null,
         executed: "",
         onlyCopy: null,
-        sentence: "",
+        message: "",
         ...this.local,
       }),
-      survey: () =>
+      cluster: () =>
         Promise.resolve({
           leader: null,
           member: false,
           members: [],
           voters: [],
           quorum: 0,
-          ...this.survey,
+          ...this.cluster,
         }),
       dataBytes: () => Promise.resolve(null),
       fixedSettings: () => Promise.resolve(null),
@@ -122,24 +122,24 @@ export class Place implements Disposable {
 }
 
 /** A job that records its checkpoints. */
-export function task(place: Place, change: Partial<RestoreTask> = {}) {
-  const memos: unknown[] = [];
-  const apart: (string | null)[] = [];
-  const job: RestoreTask = {
+export function task(fixture: RestoreFixture, change: Partial<JobTask> = {}) {
+  const checkpoints: unknown[] = [];
+  const serverControl: (string | null)[] = [];
+  const job: JobTask = {
     number: 7,
-    wish: { from: `${place.path}/backups` },
-    memo: null,
+    request: { from: `${fixture.path}/backups` },
+    checkpoint: null,
     resumed: false,
     signal: new AbortController().signal,
-    agentEnds: () => false,
+    agentIsStopping: () => false,
     report: () => {},
     progress: () => {},
-    remember: (step) => {
-      memos.push(step.memo);
-      apart.push(step.apart ?? null);
+    save: (step) => {
+      checkpoints.push(step.checkpoint);
+      serverControl.push(step.serverControl ?? null);
       return Promise.resolve();
     },
     ...change,
   };
-  return { job, memos, apart };
+  return { job, checkpoints, serverControl };
 }

@@ -4,6 +4,7 @@
  * vote twice.
  */
 import { isRecord, parseJson } from "../../../lib/json.ts";
+import { type Json } from "../../../lib/json.ts";
 
 /**
  * The version of the envelope and its payload. Raise it when older agents must not read the file.
@@ -13,13 +14,6 @@ export const STATE_VERSION = 1;
 /** A state has a few kilobytes, or a few hundred with fragmented GTID sets. */
 export const STATE_CHARACTERS_MAX = 4 * 1024 * 1024;
 
-export type Json =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Json[]
-  | { readonly [key: string]: Json };
 
 export interface Intact {
   readonly kind: "intact";

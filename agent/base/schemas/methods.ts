@@ -24,6 +24,7 @@ import * as jobs from "./jobs.ts";
 import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
 import * as sender from "./sender.ts";
+import { type DeepReadonly } from "../../../lib/json.ts";
 
 /** In ascending order. "admin" is the role of the cluster secret; no token has it. */
 export const accessRoles = ["viewer", "operator", "admin"] as const;
@@ -180,9 +181,6 @@ export const methods = {
 };
 
 type Table = typeof methods;
-type DeepReadonly<T> = unknown extends T ? T
-  : T extends string ? T
-  : { readonly [K in keyof T]: DeepReadonly<T[K]> };
 
 export type MethodName = keyof Table;
 /** The parameters as a caller sends them. */

@@ -7,6 +7,7 @@ import { repositorySummarySchema } from "./backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import { readerSchema } from "./readers.ts";
 import { summarySchema, suspicionSchema } from "./verify.ts";
+import { type DeepReadonly } from "../../../lib/json.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -210,8 +211,6 @@ export const nodeStatusSchema = v.object({
   settings: v.optional(settings, []),
 });
 
-type DeepReadonly<T> = unknown extends T ? T
-  : { readonly [K in keyof T]: DeepReadonly<T[K]> };
 
 export type NodeStatus = DeepReadonly<v.InferOutput<typeof nodeStatusSchema>>;
 

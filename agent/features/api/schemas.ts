@@ -7,14 +7,9 @@ import { sampleSchema } from "../../base/schemas/node.ts";
 import { nodeStatusSchema } from "../../base/schemas/status.ts";
 import { repositoryStatusSchema } from "../../base/schemas/backup.ts";
 import { summarySchema } from "../../base/schemas/verify.ts";
-import {
-  type CallResult,
-  errorResult,
-  isError,
-  isUnreachable,
-  reasonsOf,
-} from "../../base/schemas/calls.ts";
+import { type CallResult, errorResult, isError, isUnreachable, reasonsOf } from "../../base/schemas/calls.ts";
 import { ratingLevels } from "../cluster/rating.ts";
+import type { DeepReadonly } from "../../../lib/json.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
 const about = <Schema extends v.GenericSchema>(description: string, schema: Schema) =>
@@ -233,7 +228,6 @@ export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
   return errorResult(body.busy ? "busy" : "refused", because, body.reasons);
 }
 
-type DeepReadonly<T> = unknown extends T ? T : { readonly [K in keyof T]: DeepReadonly<T[K]> };
 
 export type Body<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;
 

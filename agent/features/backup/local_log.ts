@@ -9,7 +9,8 @@ import { repositoryJobs } from "./repository_jobs.ts";
 import { BackupService } from "./service.ts";
 import { backupOptions } from "../jobs/local_backups.ts";
 import type { AgentContext } from "../context.ts";
-import { rebuildOptions } from "../jobs/service.ts";
+import { rebuildOptions, type JobParts } from "../jobs/service.ts";
+import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
 
 const queryMs = 5_000;
 /** A poll reads the GTID set some time before it completes. */
@@ -26,7 +27,7 @@ export function openRepository(context: AgentContext) {
       return state === undefined ? null : leaderPosition(state);
     },
     localLog: localLogReader(context),
-    members: async () => (await ports().host.survey(null)).members,
+    members: async () => (await ports().host.cluster(null)).members,
     report: (findings) => node()?.reportFindings("repository", findings),
   });
   const kinds = repositoryJobs({

@@ -54,7 +54,7 @@ export function repositoryJobs(options: RepositoryJobOptions): Readonly<Record<s
       settingsIn(options.config);
       return v.parse(jobParamsSchema, params);
     },
-    run: (task) => run(options, task, v.parse(jobParamsSchema, task.wish)),
+    run: (task) => run(options, task, v.parse(jobParamsSchema, task.request)),
   });
   return { [jobNames.backup]: kind(backUp), [jobNames.drill]: kind(drill) };
 }
@@ -88,7 +88,7 @@ async function backUp(
       "The copy has transactions that the primary has not committed",
       (committed) => contains(parse(committed), parse(gtids)),
     );
-    await task.remember({ step: "upload", memo: null });
+    await task.save({ step: "upload", checkpoint: null });
     task.report("Uploading the verified copy");
     const bytes = await runInWorker(
       settings,
@@ -99,7 +99,7 @@ async function backUp(
       ? exists
       : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
   } finally {
-    if (!task.agentEnds()) await realDirectories.removeTree(staging);
+    if (!task.agentIsStopping()) await realDirectories.removeTree(staging);
   }
 }
 
@@ -122,9 +122,9 @@ async function copy(options: RepositoryJobOptions, task: JobTask, staging: strin
     },
   }, {
     ...task,
-    wish: { to: staging, from: local ? base.host.self : null, method: "auto" },
+    request: { to: staging, from: local ? base.host.self : null, method: "auto" },
     // A backup state in the status would suspend the purge of binary logs for an hour, as a rebuild does.
-    remember: (step) => task.remember({ ...step, word: "NONE" }),
+    save: (step) => task.save({ ...step, backupState: "NONE" }),
   });
 }
 
@@ -172,7 +172,7 @@ async function drill(
   const directory = `${await workDirectory(config)}/drill`;
   try {
     if (task.resumed) throw new Error("The agent was restarted during the restore drill");
-    await task.remember({ step: "restore", memo: null });
+    await task.save({ step: "restore", checkpoint: null });
     const variables = Object.fromEntries(await options.backupOptions().host.variables());
     const checksums = await archivedChecksums({ ...options, task, history: params.history });
     const drill = { ...params, node: config.server.id, directory, mysqld, variables, checksums };
@@ -186,7 +186,7 @@ async function drill(
   } catch (error) {
     // A worker that was killed leaves its server running.
     const cleanup = { signal: AbortSignal.timeout(probeMs), silenceMs: probeMs };
-    if (!task.agentEnds()) {
+    if (!task.agentIsStopping()) {
       await runInWorker(settings, { task: "removeDrill", params: { directory } }, cleanup);
     }
     throw error;

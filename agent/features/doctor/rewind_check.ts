@@ -42,6 +42,6 @@ export async function checkRewind(
 /** The base name of the binary log, with symbolic links resolved. */
 async function logPath({ binaryLog }: ServerDirectories): Promise<string> {
   if (binaryLog === null) return "no binary log";
-  const { folder, base } = binaryLog;
-  return `${await Deno.realPath(folder).catch(() => folder)}/${base}`;
+  const { directory, base } = binaryLog;
+  return `${await Deno.realPath(directory).catch(() => directory)}/${base}`;
 }

@@ -7,6 +7,7 @@ import { decodeState, encodeState } from "../../base/state/codec.ts";
 import type { Json } from "../../base/schemas/envelope.ts";
 import type { Files } from "../../base/ports.ts";
 import { jobLinesMax, jobStates } from "../../base/schemas/jobs.ts";
+import { isRecord } from "../../../lib/json.ts";
 
 /** Files that can also be listed and removed. */
 export interface JobFiles extends Files {
@@ -19,23 +20,51 @@ const recordSchema = v.object({
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   kind: v.string(),
   /** The request, whose format depends on the job kind. */
-  wish: v.unknown(),
+  request: v.unknown(),
   state: v.picklist(jobStates),
   step: v.string(),
-  word: v.string(),
+  backupState: v.string(),
   /** The checkpoint from which a restarted agent resumes; null before the first step. */
-  memo: v.unknown(),
+  checkpoint: v.unknown(),
   /** Why this job controls the server instead of the agent, or null. */
-  apart: v.nullable(v.string()),
+  serverControl: v.nullable(v.string()),
   startedAt: v.string(),
   endedAt: v.nullable(v.string()),
-  sentence: v.string(),
+  message: v.string(),
   linesDropped: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
   lines: v.pipe(v.array(v.string()), v.maxLength(jobLinesMax)),
 });
 
-/** One job in the journal. `wish` and `memo` are JSON. */
+/** One job in the journal. `request` and `checkpoint` are JSON. */
 export type JobRecord = Readonly<v.InferOutput<typeof recordSchema>>;
+
+type Names = ReadonlyMap<string, string>;
+
+/** The files keep the keys of 0.1.0, so that every release resumes the jobs of the others. */
+const toStored: Names = new Map([
+  ["request", "wish"],
+  ["checkpoint", "memo"],
+  ["backupState", "word"],
+  ["serverControl", "apart"],
+  ["message", "sentence"],
+  // Inside the checkpoint of a rebuild or a restore.
+  ["locations", "places"],
+  ["directory", "folder"],
+  ["holding", "aside"],
+]);
+const fromStored: Names = new Map([...toStored].map(([name, stored]) => [stored, name]));
+
+function translate(record: unknown, names: Names): unknown {
+  const nested = isRecord(record) && (record.kind === "rebuild" || record.kind === "restore");
+  const rename = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(rename);
+    if (!isRecord(value)) return value;
+    return Object.fromEntries(
+      Object.entries(value).map(([key, inner]) => [names.get(key) ?? key, nested ? rename(inner) : inner]),
+    );
+  };
+  return rename(record);
+}
 
 /** Reads and writes the records of one node. */
 export class JobJournal {
@@ -59,7 +88,7 @@ export class JobJournal {
       const decoded = decodeState(await this.#files.read("readJob", path));
       if (decoded.kind === "missing") continue;
       if (decoded.kind !== "intact") throw unreadable(path, decoded.because);
-      const result = v.safeParse(recordSchema, decoded.payload);
+      const result = v.safeParse(recordSchema, translate(decoded.payload, fromStored));
       if (!result.success) throw unreadable(path, v.summarize(result.issues));
       records.push(result.output);
     }
@@ -68,7 +97,7 @@ export class JobJournal {
 
   /** Resolves when the record is on disk. */
   write(record: JobRecord): Promise<void> {
-    const text = encodeState(record as unknown as Json);
+    const text = encodeState(translate(record, toStored) as Json);
     return this.#files.writeDurably("writeJob", this.#path(record.number), text);
   }
 

@@ -22,13 +22,13 @@ const requestSchema = v.object({
 /** `mysql rebuildme`. The ports are created when a job starts. */
 export function rebuildKind(options: () => RebuildOptions): JobKind {
   return {
-    accept: (wish) => decodeRequest(wish) as unknown as Json,
-    run: (task) => rebuild(options(), task, decodeRequest(task.wish)),
+    accept: (request) => decodeRequest(request) as unknown as Json,
+    run: (task) => rebuild(options(), task, decodeRequest(task.request)),
   };
 }
 
-function decodeRequest(wish: unknown): RebuildRequest {
-  const result = v.safeParse(requestSchema, wish);
+function decodeRequest(request: unknown): RebuildRequest {
+  const result = v.safeParse(requestSchema, request);
   if (result.success) return result.output;
   throw new RpcError("invalidParams", `Invalid rebuild request: ${v.summarize(result.issues)}`);
 }
@@ -38,10 +38,10 @@ export type JobRun = JobKind["run"];
 
 /** `mysql backup`. */
 export function backupKind(run: JobRun): JobKind {
-  return { accept: (wish) => decodeBackupRequest(wish), run };
+  return { accept: (request) => decodeBackupRequest(request), run };
 }
 
 /** `mysql restore`. */
 export function restoreKind(run: JobRun): JobKind {
-  return { accept: (wish) => decodeRestoreRequest(wish), run };
+  return { accept: (request) => decodeRestoreRequest(request), run };
 }

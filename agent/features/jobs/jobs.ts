@@ -11,66 +11,22 @@ import type { Json } from "../../base/schemas/envelope.ts";
 import type { JobJournal, JobRecord } from "./job_journal.ts";
 import { advance, type Meter, shown } from "./job_meter.ts";
 import type { Clock, JobView, Log } from "../../base/ports.ts";
-import {
-  jobLineLengthMax,
-  jobLinesMax,
-  type JobPage,
-  jobsKeptMax,
-  type JobSummary,
-} from "../../base/schemas/jobs.ts";
+import { jobLineLengthMax, jobLinesMax, type JobPage, jobsKeptMax, type JobSummary } from "../../base/schemas/jobs.ts";
 import { messageOf } from "../../../lib/message_of.ts";
+import type { JobTask } from "../../../backup/ports.ts";
 
 /** Why a job's signal was aborted: an operator cancelled it, or the agent is stopping. */
 class JobInterrupt extends Error {
   override readonly name = "JobInterrupt";
-  constructor(readonly why: "canceled" | "agentEnds") {
+  constructor(readonly why: "canceled" | "agentIsStopping") {
     super(why === "canceled" ? "An operator canceled the job" : "The agent is stopping");
   }
-}
-
-/** The context of a running job. */
-export interface JobTask {
-  readonly number: number;
-  /** The request, as returned by the kind's `accept`. */
-  readonly wish: Json;
-  /** The last checkpoint, possibly from an earlier agent process; null at first. */
-  readonly memo: Json;
-  /** An earlier agent process started this job. */
-  readonly resumed: boolean;
-  /**
-   * Aborted with a JobInterrupt. After "agentEnds" the job only stops; after "canceled" it rolls
-   * back.
-   */
-  readonly signal: AbortSignal;
-  /**
-   * Whether the agent is stopping, in which case the job leaves everything for the next process.
-   */
-  agentEnds(): boolean;
-  /** Adds a line to the job's output. It must not contain a secret. */
-  report(line: string): void;
-  progress(progress: CopyProgress): void;
-  /** Persists the step, the checkpoint and all output. Call it before and after each step. */
-  remember(step: JobStep): Promise<void>;
-}
-
-/** A job's position, for its journal and the node's status. */
-export interface JobStep {
-  /** The step's id, as stored in the journal. */
-  readonly step: string;
-  readonly memo: Json;
-  /** The value of the Backup column, as in radondb/xenon. Defaults to NONE. */
-  readonly word?: "NONE" | "BACKUPING" | "APPLYLOGGING";
-  /**
-   * A status message while this job controls the server. The agent neither starts nor polls the
-   * server meanwhile, even after a restart. Null or omitted returns control to the agent.
-   */
-  readonly apart?: string | null;
 }
 
 /** One kind of job. */
 export interface JobKind {
   /** Decodes a request. If it throws, no job is started. */
-  readonly accept: (wish: unknown) => Json;
+  readonly accept: (request: unknown) => Json;
   /** Runs the job and resolves with its final message. */
   readonly run: (task: JobTask) => Promise<string>;
 }
@@ -121,9 +77,9 @@ export class Jobs {
       one.state !== "running" && !isDryRun(one) && one.kind !== "verify"
     );
     return {
-      backupState: running?.word ?? "NONE",
-      lastError: ended?.state === "failed" ? ended.sentence : "",
-      controlReason: running?.apart ?? this.#stuck?.apart ?? null,
+      backupState: running?.backupState ?? "NONE",
+      lastError: ended?.state === "failed" ? ended.message : "",
+      controlReason: running?.serverControl ?? this.#stuck?.serverControl ?? null,
       lockReason: holdOf(running ?? this.#stuck),
       lastBackup: this.#lastBackup(),
     };
@@ -131,7 +87,7 @@ export class Jobs {
 
   /** A failed job that could not roll back, and so still controls the server. */
   get #stuck(): JobRecord | undefined {
-    return this.#records.findLast(({ state, apart }) => state !== "running" && apart !== null);
+    return this.#records.findLast(({ state, serverControl }) => state !== "running" && serverControl !== null);
   }
 
   /** The latest verified backup on this host. */
@@ -141,7 +97,7 @@ export class Jobs {
     );
     return record === undefined
       ? null
-      : { endedAt: record.endedAt ?? "", sentence: record.sentence };
+      : { endedAt: record.endedAt ?? "", sentence: record.message };
   }
 
   /**
@@ -157,24 +113,24 @@ export class Jobs {
   }
 
   /** Starts a job and returns its number once it is in the journal. */
-  async submit(kind: string, wish: unknown): Promise<number> {
+  async submit(kind: string, request: unknown): Promise<number> {
     const { kinds, date } = this.#options;
     const found = Object.hasOwn(kinds, kind) ? kinds[kind] : undefined;
     if (found === undefined) throw new Error(`Unknown job kind ${JSON.stringify(kind)}`);
     this.#refuseSecond();
-    const accepted = found.accept(wish);
+    const accepted = found.accept(request);
     const record: JobRecord = {
       number: (this.#records.at(-1)?.number ?? 0) + 1,
       kind,
-      wish: accepted,
+      request: accepted,
       state: "running",
       step: "",
-      word: "NONE",
-      memo: null,
-      apart: null,
+      backupState: "NONE",
+      checkpoint: null,
+      serverControl: null,
       startedAt: date(),
       endedAt: null,
-      sentence: "",
+      message: "",
       linesDropped: 0,
       lines: [],
     };
@@ -208,7 +164,7 @@ export class Jobs {
 
   /** A job's last checkpoint, which is kept after its end. */
   checkpoint(number: number): unknown {
-    return this.#find(number).memo;
+    return this.#find(number).checkpoint;
   }
 
   /** Asks the running job to stop and roll back. It ends asynchronously. */
@@ -217,14 +173,14 @@ export class Jobs {
     if (record.state !== "running") {
       throw new Error(`Cannot cancel job ${record.number} because it is already ${record.state}`);
     }
-    this.#replace({ ...record, word: "CANCELED" });
+    this.#replace({ ...record, backupState: "CANCELED" });
     this.#running?.abort.abort(new JobInterrupt("canceled"));
     return record.number;
   }
 
   /** Stops the job for an agent shutdown. It stays in the journal for the next process. */
   async stop(): Promise<void> {
-    this.#running?.abort.abort(new JobInterrupt("agentEnds"));
+    this.#running?.abort.abort(new JobInterrupt("agentIsStopping"));
     await this.#running?.ended;
   }
 
@@ -248,36 +204,36 @@ export class Jobs {
   }
 
   async #run(
-    { number, kind, wish, memo }: JobRecord,
+    { number, kind, request, checkpoint }: JobRecord,
     { resumed, signal }: { readonly resumed: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     const task: JobTask = {
       number,
-      wish: wish as Json,
-      memo: memo as Json,
+      request,
+      checkpoint,
       resumed,
       signal,
-      agentEnds: () => interruptOf(signal) === "agentEnds",
+      agentIsStopping: () => interruptOf(signal) === "agentIsStopping",
       report: (line) => this.#addLine(number, line),
       progress: (progress) => this.#progress(progress),
-      remember: async ({ step, memo, word = "NONE", apart = null }) => {
+      save: async ({ step, checkpoint, backupState = "NONE", serverControl = null }) => {
         const canceled = interruptOf(signal) === "canceled";
         // Each step has its own transfer rate.
         if (step !== this.#find(number).step) this.#meter = null;
-        await this.#change(number, { step, memo, apart, word: canceled ? "CANCELED" : word });
+        await this.#change(number, { step, checkpoint, serverControl, backupState: canceled ? "CANCELED" : backupState });
       },
     };
     try {
       const run = this.#options.kinds[kind]?.run;
       if (run === undefined) throw new Error(`This version does not know the job kind "${kind}"`);
-      const sentence = await run(task);
-      await this.#end(number, { state: "done", sentence, apart: null });
+      const message = await run(task);
+      await this.#end(number, { state: "done", message, serverControl: null });
     } catch (error) {
-      if (interruptOf(signal) === "agentEnds") return;
+      if (interruptOf(signal) === "agentIsStopping") return;
       const state = interruptOf(signal) === "canceled" ? "canceled" : "failed";
-      // A complete rollback clears `apart`, so a remaining value means that the rollback failed.
-      const { apart } = this.#find(number);
-      await this.#end(number, { state, sentence: messageOf(error), apart });
+      // A complete rollback clears `serverControl`, so a remaining value means that the rollback failed.
+      const { serverControl } = this.#find(number);
+      await this.#end(number, { state, message: messageOf(error), serverControl });
     } finally {
       // The end is visible before it is written, so the next job may already have started.
       if (this.#running?.abort.signal === signal) this.#running = null;
@@ -286,15 +242,15 @@ export class Jobs {
 
   async #end(
     number: number,
-    { state, sentence, apart }: Pick<JobRecord, "state" | "sentence" | "apart">,
+    { state, message, serverControl }: Pick<JobRecord, "state" | "message" | "serverControl">,
   ): Promise<void> {
     const { date, log } = this.#options;
     // The result is also the last output line, and is truncated like one.
-    this.#addLine(number, sentence);
+    this.#addLine(number, message);
     const endedAt = date();
     // Update the record in memory first, so that the job is not reported as running during the
     // write.
-    const end = { state, endedAt, word: "NONE", apart };
+    const end = { state, endedAt, backupState: "NONE", serverControl };
     const written = this.#change(number, end);
     try {
       await written;
@@ -317,7 +273,7 @@ export class Jobs {
     const dropped = Math.max(0, lines.length - jobLinesMax);
     this.#replace({
       ...record,
-      sentence: line,
+      message: line,
       lines: lines.slice(dropped),
       linesDropped: record.linesDropped + dropped,
     });
@@ -355,33 +311,33 @@ export class Jobs {
   }
 
   #summary(record: JobRecord): JobSummary {
-    const { number, kind, state, step, word, startedAt, endedAt, sentence } = record;
+    const { number, kind, state, step, backupState, startedAt, endedAt, message } = record;
     const moving = state === "running" && this.#meter !== null;
     return {
       number,
       kind,
       state,
       step,
-      word,
+      word: backupState,
       startedAt,
       endedAt,
-      sentence,
+      sentence: message,
       progress: moving && this.#meter !== null ? shown(this.#meter, this.#bytesDone) : null,
     };
   }
 }
 
-function isDryRun({ wish }: JobRecord): boolean {
-  return (wish as { readonly dryRun?: unknown } | null)?.dryRun === true;
+function isDryRun({ request }: JobRecord): boolean {
+  return (request as { readonly dryRun?: unknown } | null)?.dryRun === true;
 }
 
 /** Which job controls the server, and how to end it. A rebuild controls it from its first check. */
 function holdOf(record: JobRecord | undefined): string | null {
   if (record === undefined) return null;
-  const { number, kind, state, apart } = record;
+  const { number, kind, state, serverControl } = record;
   if (state !== "running") return stuckAt(record);
   const replaces = ["rebuild", "restore"].includes(kind) && !isDryRun(record);
-  if (apart === null && !replaces) return null;
+  if (serverControl === null && !replaces) return null;
   return `job ${number} (${kind}) controls the server: follow it with "xenon jobs follow ${number}", or ` +
     `cancel it with "xenon jobs cancel ${number}"`;
 }
@@ -392,7 +348,7 @@ function stuckAt({ number, kind }: JobRecord): string {
 }
 
 /** Why a job's signal was aborted, or null. */
-function interruptOf(signal: AbortSignal): "canceled" | "agentEnds" | null {
+function interruptOf(signal: AbortSignal): "canceled" | "agentIsStopping" | null {
   if (!signal.aborted) return null;
   return signal.reason instanceof JobInterrupt ? signal.reason.why : "canceled";
 }

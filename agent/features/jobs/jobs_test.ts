@@ -27,7 +27,7 @@ interface Stage {
 }
 
 function openJobs({ files = memoryFiles(), run }: Stage): Promise<Jobs> {
-  const kind: JobKind = { accept: (wish) => wish as Json, run };
+  const kind: JobKind = { accept: (request) => request as Json, run };
   return Jobs.open({
     journal: new JobJournal(files, "/state"),
     clock: { now: () => 0, after: () => () => {} },
@@ -55,9 +55,9 @@ function untilInterrupted({ signal }: JobTask): Promise<string> {
 Deno.test("a job runs to its end and reports its output, step and final message", async () => {
   const jobs = await openJobs({
     run: async (task) => {
-      assert.deepEqual(task.wish, { to: "here" });
+      assert.deepEqual(task.request, { to: "here" });
       task.report("S1 begins");
-      await task.remember({ step: "S1", memo: null });
+      await task.save({ step: "S1", checkpoint: null });
       return "completed OK!";
     },
   });
@@ -100,7 +100,7 @@ Deno.test("a restarted agent resumes the job from its last checkpoint", async ()
   const first = await openJobs({
     files,
     run: async (task) => {
-      await task.remember({ step: "S8", memo: { moved: "/aside" }, apart: "job 1 rebuilds it" });
+      await task.save({ step: "S8", checkpoint: { moved: "/aside" }, serverControl: "job 1 rebuilds it" });
       return await untilInterrupted(task);
     },
   });
@@ -114,7 +114,7 @@ Deno.test("a restarted agent resumes the job from its last checkpoint", async ()
   const second = await openJobs({
     files,
     run: (task) => {
-      seen.push(task.resumed, task.memo, task.wish);
+      seen.push(task.resumed, task.checkpoint, task.request);
       return Promise.resolve("put back");
     },
   });
@@ -167,17 +167,17 @@ Deno.test("a damaged journal stops the agent, because it may refer to moved data
 
 Deno.test("a job that cannot roll back controls the server until a restarted agent rolls it back", async () => {
   const files = memoryFiles();
-  const apart = "job 1 rebuilds it";
+  const serverControl = "job 1 rebuilds it";
   const first = await openJobs({
     files,
     run: async (task) => {
-      await task.remember({ step: "S9", memo: "aside", apart });
+      await task.save({ step: "S9", checkpoint: "aside", serverControl });
       throw new Error("The old data could not be put back");
     },
   });
   await first.submit("copy", {});
   assert.equal((await ended(first)).job.state, "failed");
-  assert.equal(first.view.controlReason, apart);
+  assert.equal(first.view.controlReason, serverControl);
   assert.match(
     first.view.lockReason ?? "",
     /^job 1 \(copy\) could not be rolled back.*restart the agent$/,
@@ -186,12 +186,12 @@ Deno.test("a job that cannot roll back controls the server until a restarted age
   const second = await openJobs({
     files,
     run: async (task) => {
-      assert.deepEqual([task.resumed, task.memo], [true, "aside"]);
-      await task.remember({ step: "undo", memo: null, apart: null });
+      assert.deepEqual([task.resumed, task.checkpoint], [true, "aside"]);
+      await task.save({ step: "undo", checkpoint: null, serverControl: null });
       throw new Error("It is back");
     },
   });
-  assert.equal(second.view.controlReason, apart);
+  assert.equal(second.view.controlReason, serverControl);
   second.resume();
   assert.equal((await ended(second)).job.sentence, "It is back");
   assert.equal(second.view.controlReason, null);

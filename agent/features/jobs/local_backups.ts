@@ -35,7 +35,7 @@ export async function createSender(
     log.write("warning", problem, {});
   }
   const tools = new Sending({
-    get toolFolder() {
+    get toolDirectory() {
       return config.backup.xtrabackupDirectory;
     },
     get identity() {

@@ -1,6 +1,6 @@
 /** Gives a rebuild this node's status and that of the other members. */
 import type { DonorCandidate } from "../../../backup/donor.ts";
-import type { Host, LocalNode, Survey } from "../../../backup/ports.ts";
+import type { Host, LocalNode, Survey, ClusterState } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import type { CopyCalls } from "./copy_calls.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
@@ -44,7 +44,7 @@ export function createRebuildHost(options: RebuildHostOptions): Host {
     self: status().id,
     pollNow,
     local: () => localOf(status(), inStep()),
-    survey: (from) => survey(options, from),
+    cluster: (from) => readCluster(options, from),
     dataBytes: (donor) => calls.size(donor),
     fixedSettings: (donor) => calls.settings(donor),
     inventory: (donor) => calls.inventory(donor),
@@ -56,23 +56,23 @@ function localOf(status: NodeStatus, inStep: boolean): LocalNode {
   const alive = mysql.state === "ALIVE";
   const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&
     role !== "LEADER" && role !== "INVALID";
-  const held = () => formatLine(union(parse(mysql.executed), parse(mysql.received)));
+  const position = () => formatLine(union(parse(mysql.executed), parse(mysql.received)));
   return {
     role,
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
-    inStep: follows && inStep,
-    held: alive ? held() : null,
+    caughtUp: follows && inStep,
+    position: alive ? position() : null,
     executed: mysql.executed,
     onlyCopy: status.troubles.find(({ name }) => name === "only_copy")?.sentence ?? null,
     reusedGtids: status.unfit?.reasons.some(({ name }) => name === "gtids_reset") ?? false,
-    sentence: status.sentence,
+    message: status.sentence,
   };
 }
 
 /** Gets the members from the leader if one is known, otherwise from the named donor. */
-async function survey(options: RebuildHostOptions, from: string | null): Promise<Survey> {
+async function readCluster(options: RebuildHostOptions, from: string | null): Promise<ClusterState> {
   const own = options.status();
   const first = await listOf(options, own, from);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
@@ -146,7 +146,7 @@ function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
       delayed: status.unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false,
       suspect: Boolean(status.suspect),
       errant: status.errant !== "" || status.troubles.some(({ name }) => name === "diverged"),
-      unled: status.leader === "",
+      hasNoLeader: status.leader === "",
       secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,
       backup: backup.state,
       mysql: endpoint,

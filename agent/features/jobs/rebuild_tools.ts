@@ -17,6 +17,7 @@ import { quoteString } from "../../../mysql/sql/quote.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import type { RebuildTools } from "./rebuild_host.ts";
 import { forcedShutdown } from "../rewind/forced_shutdown.ts";
+import { inspectTables } from "../../../backup/temporary/keyring.ts";
 
 export interface RebuildToolsOptions {
   readonly server: MysqlServer;
@@ -31,8 +32,6 @@ export interface RebuildToolsOptions {
 
 const connectMs = 2_000;
 const statementMs = 30_000;
-/** A server that has just started reads its whole data dictionary from disk. */
-const listMs = 600_000;
 /** A replica normally stops within a second, and its data is about to be replaced. */
 const termMs = 10_000;
 const killedMs = 10_000;
@@ -60,7 +59,10 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
       await using connection = await connect(options.endpoint);
       return await one(connection, "SELECT @@GLOBAL.gtid_executed AS value");
     },
-    inspect: () => inspect(options.endpoint),
+    async inspect() {
+await using connection = await connect(options.endpoint);
+return await inspectTables(connection);
+},
     forgetSource: () => forgetSource(options.endpoint),
     setPurged: (gtids) => setPurged(options.endpoint, gtids),
     whyItDied: () => server.whyItDied(),
@@ -128,22 +130,6 @@ async function liveVariables(endpoint: Endpoint) {
   const sql = "SHOW GLOBAL VARIABLES";
   const rows = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
   return rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")] as const);
-}
-
-async function inspect(endpoint: Endpoint): Promise<Inspection> {
-  await using connection = await connect(endpoint);
-  const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs: listMs }));
-  const inventory = await readInventory(ask);
-  const unreadable: string[] = [];
-  for (const table of inventory.encryptedTables) {
-    try {
-      await ask(`SELECT 1 FROM ${quoteTable(table)} LIMIT 1`);
-    } catch (error) {
-      if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;
-      unreadable.push(`${table.schema}.${table.name}`);
-    }
-  }
-  return { inventory, unreadable };
 }
 
 async function forgetSource(endpoint: Endpoint): Promise<void> {

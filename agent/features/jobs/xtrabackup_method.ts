@@ -2,13 +2,7 @@
  * The "xtrabackup" method: the donor's agent runs XtraBackup and streams its output over ssh to
  * this host, where the files are unpacked, checked for completeness and prepared.
  */
-import type {
-  Copied,
-  CopyControl,
-  CopyMethod,
-  CopyProgress,
-  CopyRequest,
-} from "../../../backup/copy_method.ts";
+import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "../../../backup/copy_method.ts";
 import { EarlyCopy, untilReady } from "../../../backup/early_copy.ts";
 import { sshTargetProblem } from "../../../backup/xtrabackup/ssh.ts";
 import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
@@ -18,19 +12,21 @@ import type { Clock } from "../../base/ports.ts";
 import { callPeer, type CallResult, type Peers } from "../../base/schemas/calls.ts";
 import type { Destination, Sent } from "../../base/schemas/sender.ts";
 import type { Result } from "../../base/schemas/methods.ts";
+import type { PeerResult } from "../../transport/rpc/call_peer.ts";
+import { waitUnless } from "../../../lib/clock.ts";
 
 /** The host operations that the recipient uses. */
 export interface ReceiverTools {
   /** The local xtrabackup version; null if it is not installed. */
   version(): Promise<string | null>;
   /** Creates the empty target directory. */
-  makeTarget(wish: CopyRequest): Promise<void>;
+  makeTarget(request: CopyRequest): Promise<void>;
   /** Kills processes that are still unpacking into the target. */
   endReceivers(target: string): Promise<void>;
   /** Verifies that the backup is complete, and returns its position. */
-  judge(target: string): Promise<Copied>;
+  verify(target: string): Promise<Copied>;
   /** Applies the redo log and sets the owner of the files. */
-  prepare(wish: CopyRequest, signal: AbortSignal): Promise<void>;
+  prepare(request: CopyRequest, signal: AbortSignal): Promise<void>;
 }
 
 export interface XtrabackupOptions {
@@ -57,12 +53,12 @@ export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
   const early = new EarlyCopy((asked, control) => copy(options, asked, control));
   return {
     name: "xtrabackup",
-    check: (wish) => check(options, wish),
-    begin: (wish, start) => void early.begin(wish, start),
-    copy: (wish, control) => early.follow(wish, control),
-    prepare: async (wish, control) => {
-      control.report(`Applying the log with ${wish.limits.useMemory} of memory`);
-      await options.tools.prepare(wish, control.signal);
+    check: (request) => check(options, request),
+    begin: (request, start) => void early.begin(request, start),
+    copy: (request, control) => early.follow(request, control),
+    prepare: async (request, control) => {
+      control.report(`Applying the log with ${request.limits.useMemory} of memory`);
+      await options.tools.prepare(request, control.signal);
     },
     abandon: async ({ target }) => {
       await early.end();
@@ -75,8 +71,8 @@ async function check(
   { peers, tools, destination }: XtrabackupOptions,
   { donor }: CopyRequest,
 ): Promise<readonly string[]> {
-  const place = sshTargetProblem(destination);
-  if (place !== null) return [`donors cannot log in here: ${place}; correct [backup] ssh-*`];
+  const problem = sshTargetProblem(destination);
+  if (problem !== null) return [`donors cannot log in here: ${problem}; correct [backup] ssh-*`];
 
   const [here, answer] = await Promise.all([
     tools.version(),
@@ -103,7 +99,7 @@ function versionProblems(tool: string, serverVersion: string): readonly string[]
 
 async function copy(
   options: XtrabackupOptions,
-  { request: wish, donorReady }: {
+  { request, donorReady }: {
     readonly request: CopyRequest;
     readonly donorReady: Promise<void>;
   },
@@ -111,9 +107,9 @@ async function copy(
 ): Promise<Copied> {
   await untilReady(donorReady, control.signal);
   const { peers, tools, destination, newId } = options;
-  const { donor, target, limits } = wish;
+  const { donor, target, limits } = request;
   const id = newId();
-  await tools.makeTarget(wish);
+  await tools.makeTarget(request);
   const { parallel, iopsMax: throttle } = limits;
   const params = { id, destination, target, parallel, throttle };
   const begun = await callPeer(peers, donor.id, {
@@ -126,8 +122,8 @@ async function copy(
   }
   control.report(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
   try {
-    await follow(options, { id, wish, control });
-    return await tools.judge(target);
+    await follow(options, { id, request, control });
+    return await tools.verify(target);
   } catch (error) {
     await callPeer(peers, donor.id, { method: "backup.stop", params: { id }, deadlineMs: stopMs });
     await tools.endReceivers(target);
@@ -138,13 +134,13 @@ async function copy(
 /** Polls the donor until everything is sent. */
 async function follow(
   { peers, clock }: XtrabackupOptions,
-  { id, wish, control }: {
+  { id, request, control }: {
     readonly id: string;
-    readonly wish: CopyRequest;
+    readonly request: CopyRequest;
     readonly control: CopyControl;
   },
 ): Promise<void> {
-  const { donor } = wish;
+  const { donor } = request;
   let heardAt = clock.now();
   while (true) {
     control.signal.throwIfAborted();
@@ -161,7 +157,7 @@ async function follow(
     } else if (clock.now() - heardAt > silentMsMax) {
       throw new Error(`The transfer failed: the donor's agent ${donor.id} is unreachable`);
     }
-    await pause(clock, control.signal);
+    await waitUnless(signal, clock, pollEveryMs);
   }
 }
 
@@ -179,14 +175,4 @@ function progressOf({ bytes }: Extract<Sent, { bytes: number }>, total: number |
   // The stream includes redo logs, so it can exceed the measured data size.
   const bytesTotal = total === null ? null : Math.max(total, bytes);
   return { bytesDone: bytes, bytesTotal } satisfies CopyProgress;
-}
-
-async function pause(clock: Clock, signal: AbortSignal): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const stop = clock.after(pollEveryMs, resolve);
-  const abort = () => resolve();
-  signal.addEventListener("abort", abort);
-  await promise;
-  signal.removeEventListener("abort", abort);
-  stop();
 }

@@ -5,7 +5,7 @@ import { Sender, type SenderTools } from "./sender.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 import { createXtrabackupMethod, type ReceiverTools } from "./xtrabackup_method.ts";
 
-const wish: CopyRequest = {
+const request: CopyRequest = {
   donor: {
     id: "donor:8801",
     mysql: { host: "donor", port: 3306 },
@@ -94,7 +94,7 @@ function open(stage: Stage) {
       version: () => Promise.resolve("8.0.35-31"),
       makeTarget: () => Promise.resolve(),
       endReceivers: (target) => Promise.resolve(void ended.push(target)),
-      judge: () => Promise.resolve(copied),
+      verify: () => Promise.resolve(copied),
       prepare: () => Promise.resolve(),
       ...receiver,
     },
@@ -139,7 +139,7 @@ Deno.test("check() lists missing tools on both hosts, and a mismatched tool vers
     sender: { check: () => Promise.resolve({ problems: ["no way"], toolVersion: "2.4.29" }) },
     receiver: { version: () => Promise.resolve(null) },
   });
-  const problems = await method.check(wish, control());
+  const problems = await method.check(request, control());
   assert.equal(problems.length, 3);
   assert.match(problems[0] ?? "", /bindir of this host: install Percona XtraBackup/);
   assert.equal(problems[1], "donor donor:8801: no way");
@@ -147,7 +147,7 @@ Deno.test("check() lists missing tools on both hosts, and a mismatched tool vers
 });
 
 Deno.test("check() passes if both hosts have the tools", async () => {
-  assert.deepEqual(await open({}).method.check(wish, control()), []);
+  assert.deepEqual(await open({}).method.check(request, control()), []);
 });
 
 Deno.test("copy() polls the donor and verifies the result", async () => {
@@ -167,7 +167,7 @@ Deno.test("copy() polls the donor and verifies the result", async () => {
     bytes.push(bytesDone);
     sent.resolve();
   };
-  assert.equal(await settled(clock, method.copy(wish, control({ progress }))), copied);
+  assert.equal(await settled(clock, method.copy(request, control({ progress }))), copied);
   assert.deepEqual([bytes[0], bytes.at(-1)], [400, 950]);
 });
 
@@ -175,35 +175,35 @@ Deno.test("an early transfer starts once the donor is ready, and never blocks a 
   const ready = Promise.withResolvers<void>();
   const { method, clock, donor, ended } = open({});
   const { signal } = new AbortController();
-  method.begin?.(wish, { donorReady: ready.promise, signal });
+  method.begin?.(request, { donorReady: ready.promise, signal });
   await clock.pass();
   assert.equal(donor.busy, false);
   ready.resolve();
   await clock.pass();
   assert.equal(donor.busy, true);
-  await settled(clock, method.abandon?.(wish) ?? Promise.reject(new Error("it cannot")));
+  await settled(clock, method.abandon?.(request) ?? Promise.reject(new Error("it cannot")));
   assert.equal(donor.busy, false);
-  assert.deepEqual(new Set(ended), new Set([wish.target]));
-  await assert.rejects(method.copy(wish, control()), /abort/i);
+  assert.deepEqual(new Set(ended), new Set([request.target]));
+  await assert.rejects(method.copy(request, control()), /abort/i);
 });
 
 Deno.test("copy() reports the donor's error and stops the unpacking", async () => {
   const { method, clock, ended } = open({
     sender: { send: () => Promise.resolve({ because: "the disk of joiner is full", bytes: 3 }) },
   });
-  const copying = settled(clock, method.copy(wish, control()));
+  const copying = settled(clock, method.copy(request, control()));
   await assert.rejects(copying, /The transfer failed: the disk of joiner is full/);
-  assert.deepEqual(ended, [wish.target]);
+  assert.deepEqual(ended, [request.target]);
 });
 
 Deno.test("copy() that is canceled stops the donor", async () => {
   const cancel = new AbortController();
   const { method, clock, donor, ended } = open({});
   const progress = () => cancel.abort(new Error("canceled"));
-  const copying = settled(clock, method.copy(wish, control({ signal: cancel.signal, progress })));
+  const copying = settled(clock, method.copy(request, control({ signal: cancel.signal, progress })));
   await assert.rejects(copying, /canceled/);
   assert.equal(donor.busy, false);
-  assert.deepEqual(ended, [wish.target]);
+  assert.deepEqual(ended, [request.target]);
 });
 
 Deno.test("copy() that is canceled while the donor's agent is frozen waits a second for it", async () => {
@@ -215,7 +215,7 @@ Deno.test("copy() that is canceled while the donor's agent is frozen waits a sec
     receiver: { endReceivers },
   });
   clock.after(2_000, () => cancel.abort(new Error("canceled")));
-  const copying = settled(clock, method.copy(wish, control({ signal: cancel.signal })));
+  const copying = settled(clock, method.copy(request, control({ signal: cancel.signal })));
   await assert.rejects(copying, /canceled/);
   assert.equal(endedAt, 3_000);
 });
@@ -233,7 +233,7 @@ Deno.test("copy() survives a short outage of the donor's agent, but not a long o
       },
     });
     clock.after(silentMs, sent.resolve);
-    const copying = settled(clock, method.copy(wish, control()));
+    const copying = settled(clock, method.copy(request, control()));
     if (outcome === "done") assert.equal(await copying, copied);
     else await assert.rejects(copying, /the donor's agent donor:8801 is unreachable/);
   }
@@ -256,11 +256,11 @@ Deno.test("a donor sends one copy at a time", async () => {
   const params = { id: "x", destination, target: "/data/copy", parallel: 1, throttle: 1 };
   const context = { from: null, cluster: null, remote: "", signal: AbortSignal.abort() };
   await donor.methods()["backup.send"]?.(params, context);
-  const problems = await method.check(wish, control());
+  const problems = await method.check(request, control());
   assert.deepEqual(problems, [
     "donor donor:8801: the donor is streaming to another host: wait until it is done",
   ]);
-  await assert.rejects(method.copy(wish, control()), /already streaming to another host/);
+  await assert.rejects(method.copy(request, control()), /already streaming to another host/);
   await donor[Symbol.asyncDispose]();
   assert.equal(donor.busy, false);
 });

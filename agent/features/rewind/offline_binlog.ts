@@ -13,6 +13,7 @@ import { isWritable } from "../../base/host/files.ts";
 import { basename } from "node:path";
 import { openLog } from "../../../mysql/binary_log/files.ts";
 import { readTail, summarizeLog } from "../../../mysql/binary_log/tail.ts";
+import { unlessMissing, writeAll } from "../../../lib/directories.ts";
 
 const directoryName = "taken-back";
 const recordName = "record.json";
@@ -95,10 +96,10 @@ export async function openOfflineBinlog(
  */
 export async function laterStart(binaryLog: string, tablespace: string): Promise<string | null> {
   const log = await Deno.stat(binaryLog);
-  const temporary = await Deno.stat(tablespace).catch(ignoreMissing);
+  const temporary = await unlessMissing(Deno.stat(tablespace));
   const name = JSON.stringify(tablespace);
   const recovery = "so a start after the crash may have committed the transactions";
-  if (temporary === undefined) return `${name} is missing, ${recovery}`;
+  if (temporary === null) return `${name} is missing, ${recovery}`;
   // Without creation times, the last write to the tablespace is an upper bound.
   const startedAt = (temporary.birthtime ?? temporary.mtime)?.getTime() ?? Infinity;
   const writtenAt = log.mtime?.getTime() ?? -Infinity;
@@ -121,7 +122,7 @@ async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
   if (last === "") throw new Error(`${JSON.stringify(binaryLog.index)} names no file`);
   if (last.startsWith("/")) return last;
   // MySQL looks for a relative entry in the directory of log_bin, so that logs can be moved there.
-  return `${binaryLog.folder}/${basename(last)}`;
+  return `${binaryLog.directory}/${basename(last)}`;
 }
 
 /** Before 8.0.17 there is no way to verify after the start that a transaction was rolled back. */
@@ -150,10 +151,6 @@ async function keepEnd({ path, directory }: Kept, at: number): Promise<void> {
   for (const bytes of from.copy(at, from.size)) await writeAll(kept, bytes);
 }
 
-async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
-  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
-}
-
 /** Writes a README, and the record for `xenon mysql rewound`. */
 async function describeKept(
   { path, directory, gtids, date, readers }: Kept & {
@@ -180,13 +177,9 @@ async function describeKept(
 
 const uuidFile = "auto.cnf";
 
-function ignoreMissing(error: unknown): undefined {
-  if (!(error instanceof Deno.errors.NotFound)) throw error;
-}
-
 /** An interrupted rewind may already have removed the file. */
 async function copyUuid(data: string, directory: string): Promise<void> {
-  await Deno.copyFile(`${data}/${uuidFile}`, `${directory}/${uuidFile}`).catch(ignoreMissing);
+  await unlessMissing(Deno.copyFile(`${data}/${uuidFile}`, `${directory}/${uuidFile}`));
 }
 
 /**
@@ -194,7 +187,7 @@ async function copyUuid(data: string, directory: string): Promise<void> {
  * transactions. A new server_uuid prevents that.
  */
 async function forgetUuid(data: string): Promise<void> {
-  await Deno.remove(`${data}/${uuidFile}`).catch(ignoreMissing);
+  await unlessMissing(Deno.remove(`${data}/${uuidFile}`));
   await syncDirectory(data, { deep: false });
 }
 

@@ -160,9 +160,9 @@ class Place implements Disposable {
   }
 }
 
-function indexOf(folder: string) {
-  Deno.writeTextFileSync(`${folder}/binlog.index`, `${file}\n`);
-  return { folder, base: "binlog", index: `${folder}/binlog.index` };
+function indexOf(directory: string) {
+  Deno.writeTextFileSync(`${directory}/binlog.index`, `${file}\n`);
+  return { directory, base: "binlog", index: `${directory}/binlog.index` };
 }
 
 async function heldIn(options: OfflineBinlogOptions): Promise<string> {

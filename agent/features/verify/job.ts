@@ -242,7 +242,7 @@ export class VerifyJob {
   async #save(): Promise<void> {
     this.#savedAt = this.#options.clock.now();
     const report = { ...this.#checkpoint.report, savedAt: this.#options.date() };
-    await this.#task.remember({ step: "compare", memo: { ...this.#checkpoint, report } as Json });
+    await this.#task.save({ step: "compare", checkpoint: { ...this.#checkpoint, report } as Json });
   }
 
   async #end(finished: boolean): Promise<VerifySummary> {

@@ -58,8 +58,8 @@ class VerifyService {
 
   async #run(task: JobTask): Promise<string> {
     const { config, cluster } = this.#options;
-    const request = decodeRequest(task.wish);
-    const continued = task.memo === null ? request.resume : task.number;
+    const request = decodeRequest(task.request);
+    const continued = task.checkpoint === null ? request.resume : task.number;
     const checkpoint = continued === null
       ? firstCheckpoint(await gatherCluster(cluster, callMs), request)
       : this.#checkpointOf(continued);

@@ -106,7 +106,7 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
     await streamByHand(donor, joiner, receiver.dataDirectory);
     const copySeconds = (performance.now() - startedAt) / 1_000;
     const directory = receiver.dataDirectory;
-    const wish = { toolFolder: copies.toolFolder, directory, useMemory: "64MB" };
+    const wish = { toolDirectory: copies.toolDirectory, directory, useMemory: "64MB" };
     const prepared = await run(prepareCommand(wish), { deadlineMs: copyMs });
     const because = whyUnfinished(prepared.stderrTail);
     if (because !== null) throw new Error(because);
@@ -132,16 +132,16 @@ async function streamByHand(
     `${work}/cnf`,
     optionFile(donor.sandbox.myCnfPath, donor.sandbox.rootPassword),
   );
-  const { toolFolder, keys } = copies;
+  const { toolDirectory, keys } = copies;
   const words = [
-    `${toolFolder}/xtrabackup`,
+    `${toolDirectory}/xtrabackup`,
     `${work}/cnf`,
     donor.socket,
     work,
     keys.knownHosts,
     keys.key,
     `root@${joiner.host.address}`,
-    `${toolFolder}/xbstream`,
+    `${toolDirectory}/xbstream`,
     target,
   ];
   const command = donor.host.command(["bash", "-c", pipeline, "pipeline", ...words]);

@@ -94,7 +94,7 @@ class Fixture implements AsyncDisposable {
     this.directory[Symbol.dispose]();
   }
 
-  get toolFolder(): string {
+  get toolDirectory(): string {
     return `${this.directory.path}/bin`;
   }
 
@@ -116,11 +116,11 @@ class Fixture implements AsyncDisposable {
     const options = `${workDirectory}/options.cnf`;
     const text = optionFile(this.server.myCnfPath, password);
     Deno.writeTextFileSync(options, text, { mode: 0o600 });
-    const { toolFolder } = this;
+    const { toolDirectory } = this;
     const server = { user: "root", host: "", port: 0, socket: this.server.socket };
     const throttle = wish.throttle ?? fast;
     const copying = {
-      toolFolder,
+      toolDirectory,
       optionFile: options,
       server,
       workDirectory,
@@ -129,7 +129,7 @@ class Fixture implements AsyncDisposable {
     };
     const identity = wish.identity ?? this.keys.identity;
     const { place } = this.sshd;
-    const receiving = receiveCommand({ toolFolder, directory: target, parallel: 2 });
+    const receiving = receiveCommand({ toolDirectory, directory: target, parallel: 2 });
     const limits: SendLimits = {
       deadlineMs: 300_000,
       silenceMs: 60_000,
@@ -167,7 +167,7 @@ class Fixture implements AsyncDisposable {
 
   async #start(): Promise<void> {
     const mysqld = await findMysqld();
-    installStandin(this.toolFolder, mysqld);
+    installStandin(this.toolDirectory, mysqld);
     this.keys = await SshKeys.make(`${this.directory.path}/keys`);
     await this.sshd.start(this.keys);
     this.keys.know(this.sshd);
@@ -236,7 +236,7 @@ async function checkedTogether(fixture: Fixture): Promise<void> {
   ];
   for (const sql of poor) await root.query(sql, { deadlineMs: statementMs });
   const sending = new Sending({
-    toolFolder: `${fixture.directory.path}/nothing`,
+    toolDirectory: `${fixture.directory.path}/nothing`,
     identity: fixture.keys.identity,
     server: { user: "poor", host: "", port: 0, socket: fixture.server.socket },
     password: () => secretPart,
@@ -244,7 +244,7 @@ async function checkedTogether(fixture: Fixture): Promise<void> {
     parentDirectory: fixture.directory.path,
   });
   // Nothing listens on this port.
-  const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: fixture.toolFolder };
+  const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: fixture.toolDirectory };
   const { problems } = await sending.check(destination);
   await root.query("DROP USER poor@localhost", { deadlineMs: statementMs });
   const [tool = "", privileges = "", table = "", component = "", members = "", login = ""] =
@@ -292,7 +292,7 @@ const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
     assert.match(because ?? "", /xtrabackup was terminated by SIGKILL/);
   },
   "output without the final line is a failure, regardless of the exit code": async (fixture) => {
-    const tool = `${fixture.toolFolder}/xtrabackup`;
+    const tool = `${fixture.toolDirectory}/xtrabackup`;
     Deno.renameSync(tool, `${tool}.real`);
     const filter = `"$0.real" "$@" 2>"$0.log"; code=$?; grep -v 'completed OK' "$0.log" >&2`;
     Deno.writeTextFileSync(tool, `#!/bin/sh\n${filter}; exit $code\n`, { mode: 0o755 });
@@ -317,7 +317,7 @@ async function good(fixture: Fixture): Promise<void> {
   const read = (name: string) => Deno.readTextFileSync(`${target}/${name}`);
   const position = readPosition(read("xtrabackup_binlog_info"));
   assert.equal(readInfo(read("xtrabackup_info")).gtidSet, position);
-  const wish = { toolFolder: fixture.toolFolder, directory: target, useMemory: "64MB" };
+  const wish = { toolDirectory: fixture.toolDirectory, directory: target, useMemory: "64MB" };
   const prepared = await run(prepareCommand(wish), { deadlineMs: patienceMs });
   assert.equal(whyUnfinished(prepared.stderrTail), null);
   await holds(fixture, target, position);

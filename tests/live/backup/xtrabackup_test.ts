@@ -26,7 +26,7 @@ await testWithHosts(
   async (test) => {
     await using copies = await SshSetup.open();
     const { cluster } = copies;
-    installStandin(copies.toolFolder, await findMysqld(), 3);
+    installStandin(copies.toolDirectory, await findMysqld(), 3);
     const primary = await cluster.waitHealthy();
     const [replica, other] = cluster.nodes.filter((node) => node !== primary);
     assert.ok(replica !== undefined && other !== undefined);
@@ -97,10 +97,10 @@ await testWithSeries(
       user: "root",
       host: "127.0.0.1",
       port: listener.addr.port,
-      toolFolder: "/",
+      toolDirectory: "/",
     };
     const sent = new Sending({
-      toolFolder: place.path,
+      toolDirectory: place.path,
       identity: { key: null, knownHosts: null, compress: false },
       server: { user: "root", host: "", port: 0, socket: sandbox.socket },
       password: () => "",

@@ -6,7 +6,6 @@ import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { jobListSchema, type JobPage, jobPageSchema } from "../../../agent/base/schemas/jobs.ts";
-import { type StepName, stepNames } from "../../../backup/rebuild/plan.ts";
 import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "../support/thorough.ts";
 
@@ -55,13 +54,13 @@ export async function waitForJob(node: ClusterNode, number: number | null): Prom
 /**
  * Waits until the running job reaches this step ID or a later one; see backup/rebuild/plan.ts.
  */
-export async function waitForStep(node: ClusterNode, step: StepName): Promise<void> {
-  const awaited = stepNames.slice(stepNames.indexOf(step)) as readonly string[];
+export async function waitForStep(node: ClusterNode, step: `S${number}`): Promise<void> {
+  const isReached = (id: string) => Number(id.slice(1)) >= Number(step.slice(1));
   const found = await waitFor(async () => {
     const answer = await node.call("jobs.list", {}).catch(() => null);
     const [newest] = answer === null ? [] : v.parse(jobListSchema, answer).jobs;
     assert.ok(newest?.state !== "failed", newest?.sentence);
-    return newest !== undefined && awaited.includes(newest.step) ? newest : null;
+    return newest !== undefined && isReached(newest.step) ? newest : null;
   });
   assert.equal(found.state, "running", `${step}: ${found.sentence}`);
 }

@@ -48,7 +48,7 @@ export class SshSetup implements AsyncDisposable {
   }
 
   /** Where xtrabackup and xbstream are, on all hosts. */
-  get toolFolder(): string {
+  get toolDirectory(): string {
     return toolDirectoryOf(this.cluster.directory);
   }
 
