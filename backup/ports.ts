@@ -42,7 +42,7 @@ export interface JobStep {
    * A status message while this job controls the server. The agent neither starts nor polls the
    * server meanwhile, even after a restart. Null or omitted returns control to the agent.
    */
-  readonly serverControl?: string | null;
+  readonly controlReason?: string | null;
 }
 
 /** The current state of the cluster, as its members report it. */

@@ -11,7 +11,7 @@ import { verifyWrites } from "../lab/verdict.ts";
 import type { Fault } from "./fault_list.ts";
 import { HeavyLoad } from "./heavy_load.ts";
 import { type Place, Watchers } from "./watchers.ts";
-import { messageOf } from "../lib/message_of.ts";
+import { messageOf } from "../lib/text.ts";
 import { pause } from "../lib/real_clock.ts";
 
 export interface RunnerOptions {

@@ -1,5 +1,4 @@
 /** A single MySQL server whose archiving and backups the caller drives, without agents. For tests and benchmarks. */
-import { restoreHost } from "../agent/features/backup/worker_tasks.ts";
 import { Archiver, type RoundResult } from "../backup/archive/archiver.ts";
 import { backupName } from "../backup/local/directory.ts";
 import { encodeManifest } from "../backup/local/manifest.ts";
@@ -11,7 +10,16 @@ import { type ObservedSettings, observeSettings } from "../backup/server_setting
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import type { Row } from "../mysql/client/client.ts";
 import { readVariables } from "../mysql/server/server_location.ts";
-import { connectAsRoot, type CreateSandbox, createSandbox, findFreePorts, openForWrites, removeSandbox, type Sandbox, startSandbox } from "./sandbox.ts";
+import {
+  connectAsRoot,
+  type CreateSandbox,
+  createSandbox,
+  findFreePorts,
+  openForWrites,
+  removeSandbox,
+  type Sandbox,
+  startSandbox,
+} from "./sandbox.ts";
 
 const limits = { deadlineMs: 600_000 };
 export const labCluster = "00000000-0000-4000-8000-000000000001";

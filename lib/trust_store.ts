@@ -1,6 +1,6 @@
 /** The CAs that are trusted for services outside the cluster, such as S3 and webhooks. */
 import { X509Certificate } from "node:crypto";
-import { messageOf } from "./message_of.ts";
+import { messageOf } from "./text.ts";
 
 /** The bundles of Debian, Red Hat and SUSE, which include the CAs that an administrator added. */
 const systemBundles = [

@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { allPorts, portsVariable } from "../lab/sandbox.ts";
-import { messageOf } from "../lib/message_of.ts";
+import { messageOf } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
 import { execute, type Lane } from "./run/execute.ts";
 import { exclusive, type Job, select, suites } from "./run/suite.ts";

@@ -32,7 +32,6 @@ const openName = new RegExp(
 /** Files that are used only with servers that have the feature, as their own tests show. */
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "backup/clone/clone.ts": "the plugin clone",
-  "backup/clone/statement.ts": "the plugin clone",
   "mysql/operations/clone_donor.ts": "the plugin clone",
 };
 /** Names given by an operator, or just read from the server. */

@@ -2,7 +2,7 @@
 import { read, writeDurably } from "../base/host/files.ts";
 import { createHooks } from "../features/hooks/runner.ts";
 import type { Security } from "../transport/tls/security.ts";
-import type { Jobs } from "../features/jobs/jobs.ts";
+import { jobMethods, type Jobs } from "../features/jobs/jobs.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
 import { Store } from "../base/state/store.ts";
 import { createDatabase } from "../../mysql/database.ts";
@@ -20,7 +20,6 @@ import type { ConfigTraits } from "../base/schemas/cluster.ts";
 import type { JobView } from "../base/ports.ts";
 import { openVip } from "../features/vip/service.ts";
 import { Release } from "../features/release/release.ts";
-import { jobMethods } from "../features/jobs/job_calls.ts";
 import { rewoundMethods } from "../features/rewind/stopped_server.ts";
 import { checkupMethods } from "../features/doctor/host_facts.ts";
 import { protocolConfig } from "../base/config/running_config.ts";

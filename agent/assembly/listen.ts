@@ -6,7 +6,7 @@ import { type Listener, serveHttp } from "../transport/http/server.ts";
 import type { Logger } from "../features/log/logger.ts";
 import { createHandler, type Endpoints } from "../transport/rpc/handler.ts";
 import type { ShownNode } from "../features/status/endpoints.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import type { OpenApi } from "../features/api/service.ts";
 import type { Context } from "../features/context.ts";

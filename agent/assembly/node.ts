@@ -1,7 +1,7 @@
 /**
  * One running node: starts and stops its parts, passes MySQL polls and Raft state changes between
  * them, and reports the node's status.  */
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import type { Finding } from "../base/schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { acceptsWrites, type State } from "../../raft/state.ts";

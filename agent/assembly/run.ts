@@ -17,7 +17,7 @@ import { lockProgram, notLockedMessage, raisePriority } from "../base/host/prior
 import { checkConfigMode, loadSecrets, secretWarnings } from "../base/credentials/secrets.ts";
 import { findServiceManager, readStopPlan, type StopPlan } from "../base/host/service_manager.ts";
 import { endpointsOf } from "../features/status/endpoints.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 import { checkAutoStart } from "../features/server/server.ts";
 import { readTraits } from "../features/members/config_traits.ts";

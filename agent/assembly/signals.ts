@@ -2,7 +2,7 @@
 import { Node } from "./node.ts";
 import type { Logger } from "../features/log/logger.ts";
 import { reportTo, type ServiceManager, type StopPlan } from "../base/host/service_manager.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { Reload } from "../features/reload/reload.ts";
 
 /** How long a stopping leader waits for its successor. */

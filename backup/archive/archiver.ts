@@ -28,7 +28,7 @@ import { CatalogReader } from "../repository/catalog_reader.ts";
 import { admissionOf, lastSeen, leaseOf } from "../repository/ownership.ts";
 import { type History, keys, type Lease, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import {
   changeTimes,
   type ObservedSettings,
@@ -39,7 +39,7 @@ import { chooseHistory } from "./choose_history.ts";
 import { openLog } from "../../mysql/binary_log/files.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
 import { newSegmentName } from "./pieces.ts";
-import { StatementIndex } from "./statement_index.ts";
+import { StatementIndex } from "./statements.ts";
 
 /** The local server, read after the committed set. */
 export interface LocalLog {

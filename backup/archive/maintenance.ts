@@ -1,5 +1,5 @@
 /** The periodic work on a repository: the search for damage, retention, merging and indexing. */
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { type Catalog, type Damage, isReadable, withDamage } from "../repository/catalog.ts";
 import { CatalogReader, directoryOf, findDamage } from "../repository/catalog_reader.ts";
 import { removeItems, removeLeftovers, renew } from "../repository/expire.ts";
@@ -7,8 +7,7 @@ import { leaseOf, ownHistories } from "../repository/ownership.ts";
 import { DamagedObject, formatVersion } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { expiredIn, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
-import { mergeSegments } from "./merge.ts";
-import { mergeGroups } from "./merge_plan.ts";
+import { mergeGroups, mergeSegments } from "./merge.ts";
 
 /** A long backlog of merging must not hold up retention. */
 const mergingMs = 10 * 60_000;

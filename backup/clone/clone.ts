@@ -7,25 +7,30 @@
  */
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { formatAddress, messageOf } from "../../lib/text.ts";
 import { integer, rowsOf, text } from "../../mysql/sql/rows.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
 import { type CloneOffer, versionProblem } from "./offer.ts";
-import { cloneStatements } from "./statement.ts";
-import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "../copy_method.ts";
-import { EarlyCopy, untilReady } from "../early_copy.ts";
-import type { Directories, Isolate } from "../ports.ts";
-import { type Isolation, isolateServer } from "../temporary/isolation.ts";
-import { endScratch, ScratchServer, startScratchServer } from "./scratch_server.ts";
-import { ScratchTemplate } from "./scratch_template.ts";
+import {
+  type Copied,
+  type CopyControl,
+  type CopyMethod,
+  type CopyProgress,
+  type CopyRequest,
+  EarlyCopy,
+  untilReady,
+} from "../copy_method.ts";
+import { isolateServer, type Isolation } from "../temporary/isolation.ts";
+import { startScratchServer } from "./scratch_server.ts";
 import { waitUnless } from "../../lib/clock.ts";
 import { after, pause } from "../../lib/real_clock.ts";
-import { formatAddress } from "../../lib/format_address.ts";
-import { forward } from "./forwarder.ts";
 import { killServerIn } from "../temporary/server.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { connect, createServer, type Socket } from "node:net";
+import { once } from "node:events";
+import { quoteString } from "../../mysql/sql/quote.ts";
 
 export interface CloneOptions {
   /** Path of this host's mysqld. */
@@ -278,4 +283,58 @@ function reasonOf(error: unknown): string {
   return /IDENTIFIED/i.test(serverText)
     ? "the server rejected the statement"
     : serverText.slice(0, shownMax);
+}
+
+export interface CloneRequest {
+  readonly account: { readonly user: string; readonly password: string };
+  readonly donor: { readonly host: string; readonly port: number };
+  /** The directory that receives the clone. */
+  readonly target: string;
+  readonly transport: SourceTransport;
+}
+
+/** The SET statements to run first, and the CLONE statement, which contains the password. Manual: "CLONE Statement". */
+export function cloneStatements(
+  { account, donor, target, transport }: CloneRequest,
+): { readonly settings: readonly string[]; readonly clone: string } {
+  const { mode, caFile } = transport;
+  const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
+  const clone = [
+    `CLONE INSTANCE FROM ${quoteString(account.user)}@${quoteString(donor.host)}:${donor.port}`,
+    `IDENTIFIED BY ${quoteString(account.password)}`,
+    `DATA DIRECTORY = ${quoteString(target)}`,
+    // Without a clause the server tries TLS and falls back to an unencrypted connection.
+    ...(mode === "PREFERRED" ? [] : [mode === "DISABLED" ? "REQUIRE NO SSL" : "REQUIRE SSL"]),
+  ].join(" ");
+  const settings = verifies && caFile !== null
+    ? [`SET GLOBAL clone_ssl_ca = ${quoteString(caFile)}`]
+    : [];
+  return { settings, clone };
+}
+
+/**
+ * Forwards TCP connections from a loopback port to one server. Listens until it is disposed, which
+ * also closes every connection.
+ */
+async function forward(to: { readonly host: string; readonly port: number }) {
+  const sockets = new Set<Socket>();
+  const server = createServer({ noDelay: true }, (client) => {
+    const upstream = connect({ ...to, noDelay: true });
+    for (const [from, other] of [[client, upstream], [upstream, client]] as const) {
+      sockets.add(from);
+      from.on("error", () => other.destroy());
+      from.on("close", () => sockets.delete(from));
+      from.pipe(other);
+    }
+  });
+  const host = "127.0.0.1";
+  await once(server.listen(0, host), "listening");
+  const { port } = server.address() as { readonly port: number };
+  return {
+    address: { host, port },
+    [Symbol.dispose]() {
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    },
+  };
 }

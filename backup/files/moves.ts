@@ -2,7 +2,7 @@
  * The file moves of a rebuild or restore: old data to a holding directory, new data into place,
  * and the rollback. Every function can be interrupted at any point and called again.
  */
-import { deviceFor } from "./file_systems.ts";
+import { deviceFor } from "./work_directories.ts";
 import { belongs, type DataLocation, locationFor, separateLocations } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";
 
@@ -81,7 +81,9 @@ export async function stageCopy(directories: Directories, layout: Layout): Promi
       await directories.removeFile(`${target}/${name}`);
     } else if (await deviceFor(directories, location.directory) !== device) {
       const staged = stagedOf(layout, location);
-      for (const directory of [location.directory, `${location.directory}/${layout.work}`, staged]) {
+      for (
+        const directory of [location.directory, `${location.directory}/${layout.work}`, staged]
+      ) {
         await directories.make(directory, layout.owner);
       }
       await directories.copy(name, target, staged);

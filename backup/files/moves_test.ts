@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Phase, RebuildCheckpoint } from "../rebuild/checkpoint.ts";
 import { memoryDirectories } from "../../tests/fakes/directories.ts";
-import { moveOld, restoreOld, installCopy, removeOld, removeCopy, targetOf } from "./moves.ts";
+import { installCopy, moveOld, removeCopy, removeOld, restoreOld, targetOf } from "./moves.ts";
 
 const checkpoint: RebuildCheckpoint = {
   phase: "movingAside",

@@ -5,9 +5,8 @@
  */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { directoryOf } from "../inventory.ts";
-import { type DataLocation, realPathOf } from "./locations.ts";
+import { type DataLocation, isWithin, realPathOf } from "./locations.ts";
 import type { Directories } from "../ports.ts";
-import { isWithin } from "./locations.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
 
@@ -57,7 +56,9 @@ export function tablespaceRoots(variables: ServerVariables): readonly string[] {
 }
 
 /** Does the rebuild replace tablespaces outside the data directory? */
-export function hasTablespaces({ locations }: { readonly locations: readonly DataLocation[] }): boolean {
+export function hasTablespaces(
+  { locations }: { readonly locations: readonly DataLocation[] },
+): boolean {
   return locations.some(({ role }) => role === "tablespace");
 }
 
@@ -77,4 +78,3 @@ async function withTablespaces(
   }
   return found;
 }
-

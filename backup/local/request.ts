@@ -4,7 +4,7 @@ import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
-import type { Directories, Host, JobTask } from "../ports.ts";
+import type { Directories, Host } from "../ports.ts";
 import type { Started } from "../temporary/start_once.ts";
 import type { TemporaryServerOptions } from "../temporary/server.ts";
 
@@ -55,7 +55,6 @@ export interface BackupOptions {
   readonly watchTables?: (method: CopyMethod["name"]) => Promise<CopyIdleTables>;
   readonly now: () => Date;
 }
-
 
 /** Throws a message for the operator if the request is invalid. */
 export function decodeBackupRequest(value: unknown): BackupRequest {

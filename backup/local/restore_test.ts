@@ -7,7 +7,7 @@ Deno.test("a backup is restored onto an empty host and starts read-only", async 
   using fixture = await new RestoreFixture().describe();
   Deno.writeTextFileSync(`${fixture.data}/auto.cnf`, "left by a start without data");
   Deno.writeTextFileSync(`${fixture.data}/error.err`, "what the operator may want to read");
-  const { job, serverControl } = task(fixture);
+  const { job, controlReason } = task(fixture);
   assert.equal(await restore(fixture.options, job), "completed OK!");
   assert.deepEqual(fixture.names(), [
     "a b.ibd",
@@ -19,18 +19,18 @@ Deno.test("a backup is restored onto an empty host and starts read-only", async 
   const persisted = Deno.readTextFileSync(`${fixture.data}/mysqld-auto.cnf`);
   assert.match(persisted, /skip_replica_start.*super_read_only/s);
   assert.deepEqual(fixture.done, ["stop", "start", "forget"]);
-  assert.ok(serverControl.some((why) => why !== null));
-  assert.equal(serverControl.at(-1), null);
+  assert.ok(controlReason.some((why) => why !== null));
+  assert.equal(controlReason.at(-1), null);
 });
 
 Deno.test("a damaged backup is found before anything is in place", async () => {
   using fixture = await new RestoreFixture().describe();
   Deno.writeTextFileSync(`${fixture.backup}/data/ibdata1`, "dada");
-  const { job, serverControl } = task(fixture);
+  const { job, controlReason } = task(fixture);
   await assert.rejects(restore(fixture.options, job), /is damaged, 1 file differs: ibdata1/);
   assert.deepEqual(fixture.names(), []);
   assert.ok(!fixture.done.includes("start"));
-  assert.equal(serverControl.at(-1), null);
+  assert.equal(controlReason.at(-1), null);
 });
 
 Deno.test("existing data is never replaced", async () => {
@@ -47,10 +47,10 @@ Deno.test("data that appears while the server stops is never removed", async () 
   const options = fixture.options;
   const stopServer = () => Deno.writeTextFile(`${fixture.data}/ibdata1`, "mine");
   const late = { ...options, host: { ...options.host, stopServer } };
-  const { job, serverControl } = task(fixture);
+  const { job, controlReason } = task(fixture);
   await assert.rejects(restore(late, job), /is not empty/);
   assert.equal(Deno.readTextFileSync(`${fixture.data}/ibdata1`), "mine");
-  assert.equal(serverControl.at(-1), null);
+  assert.equal(controlReason.at(-1), null);
 });
 
 Deno.test("a restore is refused in a cluster, with a running server, and for another version", async () => {
@@ -137,7 +137,11 @@ Deno.test("resuming a finished restore does not touch the server", async () => {
   const abort = new AbortController();
   for (const canceled of [false, true]) {
     if (canceled) abort.abort(new Error("An operator canceled the job"));
-    const next = task(fixture, { resumed: true, checkpoint: first.checkpoints.at(-1), signal: abort.signal });
+    const next = task(fixture, {
+      resumed: true,
+      checkpoint: first.checkpoints.at(-1),
+      signal: abort.signal,
+    });
     assert.equal(await restore(fixture.options, next.job), "completed OK!");
     assert.deepEqual(fixture.done, []);
     assert.ok(fixture.names().includes("new.ibd"));
@@ -155,7 +159,7 @@ Deno.test("resuming a restore on a cluster member changes nothing", async () => 
   const next = task(fixture, { resumed: true, checkpoint });
   assert.equal(await restore(fixture.options, next.job), "completed OK!");
   assert.deepEqual(fixture.done, []);
-  assert.equal(next.serverControl.at(-1), null);
+  assert.equal(next.controlReason.at(-1), null);
 });
 
 Deno.test("after a kill during rollback, the restarted agent finishes the rollback", async () => {
@@ -172,5 +176,5 @@ Deno.test("after a kill during rollback, the restarted agent finishes the rollba
   await assert.rejects(restore(options, next.job), /which was rolled back/);
   assert.deepEqual(fixture.names(), []);
   assert.ok(!fixture.done.includes("start"));
-  assert.equal(next.serverControl.at(-1), null);
+  assert.equal(next.controlReason.at(-1), null);
 });

@@ -5,7 +5,7 @@
  *
  * The step IDs ("S1") are stored in the job journal and shown in JSON.
  */
-import { makeOpenDirectory } from "../../lib/directories.ts";
+import { makeOpenDirectory } from "../../lib/files.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import {
@@ -19,18 +19,17 @@ import {
 import {
   type BackupOptions,
   type BackupRequest,
-  type JobTask,
   decodeBackupRequest,
   decodePart,
 } from "./request.ts";
+import type { JobTask, Owner } from "../ports.ts";
 import type { CopyIdleTables } from "./idle_tables.ts";
-import { contentsOf } from "../files/checksums.ts";
-import type { CopyDonor, CopyMethod, CopyRequest } from "../copy_method.ts";
+import { contentsOf } from "./backup_files.ts";
+import { chooseMethod, type CopyDonor, type CopyMethod, type CopyRequest } from "../copy_method.ts";
 import { chooseDonor } from "../donor.ts";
-import { syncDirectory } from "../files/directory.ts";
+import { syncDirectory } from "../files/real_directories.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
-import type { Inventory } from "../inventory.ts";
-import { inventoryProblems, listed, uncopiedTables } from "../inventory_checks.ts";
+import { type Inventory, inventoryProblems, listed, uncopiedTables } from "../inventory.ts";
 import {
   dataName,
   encodeManifest,
@@ -38,11 +37,9 @@ import {
   manifestName,
   whyNotVerifiable,
 } from "./manifest.ts";
-import type { Owner } from "../ports.ts";
 import { realPathOf } from "../files/locations.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { gtidsOfCopy, missingFrom } from "../verify.ts";
-import { chooseMethod } from "../copy_method.ts";
 
 /** Allows for logs and temporary files. */
 const spaceFactor = 1.1;

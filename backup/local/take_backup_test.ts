@@ -1,6 +1,7 @@
 /** Backups in temporary directories, with a fake copy method and real files and checksums. */
 import assert from "node:assert/strict";
-import type { BackupOptions, JobTask } from "./request.ts";
+import type { BackupOptions } from "./request.ts";
+import type { JobTask } from "../ports.ts";
 import type { CopyMethod } from "../copy_method.ts";
 import type { DonorCandidate } from "../donor.ts";
 import { plainInventory } from "../inventory.ts";

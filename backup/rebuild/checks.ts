@@ -11,28 +11,40 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import { directoriesOf } from "../../mysql/server/server_variables.ts";
-import type {
-  CopyChoice,
-  CopyControl,
-  CopyLimits,
-  CopyMethod,
-  CopyRequest,
+import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
+import {
+  chooseMethod,
+  type CopyChoice,
+  type CopyControl,
+  type CopyLimits,
+  type CopyMethod,
+  type CopyRequest,
 } from "../copy_method.ts";
 import { chooseDonor, type DonorCandidate, type DonorChoice, isSuspect } from "../donor.ts";
 import { fixedProblems } from "../fixed_settings.ts";
-import type { Inventory } from "../inventory.ts";
-import { inventoryProblems } from "../inventory_checks.ts";
-import { type JobDirectories, jobDirectories } from "../files/job_directories.ts";
+import { inventoryProblems } from "../inventory.ts";
+import {
+  type JobDirectories,
+  jobDirectories,
+  mountPointProblem,
+} from "../files/work_directories.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { targetOf, workOf } from "../files/moves.ts";
 import { whyWritable } from "../files/first_start.ts";
-import type { Directories, Host, LocalNode, ClusterState } from "../ports.ts";
-import { findLocations, type FoundLocations } from "./locations.ts";
+import type { ClusterState, Directories, Host, LocalNode, Owner, Ticker } from "../ports.ts";
 import { hasTablespaces, tablespaceLocations } from "../files/tablespaces.ts";
-import { plural } from "../../lib/plural.ts";
-import { chooseMethod } from "../copy_method.ts";
-import { type Ticker } from "../ports.ts";
+import { plural } from "../../lib/text.ts";
+import { findHostFiles, keeping } from "../files/host_files.ts";
+import {
+  belongs,
+  contentProblem,
+  type DataLocation,
+  locationsOf,
+  mayHoldData,
+  pathProblem,
+  realLocations,
+  realPathOf,
+} from "../files/locations.ts";
 
 export interface RebuildRequest {
   readonly from: string | null;
@@ -124,10 +136,16 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   const named = await jobDirectories(options.directories, locations, options.job);
   const seen = { choice, cluster, found: { ...found, locations }, local, extra, dataBytes, named };
   const draft = initialCheckpoint(options, seen);
-  const { method, problems: unusable } = await chooseMethod(methods, request.method, async (one) => [
-    ...inventory === null ? [] : inventoryProblems(inventory, { method: one.name, purpose: "rebuild" }),
-    ...await one.check(copyRequestOf(draft, limits), control),
-  ]);
+  const { method, problems: unusable } = await chooseMethod(
+    methods,
+    request.method,
+    async (one) => [
+      ...inventory === null
+        ? []
+        : inventoryProblems(inventory, { method: one.name, purpose: "rebuild" }),
+      ...await one.check(copyRequestOf(draft, limits), control),
+    ],
+  );
   problems.push(...unusable, ...await spaceProblems(options, draft));
   if (method === null || problems.length > 0) return { kind: "problems", problems };
   for (const link of found.links) {
@@ -296,7 +314,9 @@ function initialCheckpoint(
     donor: { id, mysql, version, dataBytes },
     // A commit that is waiting for an acknowledgement is not in a copy of the primary; it arrives
     // by replication.
-    wanted: cluster.leader === null || cluster.leader.id === id ? executed : cluster.leader.executed,
+    wanted: cluster.leader === null || cluster.leader.id === id
+      ? executed
+      : cluster.leader.executed,
     locations: found.locations,
     binaryLog: directoriesOf(found.variables)?.binaryLog ?? null,
     owner: found.owner,
@@ -327,4 +347,70 @@ async function spaceProblems(
     } in addition to the old data, but "${directory}" ` +
     `has only ${megabytes(free)} free: free up disk space`,
   ];
+}
+
+export interface FoundLocations {
+  readonly locations: readonly DataLocation[];
+  /** Directories that contain server files. */
+  readonly oldData: readonly string[];
+  /** False if none of them can contain a transaction. */
+  readonly holdsData: boolean;
+  /** Symbolic links in the data directory that the copy replaces. */
+  readonly links: readonly string[];
+  readonly owner: Owner;
+  readonly variables: ServerVariables;
+  readonly problems: readonly string[];
+}
+
+/** Locates the server's files from its variables, with symbolic links resolved. */
+async function findLocations(
+  { host, directories, configuredDirectory }: RebuildOptions,
+): Promise<FoundLocations> {
+  const variables = await host.variables().catch((error) => error as Error);
+  if (variables instanceof Error) return notFound(variables.message);
+  const owner = await directories.ownerNamed(variables.get("user"));
+  const named = directoriesOf(variables);
+  if (named === null) {
+    return notFound("The data directory is unknown: set datadir in the server's option file");
+  }
+  const real = await realLocations(directories, locationsOf(named));
+  const data = real[0]?.directory ?? named.data;
+  const problems: (string | null)[] = [];
+  if (configuredDirectory !== null && await realPathOf(directories, configuredDirectory) !== data) {
+    problems.push(
+      `backup.backupdir is "${configuredDirectory}", but the server's datadir is "${named.data}": ` +
+        "make them match",
+    );
+  }
+  const { kept, expected, links } = await findHostFiles(directories, real, variables);
+  const locations = keeping(real, kept);
+  const oldData: string[] = [];
+  let holdsData = false;
+  for (const location of locations) {
+    const { directory, role } = location;
+    const names = await directories.list(directory) ?? [];
+    problems.push(
+      pathProblem(directory, role),
+      role === "data"
+        ? contentProblem(directory, names.filter((one) => !expected.includes(one)))
+        : null,
+      await mountPointProblem(directories, location),
+    );
+    if (names.some((name) => belongs(location, name))) oldData.push(directory);
+    holdsData ||= names.some((name) => mayHoldData(location, name));
+  }
+  return {
+    locations,
+    oldData,
+    holdsData,
+    links,
+    variables,
+    problems: problems.filter((problem) => problem !== null),
+    owner: await directories.owner(data) ?? owner,
+  };
+}
+
+function notFound(problem: string): FoundLocations {
+  const none = { locations: [], oldData: [], holdsData: false, links: [] };
+  return { ...none, owner: { uid: 0, gid: 0 }, variables: new Map(), problems: [problem] };
 }

@@ -6,19 +6,35 @@
  * After that the new server stays, because it may have acknowledged transactions, and the old data
  * is kept in its holding directory.
  */
-import { plural } from "../../lib/plural.ts";
+import { messageOf, plural } from "../../lib/text.ts";
 import { formatLine, isEmpty } from "../../mysql/gtid.ts";
-import { messageOf } from "../../lib/message_of.ts";
 import type { CopyMethod } from "../copy_method.ts";
-import { decodeCheckpoint, type RebuildCheckpoint } from "./checkpoint.ts";
-import { dataOf, oldDirectories, restoreOld, removeWork, removeCopy, workOf } from "../files/moves.ts";
-import { afterRestart, rollbackPlan } from "./plan.ts";
+import {
+  afterRestart,
+  busyStateOf,
+  decodeCheckpoint,
+  type RebuildCheckpoint,
+  RebuildJournal,
+  rollbackPlan,
+} from "./checkpoint.ts";
+import {
+  dataOf,
+  oldDirectories,
+  removeCopy,
+  removeWork,
+  restoreOld,
+  workOf,
+} from "../files/moves.ts";
 import type { JobTask } from "../ports.ts";
-import { type Checked, checkRebuild, copyRequestOf, type RebuildRequest } from "./checks.ts";
-import { busyStateOf, RebuildJournal } from "./journal.ts";
-import { continueRebuild, type RebuildOptions, replace, type Run } from "./steps.ts";
+import {
+  type Checked,
+  checkRebuild,
+  copyRequestOf,
+  type RebuildOptions,
+  type RebuildRequest,
+} from "./checks.ts";
+import { continueRebuild, replace, type Run } from "./steps.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
-
 
 /** Starts a rebuild, or resumes one from its checkpoint. */
 export async function rebuild(
@@ -28,13 +44,17 @@ export async function rebuild(
 ): Promise<string> {
   const startedAt = options.ticker.now();
   const run: Run = { options, task, record: new RebuildJournal(task), startedAt };
-  return task.resumed ? await resume(run, decodeCheckpoint(task.checkpoint)) : await begin(run, request);
+  return task.resumed
+    ? await resume(run, decodeCheckpoint(task.checkpoint))
+    : await begin(run, request);
 }
 
 async function begin(run: Run, request: RebuildRequest): Promise<string> {
   const { options, task } = run;
   // Mark this node busy before reading the others: if two nodes start at once, one sees the other.
-  if (!request.dryRun) await task.save({ step: "S1", checkpoint: null, backupState: busyStateOf("S1") });
+  if (!request.dryRun) {
+    await task.save({ step: "S1", checkpoint: null, backupState: busyStateOf("S1") });
+  }
   const result = await checkRebuild({ ...options, request, job: task.number, control: task });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { method } = result.checked;

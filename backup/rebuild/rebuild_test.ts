@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { CopyMethod } from "../copy_method.ts";
 import {
+  clusterOf,
   FakeNode,
   methodOf,
   oldFiles,
@@ -8,7 +9,6 @@ import {
   others,
   own,
   rebuildRequest,
-  clusterOf,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import { rebuild } from "./rebuild.ts";
@@ -46,7 +46,7 @@ Deno.test("rebuild() reports all steps in order", async () => {
   assert.equal(await rebuild(optionsOf(node), task, rebuildRequest), "completed OK!");
   assert.deepEqual(lines.map((line) => line.replace(/^Copied .*/, "Copied")), output);
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
-  assert.equal(journal.serverControl, null);
+  assert.equal(journal.controlReason, null);
   assert.equal(journal.step, "S18", "the step that is shown is the last one");
 });
 
@@ -65,7 +65,7 @@ Deno.test("any failure before the agent takes over the new server restores the o
       fault,
     );
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, fault);
-    assert.equal(journal.serverControl, null, fault);
+    assert.equal(journal.controlReason, null, fault);
     assert.equal(node.running, true, fault);
   }
 });
@@ -126,7 +126,7 @@ Deno.test("a cancel at any step rolls back until the agent takes over the new se
       assert.equal(ended, "completed OK!", step);
       assert.equal(node.data, "new", step);
     }
-    assert.equal(journal.serverControl, null, step);
+    assert.equal(journal.controlReason, null, step);
     assert.equal(node.running, true, step);
   }
 });
@@ -139,7 +139,7 @@ Deno.test("a restarted agent rolls back an interrupted copy and ends its process
   first.abort.abort("agentIsStopping");
   await assert.rejects(running);
   assert.notEqual(node.data, "old", "the agent that ends leaves everything as it is");
-  assert.match(first.journal.serverControl ?? "", /job 7 is rebuilding it/);
+  assert.match(first.journal.controlReason ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, first.journal.checkpoint, true);
   await assert.rejects(rebuild(optionsOf(node), next.task, rebuildRequest), /rolled back/);
   assert.ok(node.calls.includes("abandon"));

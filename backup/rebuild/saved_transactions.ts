@@ -16,9 +16,9 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { rowsOf, text } from "../../mysql/sql/rows.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
-import { makeDirectory, syncDirectory } from "../files/directory.ts";
+import { makeDirectory, syncDirectory } from "../files/real_directories.ts";
 import type { SavedTransactions } from "../ports.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 
 export interface SaveOptions {
   readonly connection: Connection;

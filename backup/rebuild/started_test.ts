@@ -8,7 +8,8 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import type { Directories } from "../ports.ts";
-import { rebuild, type RebuildOptions } from "./rebuild.ts";
+import { rebuild } from "./rebuild.ts";
+import type { RebuildOptions } from "./checks.ts";
 
 /**
  * Asserts that no file moves while the server runs, and starts it after a move to `startedAfter`.
@@ -48,6 +49,6 @@ Deno.test("a server started while files move is not mistaken for the new one", a
     );
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, last);
     assert.equal(node.running, true, "the old server");
-    assert.equal(journal.serverControl, null);
+    assert.equal(journal.controlReason, null);
   }
 });

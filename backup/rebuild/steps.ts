@@ -2,27 +2,25 @@
  * The steps of a rebuild that change this node: stop MySQL, replace the data, start and verify the
  * new server. `rebuild.ts` decides when they run and handles failures.
  */
-import type { CopyLimits, CopyMethod } from "../copy_method.ts";
+import type { CopyMethod } from "../copy_method.ts";
 import { isSuspect, problemOf } from "../donor.ts";
-import { inventoryProblems, listed } from "../inventory_checks.ts";
-import type { RebuildCheckpoint } from "./checkpoint.ts";
+import { inventoryProblems, listed } from "../inventory.ts";
+import type { RebuildCheckpoint, RebuildJournal } from "./checkpoint.ts";
 import {
   dataOf,
+  installCopy,
   moveOld,
   oldDirectories,
-  installCopy,
   removeOld,
   removeWork,
   stageCopy,
   workOf,
 } from "../files/moves.ts";
-import type { Directories, Host, LocalNode, JobTask, Ticker } from "../ports.ts";
-import { copyRequestOf } from "./checks.ts";
-import type { RebuildJournal } from "./journal.ts";
+import type { Host, JobTask, LocalNode } from "../ports.ts";
+import { copyRequestOf, type RebuildOptions } from "./checks.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
 import { gtidsOfCopy, missingFrom, waitForServer } from "../verify.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
-import { type RebuildOptions } from "./checks.ts";
 
 /** Timeout for replication to start, and again for catching up. */
 const followMsMax = 600_000;

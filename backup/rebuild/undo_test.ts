@@ -9,7 +9,8 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import type { Directories } from "../ports.ts";
-import { rebuild, type RebuildOptions } from "./rebuild.ts";
+import { rebuild } from "./rebuild.ts";
+import type { RebuildOptions } from "./checks.ts";
 
 const oldFiles = {
   "/db/data/ibdata1": "old",
@@ -58,7 +59,7 @@ Deno.test("after a kill at any point of a rollback, the restarted agent finishes
     const next = taskOf(undefined, checkpoint, true);
     await assert.rejects(rebuild(optionsWith(node), next.task, rebuildRequest), /rolled back/);
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, `move ${killedAt}`);
-    assert.equal(next.journal.serverControl, null);
+    assert.equal(next.journal.controlReason, null);
   }
 });
 
@@ -75,12 +76,12 @@ Deno.test("after a failed rollback the server stays stopped, and a restarted age
     rebuild(broken, task, rebuildRequest),
     /restart the agent to retry the rollback/,
   );
-  assert.match(journal.serverControl ?? "", /job 7 is rebuilding it/);
+  assert.match(journal.controlReason ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, journal.checkpoint, true);
   await assert.rejects(
     rebuild(options, next.task, rebuildRequest),
     /rolled back to the old data/,
   );
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
-  assert.equal(next.journal.serverControl, null);
+  assert.equal(next.journal.controlReason, null);
 });

@@ -1,12 +1,11 @@
 /** A restore drill: restores a member's position, compares the data with that member's, and records the result. */
-import { messageOf } from "../../lib/message_of.ts";
-import { plural } from "../../lib/plural.ts";
+import { messageOf, plural } from "../../lib/text.ts";
 import { stopwatch } from "../../lib/real_clock.ts";
 import { formatLine, parse, subtract } from "../../mysql/gtid.ts";
 import { compareChecksums, type ServerChecksums } from "../../mysql/verify/server_checksums.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { piecesOf } from "../archive/pieces.ts";
-import { listed } from "../inventory_checks.ts";
+import { listed } from "../inventory.ts";
 import { DamagedObject, type Drill, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Plan } from "./plan.ts";

@@ -6,12 +6,13 @@ import { type GtidSet, intersect, isEmpty, subtract, union } from "../../mysql/g
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import {
+  readSystemTimeZone,
   type ServerSettings,
   setAfterStart,
   settingsOfHost,
   startOptions,
+  timeZoneFile,
 } from "../server_settings.ts";
-import { readSystemTimeZone, timeZoneFile } from "../system_time_zone.ts";
 import type { Plan } from "./plan.ts";
 import {
   crashRecoveryMs,
@@ -23,7 +24,7 @@ import { realDirectories } from "../files/real_directories.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import type { Version } from "../../mysql/version.ts";
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { writeAtomically } from "../../lib/files.ts";
 
 /** A part of the replay that needs no restart of the server. */
 export interface Stage {

@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { realDirectories } from "../files/real_directories.ts";
 import { killServerIn } from "../temporary/server.ts";
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { writeAtomically } from "../../lib/files.ts";
 import { locationSchema } from "../files/locations.ts";
 
 export const workName = ".xenon-restore";

@@ -1,5 +1,5 @@
 /** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
-import { makeOpenDirectory } from "../../lib/directories.ts";
+import { makeOpenDirectory } from "../../lib/files.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
@@ -14,24 +14,21 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
-import { syncDirectory } from "../files/directory.ts";
-import { readInventory } from "../inventory.ts";
-import { listed } from "../inventory_checks.ts";
+import { realDirectories, syncDirectory } from "../files/real_directories.ts";
+import { listed, readInventory } from "../inventory.ts";
 import { assertDecryptable, installKeys, loadKeys } from "../temporary/keyring.ts";
 import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
 import type { Owner } from "../ports.ts";
-import { realDirectories } from "../files/real_directories.ts";
 import { downloadBackup } from "../repository/backups.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
-import { batchBytesMax } from "./relay_batches.ts";
-import { commitEmpty, executedOn, replay, reservedBytes } from "./replay.ts";
+import { batchBytesMax, commitEmpty, executedOn, replay, reservedBytes } from "./replay.ts";
 import {
   clientFileOf,
   restoreAccount,
@@ -50,7 +47,7 @@ import { applyFilter, checkSelection } from "./table_filter.ts";
 import { allTables, describeSelection, describeTarget } from "./target.ts";
 import { stopServerIn, type TemporaryServer } from "../temporary/server.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
-import { entriesOf, type Layout, installCopy, removeWork, stageCopy } from "../files/moves.ts";
+import { entriesOf, installCopy, type Layout, removeWork, stageCopy } from "../files/moves.ts";
 import { type DataLocation, locationsOf, realLocations } from "../files/locations.ts";
 import { isolateServer } from "../temporary/isolation.ts";
 

@@ -1,7 +1,6 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
-import { unlessMissing } from "../../lib/directories.ts";
 
 export class DirectoryStore implements Store {
   readonly #root: string;
@@ -67,4 +66,3 @@ async function sync(path: string): Promise<void> {
 function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }
-

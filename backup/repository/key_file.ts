@@ -1,7 +1,7 @@
 /** The age keys of a repository. Data is encrypted for every key in the file, and any one of them decrypts it. */
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { throughPrograms } from "./streams.ts";
 
 const cipherName = "aes-256-gcm";

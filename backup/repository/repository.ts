@@ -4,7 +4,8 @@ import { zstdDecompressSync } from "node:zlib";
 import type * as v from "valibot";
 import { pause } from "../../lib/real_clock.ts";
 import { type Encrypted, keysNeeded } from "./catalog.ts";
-import { DirectoryStore, unlessMissing } from "./directory_store.ts";
+import { DirectoryStore } from "./directory_store.ts";
+import { unlessMissing } from "../../lib/files.ts";
 import { KeyFile } from "./key_file.ts";
 import {
   DamagedObject,

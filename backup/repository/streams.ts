@@ -5,7 +5,7 @@ import type { Transform } from "node:stream";
 import { finished } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 import type { Bytes } from "./store.ts";
-import { quoteShell } from "../../lib/shell.ts";
+import { quoteShell } from "../../lib/text.ts";
 
 export type Chunks = AsyncIterable<Uint8Array>;
 

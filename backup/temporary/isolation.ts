@@ -11,7 +11,7 @@ import { below } from "../../mysql/server/server_paths.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import type { Owner } from "../ports.ts";
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { writeAtomically } from "../../lib/files.ts";
 
 export interface IsolationRequest {
   /** Exists, and is removed with the job. */

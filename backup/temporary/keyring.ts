@@ -3,15 +3,14 @@
  * keyring of its temporary server. That keyring file travels in the backup; the members' keyrings are never read.
  */
 import { dirname } from "node:path";
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { writeAtomically } from "../../lib/files.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { readInventory } from "../inventory.ts";
 import type { Isolation, KeyringFile } from "./isolation.ts";
-import type { Owner } from "../ports.ts";
-import { type Inspection } from "../ports.ts";
+import type { Inspection, Owner } from "../ports.ts";
 
 /** The data directory of a temporary server. */
 export interface KeyedData {
@@ -91,7 +90,10 @@ export async function assertDecryptable(
 }
 
 /** Lists the tables of a server that was started on a copy, and opens the encrypted ones. */
-export async function inspectTables(connection: Connection, scope = { complete: false }): Promise<Inspection> {
+export async function inspectTables(
+  connection: Connection,
+  scope = { complete: false },
+): Promise<Inspection> {
   const ask = (sql: string) => connection.query(sql, limits);
   const inventory = await readInventory(ask, scope);
   const unreadable: string[] = [];

@@ -2,11 +2,10 @@
  * The recipient's side of an xtrabackup copy: creates the target, checks completeness, runs
  * --prepare.
  */
-import { run, succeeded } from "../../lib/process.ts";
-import { describeEnd } from "../../lib/process_end.ts";
+import { describeEnd, run, succeeded } from "../../lib/process.ts";
 import { freeBytes } from "../../mysql/server/server_directories.ts";
 import type { Copied, CopyRequest } from "../copy_method.ts";
-import { chownTree, sizeOf } from "../files/directory.ts";
+import { chownTree, sizeOf } from "../files/real_directories.ts";
 import { killOrphans } from "../orphan_processes.ts";
 import { toolVersionIn } from "./sending.ts";
 import {

@@ -1,13 +1,12 @@
 /** The donor's side of an xtrabackup copy: preflight checks, and the stream over ssh. */
-import { removeSoon } from "../files/directory.ts";
+import { removeSoon } from "../files/real_directories.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
-import { messageOf } from "../../lib/message_of.ts";
-import { run, succeeded } from "../../lib/process.ts";
+import { messageOf } from "../../lib/text.ts";
+import { lastErrorLine, run, succeeded } from "../../lib/process.ts";
 import { flag, rowsOf, text } from "../../mysql/sql/rows.ts";
 import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import { sendPrefix } from "./cleanup.ts";
 import {
   explainSsh,
   sshCommand,
@@ -16,7 +15,7 @@ import {
   sshTargetProblem,
 } from "./ssh.ts";
 import { sendCopy } from "./stream.ts";
-import { missingGrants } from "./grants.ts";
+import { missingGrants } from "../grants.ts";
 import {
   backupCommand,
   locksGlobally,
@@ -25,7 +24,7 @@ import {
   receiveCommand,
   type ServerLocation,
 } from "./commands.ts";
-import { lastErrorLine } from "../../lib/process.ts";
+import { killOrphans } from "../orphan_processes.ts";
 
 export interface SendingSettings {
   /** The directory of xtrabackup on this host. */
@@ -215,4 +214,29 @@ async function hasVersionCheck(toolDirectory: string): Promise<boolean> {
 export async function toolVersionIn(toolDirectory: string): Promise<string | null> {
   const result = await run([`${toolDirectory}/xtrabackup`, "--version"], { deadlineMs: versionMs });
   return readToolVersion(`${result.stdoutTail}\n${result.stderrTail}`) ?? null;
+}
+
+/** The prefix of each outgoing stream's private directory. */
+const sendPrefix = "send-";
+const endMs = 5_000;
+
+/**
+ * Cleans up after an agent that was killed while it streamed a copy.
+ *
+ * Kills leftover stream processes and removes their directories, whose option files contain a
+ * password. The processes do not exit on their own, because one end of a FIFO waits for the other
+ * forever. Returns a message for each stream whose processes could not be killed.
+ */
+export async function removeOldSends(parentDirectory: string): Promise<readonly string[]> {
+  const problems: string[] = [];
+  for (const { name } of [...Deno.readDirSync(parentDirectory)]) {
+    if (!name.startsWith(sendPrefix)) continue;
+    const directory = `${parentDirectory}/${name}`;
+    const own = [`${directory}/pipe`, `--defaults-file=${directory}/options.cnf`];
+    const are = (args: readonly string[]) => args.some((arg) => own.includes(arg));
+    const ended = killOrphans({ are, doing: `send the copy of "${directory}"`, endMs });
+    await ended.catch((error: Error) => problems.push(error.message));
+    Deno.removeSync(directory, { recursive: true });
+  }
+  return problems;
 }

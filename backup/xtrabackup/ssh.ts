@@ -2,7 +2,7 @@
  * Builds the ssh command from the donor to the recipient, and explains ssh errors. It runs
  * unattended, so the host key must be known and the login must not need a password.
  */
-import { quoteShell } from "../../lib/shell.ts";
+import { quoteShell } from "../../lib/text.ts";
 
 /** A login on another host. */
 export interface SshTarget {

@@ -11,7 +11,7 @@ const destination: SshTarget = { user: "mysql", host: "192.168.0.2", port: 22 };
 const identity: SshIdentity = { key: null, knownHosts: null, compress: false };
 
 Deno.test("sshCommand() never prompts, accepts only known host keys, and sends keepalives", () => {
-  const command = sshCommand(place, identity, ["/usr/bin/xbstream", "-x"]);
+  const command = sshCommand(destination, identity, ["/usr/bin/xbstream", "-x"]);
   assert.equal(command[0], "ssh");
   for (const option of ["BatchMode=yes", "StrictHostKeyChecking=yes", "ServerAliveCountMax=3"]) {
     assert.ok(command.includes(option), option);
@@ -21,13 +21,13 @@ Deno.test("sshCommand() never prompts, accepts only known host keys, and sends k
 });
 
 Deno.test("sshCommand() quotes arguments for the remote shell", () => {
-  const command = sshCommand(place, identity, ["x", "-C", "/a b/$(reboot)/it's"]);
+  const command = sshCommand(destination, identity, ["x", "-C", "/a b/$(reboot)/it's"]);
   assert.equal(command.at(-1), `x -C '/a b/$(reboot)/it'\\''s'`);
 });
 
 Deno.test("sshCommand() uses the configured key and known_hosts file", () => {
   const own = { key: "/k/id 1", knownHosts: "/k/hosts", compress: true };
-  const command = sshCommand(place, own, ["true"]);
+  const command = sshCommand(destination, own, ["true"]);
   for (
     const option of [
       'IdentityFile="/k/id 1"',
@@ -40,15 +40,15 @@ Deno.test("sshCommand() uses the configured key and known_hosts file", () => {
 });
 
 Deno.test("sshTargetProblem() refuses values that ssh would read as an option or a command", () => {
-  assert.equal(sshTargetProblem(place), null);
-  assert.equal(sshTargetProblem({ ...place, host: "fd21::2" }), null);
+  assert.equal(sshTargetProblem(destination), null);
+  assert.equal(sshTargetProblem({ ...destination, host: "fd21::2" }), null);
   for (const host of ["", "-oProxyCommand=x", "a b", "a;b", "$(x)"]) {
-    assert.match(sshTargetProblem({ ...place, host }) ?? "", /is not a valid host/, host);
+    assert.match(sshTargetProblem({ ...destination, host }) ?? "", /is not a valid host/, host);
   }
   for (const user of ["", "-l", "a b", "a@b"]) {
-    assert.match(sshTargetProblem({ ...place, user }) ?? "", /is not a valid user/, user);
+    assert.match(sshTargetProblem({ ...destination, user }) ?? "", /is not a valid user/, user);
   }
-  assert.match(sshTargetProblem({ ...place, port: 0 }) ?? "", /is not a valid port/);
+  assert.match(sshTargetProblem({ ...destination, port: 0 }) ?? "", /is not a valid port/);
 });
 
 Deno.test("explainSsh() gives the remedy for each known error", () => {
@@ -71,13 +71,13 @@ Deno.test("explainSsh() gives the remedy for each known error", () => {
     ["Can't create file './a' (Errcode: 13 - Permission denied)", /must be the user of its mysqld/],
   ];
   for (const [stderr, wanted] of cases) {
-    assert.match(explainSsh(stderr, place, identity) ?? "", wanted);
+    assert.match(explainSsh(stderr, destination, identity) ?? "", wanted);
   }
-  assert.equal(explainSsh("anything else", place, identity), null);
+  assert.equal(explainSsh("anything else", destination, identity), null);
 });
 
 Deno.test("explainSsh() formats a non-default port for ssh-keygen and ssh-keyscan", () => {
-  const other = { ...place, port: 2222 };
+  const other = { ...destination, port: 2222 };
   const changed = explainSsh("REMOTE HOST IDENTIFICATION HAS CHANGED", other, identity) ?? "";
   assert.match(changed, /-R '\[192\.168\.0\.2\]:2222'/);
   assert.match(changed, /ssh-keyscan -p 2222 192\.168\.0\.2/);

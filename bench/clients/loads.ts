@@ -9,7 +9,7 @@ import { assertSafe } from "../../lab/safety.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { type Account, tableName } from "../../lab/workload.ts";
 import { within } from "../../lib/real_clock.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 
 export interface Target extends Account {
   readonly host: string;

@@ -9,7 +9,7 @@ import {
 } from "../../agent/features/cluster/topology.ts";
 import { channelSummary } from "../../agent/features/cluster/topology_text.ts";
 import type { ChangeReport } from "../../agent/base/schemas/release.ts";
-import { plural } from "../../lib/plural.ts";
+import { formatAddress, plural } from "../../lib/text.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/facts/facts.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
@@ -17,7 +17,6 @@ import { callTyped, reportLines } from "../calls/typed_call.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { formatAddress } from "../../lib/format_address.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
 
 export interface EnableGtidRequest {

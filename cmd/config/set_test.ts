@@ -9,7 +9,7 @@ import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { run } from "../run.ts";
 import { errorResult } from "../../agent/base/schemas/calls.ts";
-import { isRecord } from "../../agent/base/schemas/json.ts";
+import { isRecord } from "../../lib/json.ts";
 
 const change = {
   path: "/etc/xenon/xenon.toml",

@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { versionOf } from "../../mysql/server/server.ts";
 import { CommandError } from "../exit.ts";
 import type { World } from "../ports.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { selfCommand } from "../real/executable.ts";
 

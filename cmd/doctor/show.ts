@@ -1,6 +1,6 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
 import { type Finding, fromJson, severities, toJson } from "../../agent/base/schemas/checks.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Facts } from "../output/facts.ts";
 

@@ -1,16 +1,16 @@
 /** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
 import { minus } from "../../agent/base/schemas/errant_record.ts";
-import type * as wire from "../../agent/base/schemas/errant.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { remoteServer } from "../../agent/features/cluster/remote_server.ts";
 import { differenceLabels } from "../../agent/features/cluster/verify_report.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
 import { ask, askReport } from "./ask.ts";
+import type * as wire from "../../agent/base/schemas/errant.ts";
 
 export interface Acceptance {
   readonly cluster: Cluster;

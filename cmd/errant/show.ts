@@ -1,7 +1,7 @@
 /** What `xenon errant list` and `show` print. Pure. */
 import { both, minus } from "../../agent/base/schemas/errant_record.ts";
 import type { Report } from "../../agent/base/schemas/errant.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";
 import type { Facts } from "../output/facts.ts";

@@ -6,7 +6,7 @@ import {
   disturbanceKinds,
 } from "../../agent/base/schemas/history.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Table } from "../output/table.ts";
 import { downtimeOf, oneLine, type Section, timeOf } from "../../agent/features/cluster/text.ts";

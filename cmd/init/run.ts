@@ -9,7 +9,7 @@ import type { CommandContext, SecretSource, Setup, World } from "../ports.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
 import { planTls } from "../tls/setup.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/config_shape.ts";
 
 export async function runInit(command: InitCommand, around: CommandContext): Promise<Outcome> {

@@ -1,9 +1,13 @@
 /** Definitions of the account commands of `xenon mysql`. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import type { CommonOptions, FactsForm } from "../options.ts";
-import type { AccountRequest, Grants } from "../../mysql/accounts/users.ts";
-import { normalPrivileges, parsePrivileges } from "../../mysql/accounts/users.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import {
+  type AccountRequest,
+  type Grants,
+  normalPrivileges,
+  parsePrivileges,
+} from "../../mysql/accounts/users.ts";
+import { messageOf } from "../../lib/text.ts";
 import type { SecretSource } from "../ports.ts";
 import { commonOf, examples, type Found, outputOption, type Tree } from "../arguments.ts";
 

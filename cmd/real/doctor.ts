@@ -8,7 +8,7 @@ import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
 import { executablePath, selfCommand } from "./executable.ts";
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { writeAtomically } from "../../lib/files.ts";
 
 const statementMs = 10_000;
 const reloadMs = 60_000;

@@ -2,9 +2,9 @@
 import { applyAddresses } from "../../agent/features/members/readdress.ts";
 import { read, writeDurably } from "../../agent/base/host/files.ts";
 import { lockDirectory } from "../../agent/base/state/lock.ts";
-import { replaceInPlace } from "../../lib/atomic_file.ts";
+import { replaceInPlace } from "../../lib/files.ts";
 import { Store } from "../../agent/base/state/store.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig, StoppedAgentState } from "../ports.ts";
 import { readConfig } from "./cluster.ts";

@@ -1,6 +1,6 @@
 /** Atomically writes files that only their owner can read, such as configs and secrets. */
 import { CommandError } from "../exit.ts";
-import { writeAtomically } from "../../lib/atomic_file.ts";
+import { writeAtomically } from "../../lib/files.ts";
 
 const directoryMode = 0o755;
 

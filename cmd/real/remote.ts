@@ -2,7 +2,7 @@
 import { type ApiClient, ApiError, createApiClient } from "../../agent/features/api/client.ts";
 import type { Cluster } from "../../agent/features/cluster/agents.ts";
 import { readSecretFile } from "../../agent/base/credentials/secrets.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import type { RemoteAccess } from "../calls/remote.ts";
 import { CommandError } from "../exit.ts";
 import {
@@ -12,7 +12,7 @@ import {
   type RpcRequest,
 } from "../../agent/base/schemas/calls.ts";
 import { decodeRelayed } from "../../agent/features/api/schemas.ts";
-import { isRecord } from "../../agent/base/schemas/json.ts";
+import { isRecord } from "../../lib/json.ts";
 
 const connectMs = 5_000;
 /** Added to a call's deadline for the way to the relaying member and back. */

@@ -2,7 +2,7 @@
 import { readSecretFile } from "../../agent/base/credentials/secrets.ts";
 import { CommandError } from "../exit.ts";
 import type { SecretSource } from "../ports.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { writeOut } from "./terminal.ts";
 
 /** Longer than any password that MySQL accepts. */

@@ -4,7 +4,7 @@ import { loopbackOnly } from "../../agent/features/checks/remedies.ts";
 import { hostAddresses } from "../../agent/features/vip/kernel_address.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { rowsOf, text } from "../../mysql/sql/rows.ts";
 import { findUnit } from "../../mysql/server/running_servers.ts";
 import { firstPoll } from "../../mysql/facts/read_facts.ts";

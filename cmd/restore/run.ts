@@ -1,16 +1,20 @@
 /** Runs `xenon restore` in this process. It needs no agent and changes no cluster member. */
 import { resolve } from "node:path";
 import { type Config, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
-import { restoreHost, temporaryServerMemoryBytes } from "../../agent/features/backup/worker_tasks.ts";
+import { temporaryServerMemoryBytes } from "../../agent/features/backup/worker_tasks.ts";
 import { advance, type Meter, shown } from "../../agent/features/jobs/job_meter.ts";
 import { readServerLocation } from "../../agent/features/server/server.ts";
 import { type PlanRequest, planRestore } from "../../backup/recovery/plan.ts";
 import { ReplayFailure } from "../../backup/recovery/replay.ts";
 import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
-import { type RestoreHost, type RestoreReporter, runRestore } from "../../backup/recovery/run_restore.ts";
+import {
+  type RestoreHost,
+  type RestoreReporter,
+  runRestore,
+} from "../../backup/recovery/run_restore.ts";
 import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { parse } from "../../mysql/gtid.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
 import { optionalConfig, settingsFor } from "../backup/open_repository.ts";
@@ -23,7 +27,6 @@ import { resolveWhen } from "../when.ts";
 import type { RestoreCommand } from "./command.ts";
 import { datadirLines, planLines, serverLines } from "./show.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { callAgent } from "../../agent/features/cluster/agents.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
 /** The leader learns of a commit by polling. */

@@ -1,10 +1,9 @@
 /** The output of `xenon restore`. */
 import type { Plan, ShownTransaction } from "../../backup/recovery/plan.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural, quoteShell } from "../../lib/text.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { formatBytes } from "../jobs/lines.ts";
-import { quoteShell } from "../../lib/shell.ts";
 
 export function planLines(
   { backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids, warnings }: Plan,

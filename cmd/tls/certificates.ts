@@ -1,6 +1,6 @@
 /** Writes the files of `xenon tls init` and `xenon tls issue`. `xenon init` uses this too. */
 import { tlsFileNames } from "../../agent/base/schemas/tls.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 import type { IssueRequest } from "./command.ts";

@@ -19,7 +19,7 @@ import {
   signalOne,
   sweepDeadRuns,
 } from "./cleanup.ts";
-import { quoteShell } from "../../lib/shell.ts";
+import { quoteShell } from "../../lib/text.ts";
 
 /** Every host's interface has this name inside its namespace. */
 export const hostInterface = "eth0";

@@ -18,7 +18,7 @@ import { integer, rowsOf, text } from "../sql/rows.ts";
 import type { Statement } from "../plans/plan.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, TimeLeft } from "../../lib/real_clock.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 
 export interface ReplicaRevocation {
   readonly replica: ReplicaName;

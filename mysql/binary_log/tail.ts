@@ -9,7 +9,7 @@
 
 import { eventType, type Gtid, isGtidEvent, type QueryEvent, readQuery } from "./events.ts";
 import { bodyBytesMax, GtidCollector, type LogFile } from "./log_file.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import {
   contains,
   count,

@@ -2,7 +2,7 @@
  * Classifies connection and statement errors by what the caller can do about them, and keeps
  * passwords out of their messages.
  */
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 
 export type DatabaseErrorKind =
   /** Nothing is listening: the server is down or shutting down. The statement was not sent. */

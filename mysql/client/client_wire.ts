@@ -23,7 +23,7 @@ import {
   type TransportSettings,
   verifiesServer,
 } from "./transport.ts";
-import { formatAddress } from "../../lib/format_address.ts";
+import { formatAddress } from "../../lib/text.ts";
 import { checkServerIdentity, type TLSSocket } from "node:tls";
 import { peerProblem } from "../../lib/certificate_chain.ts";
 import { readCaFile } from "../../lib/trust_store.ts";

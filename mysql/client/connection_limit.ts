@@ -5,7 +5,7 @@
  */
 import type { Connection } from "./client.ts";
 import { integer, type Row } from "../sql/rows.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { done, type Plan, run, statement } from "../plans/plan.ts";
 
 /** ER_CON_COUNT_ERROR */

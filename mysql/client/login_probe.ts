@@ -7,7 +7,7 @@
  */
 import { Connection, type Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "./client_error.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import { type ReplicaName, replicationAccount } from "../accounts/replication_account.ts";
 import type { Sessions } from "./sessions.ts";

@@ -4,7 +4,7 @@ import type { BinaryLogEnd } from "../binary_log/position.ts";
 import { DatabaseError } from "./client_error.ts";
 import type { FailedPoll } from "../database_types.ts";
 import { refusalOf, unreachableReason } from "./login.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** The connections that a poll uses. */

@@ -1,7 +1,7 @@
 /** Finds client sessions that would delay a switchover, or that block writes. */
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { integer, type Query, rowsOf, text } from "../sql/rows.ts";
 
 /** Several seconds of work for an applier. */

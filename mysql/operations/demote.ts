@@ -26,7 +26,7 @@ import {
 } from "../plans/plan_fence.ts";
 import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { endOf, TimeLeft } from "../../lib/real_clock.ts";
 import { drainSql } from "../plans/plan_drain.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";

@@ -1,7 +1,7 @@
 /** Keeps scheduled events running on the current primary; see `mysql/plans/events.ts`. */
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import {
   eventsQuery,
   newestNote,

@@ -5,7 +5,7 @@ import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { FenceResult } from "../database_types.ts";
 import type { SemiSyncNames } from "../sql/dialect.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import {
   fence,
   type FenceAction,

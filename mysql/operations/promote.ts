@@ -13,7 +13,7 @@ import {
   killPartialAppliersUntil,
 } from "../replication/partial_transaction.ts";
 import { killBlockingClients, killLockHolders } from "./blocking_sessions.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import {
   afterRun,
   isDecisive,

@@ -5,7 +5,7 @@
  * connected, but keeps dump sessions for about 8 s. While replicas are missing, the agent therefore
  * opens semi-sync dump sessions that never acknowledge, which gives it time to kill the server.
  */
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";

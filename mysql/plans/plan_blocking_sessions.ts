@@ -12,7 +12,7 @@
 import { clientSessions, isSystem, type Session } from "./plan_fence.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 
 /** A session with its State from SHOW PROCESSLIST. */
 export interface BusySession extends Session {

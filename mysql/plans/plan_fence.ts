@@ -7,7 +7,7 @@
  * confirmation. Only then does it turn semi-sync off, which releases the waiting commits and lets
  * the request complete. In any other order, unreplicated commits would be confirmed to clients.
  */
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 
 /** One row of SHOW PROCESSLIST, which unlike performance_schema shows killed sessions. */
 export interface Session {

@@ -26,7 +26,7 @@ import { applierFailed, applyReceived, stopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
-import { formatAddress } from "../../lib/format_address.ts";
+import { formatAddress } from "../../lib/text.ts";
 import { installPlugin, superReadOnlyOff, superReadOnlyOn, threadStatement } from "./statements.ts";
 
 /** The source's heartbeat period, well below replica_net_timeout (plan_prepare.ts). */

@@ -31,7 +31,7 @@ import { waitForExecuted } from "../sql/dialect.ts";
 import type { Sysvars } from "../sql/sysvars.ts";
 import { createAccounts, givePassword } from "../accounts/replication_account.ts";
 import { whyIneligible } from "../eligibility.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { superReadOnlyOff, threadStatement } from "./statements.ts";
 
 /** One replica's replication account. All share one password. */

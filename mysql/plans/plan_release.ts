@@ -16,7 +16,7 @@ import {
   startupValue,
   unpersist,
 } from "./plan_startup.ts";
-import { formatAddress } from "../../lib/format_address.ts";
+import { formatAddress } from "../../lib/text.ts";
 
 export interface ReleaseFacts {
   readonly state: ReplicationState;

@@ -4,7 +4,7 @@
  */
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { type Deadline, type Plan, refuse, run, type Statement, statement } from "./plan.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { installPlugin } from "./statements.ts";
 
 /** 49 days, effectively infinite. The largest value that every version accepts. */

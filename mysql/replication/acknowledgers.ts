@@ -4,7 +4,7 @@
  * waits for. Such a change is therefore started only if enough replicas are connected.
  */
 import type { SemiSyncSourceFacts } from "../facts/facts.ts";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "../../lib/text.ts";
 import { isReplicationAccount } from "../accounts/replication_account.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import { quoteString } from "../sql/quote.ts";

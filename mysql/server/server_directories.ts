@@ -1,7 +1,7 @@
 /**
  * The server's directories: creates those that a start needs, and checks their data and free space.
  */
-import { makeOpenDirectory } from "../../lib/directories.ts";
+import { makeOpenDirectory } from "../../lib/files.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { statfs } from "node:fs/promises";
 import type { DiskSpace } from "../plans/plan_purge.ts";

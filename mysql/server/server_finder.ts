@@ -7,7 +7,7 @@ import { below, errorLogBelow, type ServerPaths } from "./server_paths.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 import type { Endpoint } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { takesConnections } from "./reach.ts";
 import { type Query, text } from "../sql/rows.ts";
 import { within } from "../../lib/real_clock.ts";

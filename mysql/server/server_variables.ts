@@ -89,7 +89,14 @@ export function writtenDirectories(values: ServerVariables): readonly string[] {
   if (directories === null) return [];
   const { data, redo, undo, system, binaryLog, relayLog } = directories;
   return [
-    ...new Set([data, redo, undo, system, binaryLog?.directory ?? data, relayLog?.directory ?? data]),
+    ...new Set([
+      data,
+      redo,
+      undo,
+      system,
+      binaryLog?.directory ?? data,
+      relayLog?.directory ?? data,
+    ]),
   ];
 }
 

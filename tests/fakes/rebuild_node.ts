@@ -2,9 +2,9 @@
 import type { CopyMethod } from "../../backup/copy_method.ts";
 import { type MemoryDirectories, memoryDirectories } from "./directories.ts";
 import { type Inventory, plainInventory } from "../../backup/inventory.ts";
-import type { Json, Host, Inspection, LocalNode, ClusterState, JobTask } from "../../backup/ports.ts";
-import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
-import type { RebuildRequest } from "../../backup/rebuild/checks.ts";
+import type { Json } from "../../lib/json.ts";
+import type { ClusterState, Host, Inspection, JobTask, LocalNode } from "../../backup/ports.ts";
+import type { RebuildOptions, RebuildRequest } from "../../backup/rebuild/checks.ts";
 
 export const own = "00000000-0000-0000-0000-00000000000a";
 export const others = "00000000-0000-0000-0000-00000000000b";
@@ -64,7 +64,9 @@ export class FakeNode {
       serverRuns: () => Promise.resolve(this.running),
       pollNow: () => {},
       executed: () =>
-        this.running ? call("executed", () => this.position) : Promise.reject(new Error("no server")),
+        this.running
+          ? call("executed", () => this.position)
+          : Promise.reject(new Error("no server")),
       forgetSource: () => call("forgetSource", () => {}),
       setPurged: (gtids) => call(`setPurged ${gtids}`, () => {}),
       whyItDied: () => "its log is full of sorrow",
@@ -163,7 +165,7 @@ export function optionsOf(node: FakeNode, method = methodOf(node)): RebuildOptio
 export function taskOf(abort = new AbortController(), checkpoint: Json = null, resumed = false) {
   const lines: string[] = [];
   const words: string[] = [];
-  const journal = { checkpoint, serverControl: null as string | null, step: "" };
+  const journal = { checkpoint, controlReason: null as string | null, step: "" };
   const task: JobTask = {
     number: 7,
     request: null,
@@ -173,11 +175,11 @@ export function taskOf(abort = new AbortController(), checkpoint: Json = null, r
     agentIsStopping: () => abort.signal.aborted && abort.signal.reason === "agentIsStopping",
     report: (line) => void lines.push(line),
     progress: () => {},
-    save: ({ step, checkpoint, serverControl = null, backupState = "NONE" }) => {
+    save: ({ step, checkpoint, controlReason = null, backupState = "NONE" }) => {
       words.push(backupState);
       // Round-trip through JSON, as a real journal does.
       journal.checkpoint = JSON.parse(JSON.stringify(checkpoint));
-      journal.serverControl = serverControl;
+      journal.controlReason = controlReason;
       journal.step = step;
       return Promise.resolve();
     },

@@ -1,10 +1,10 @@
 /** A backup and an empty host in temporary directories, for restore tests. */
-import { contentsOf } from "../../backup/files/checksums.ts";
+import { contentsOf } from "../../backup/local/backup_files.ts";
 import { plainInventory } from "../../backup/inventory.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
-import type { Host, Inspection, LocalNode, ClusterState } from "../../backup/ports.ts";
+import type { ClusterState, Host, Inspection, JobTask, LocalNode } from "../../backup/ports.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
-import type { RestoreOptions, JobTask } from "../../backup/local/restore_checkpoint.ts";
+import type { RestoreOptions } from "../../backup/local/restore.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 const name = "2026-01-02T03-04-05Z";
@@ -124,7 +124,7 @@ export class RestoreFixture implements Disposable {
 /** A job that records its checkpoints. */
 export function task(fixture: RestoreFixture, change: Partial<JobTask> = {}) {
   const checkpoints: unknown[] = [];
-  const serverControl: (string | null)[] = [];
+  const controlReason: (string | null)[] = [];
   const job: JobTask = {
     number: 7,
     request: { from: `${fixture.path}/backups` },
@@ -136,10 +136,10 @@ export function task(fixture: RestoreFixture, change: Partial<JobTask> = {}) {
     progress: () => {},
     save: (step) => {
       checkpoints.push(step.checkpoint);
-      serverControl.push(step.serverControl ?? null);
+      controlReason.push(step.controlReason ?? null);
       return Promise.resolve();
     },
     ...change,
   };
-  return { job, checkpoints, serverControl };
+  return { job, checkpoints, controlReason };
 }

@@ -8,7 +8,7 @@ import { act, type Stage, verifyAllNodes } from "./act.ts";
 import type { Fault } from "./fault.ts";
 import { fakeClockLibrary } from "./faults_time.ts";
 import type { Outcome } from "./outcome.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { assertSafe, SafetyError } from "../../lab/safety.ts";
 import { SetupTimeout } from "../../lab/setup_timeout.ts";
 

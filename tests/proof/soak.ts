@@ -13,7 +13,7 @@ import { act } from "./act.ts";
 import { faultNamed } from "./menu.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
 import { describeUse, type Sample, usesOf } from "./soak_use.ts";
-import { messageOf } from "../../lib/message_of.ts";
+import { messageOf } from "../../lib/text.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 const awayMs = 5_000;

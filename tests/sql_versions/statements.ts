@@ -3,7 +3,7 @@ import { remedyFor } from "../../agent/features/checks/setting_fixes.ts";
 import { sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
 import { settingsQueries } from "../../backup/server_settings.ts";
-import { missingGrants } from "../../backup/xtrabackup/grants.ts";
+import { missingGrants } from "../../backup/grants.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import { plainSql } from "../../mysql/client/sessions.ts";
@@ -48,7 +48,7 @@ export async function saidTo(
     "backup/server_settings.ts": Object.values(settingsQueries(version)).filter((sql) =>
       sql !== null
     ),
-    "backup/xtrabackup/grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
+    "backup/grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
     "mysql/client/listen_address.ts": await heard((ask) => readListenAddress(ask), version),
     "mysql/client/sessions.ts": [plainSql],
     "mysql/client/slow_logins.ts": statementsOf(waitLonger(silent) ?? { kind: "done" })

@@ -7,7 +7,7 @@ import { type Config, defaultTiming, type Values } from "./config_shape.ts";
 import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
 import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { optionsProblem } from "../../../backup/repository/settings.ts";
 import { scheduleProblem, scheduleWarning } from "./schedule.ts";
 

@@ -1,5 +1,5 @@
 /** Parses and formats `host:port` addresses. IPv6 hosts are written in brackets. */
-import { formatAddress } from "../../../lib/format_address.ts";
+import { formatAddress } from "../../../lib/text.ts";
 
 export interface Endpoint {
   /** Without brackets. */

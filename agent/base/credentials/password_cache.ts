@@ -1,7 +1,7 @@
 /**
  * Caches the agent's MySQL password and reloads it after a change, so that no restart is needed.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { parseConfig } from "../config/config.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import type { Log } from "../ports.ts";

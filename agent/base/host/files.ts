@@ -2,8 +2,8 @@
  * File access for the agent's state. Every call names its call site, so that a test can make
  * only that one fail.
  */
-import { messageOf } from "../../../lib/message_of.ts";
-import { writeAtomically } from "../../../lib/atomic_file.ts";
+import { messageOf } from "../../../lib/text.ts";
+import { writeAtomically } from "../../../lib/files.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 
 /** A slower disk is treated as failed, because the agent cannot persist votes with it. */

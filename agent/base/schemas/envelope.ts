@@ -3,8 +3,7 @@
  * damaged or newer file is never treated as missing, because a node that forgets its vote could
  * vote twice.
  */
-import { isRecord, parseJson } from "../../../lib/json.ts";
-import { type Json } from "../../../lib/json.ts";
+import { isRecord, type Json, parseJson } from "../../../lib/json.ts";
 
 /**
  * The version of the envelope and its payload. Raise it when older agents must not read the file.
@@ -13,7 +12,6 @@ export const STATE_VERSION = 1;
 
 /** A state has a few kilobytes, or a few hundred with fragmented GTID sets. */
 export const STATE_CHARACTERS_MAX = 4 * 1024 * 1024;
-
 
 export interface Intact {
   readonly kind: "intact";

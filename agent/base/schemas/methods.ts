@@ -18,13 +18,12 @@ import * as auth from "./auth.ts";
 import { nodeStatusSchema } from "./status.ts";
 import * as tls from "./tls.ts";
 import * as verify from "./verify.ts";
-import { isRecord } from "../../../lib/json.ts";
+import { type DeepReadonly, isRecord } from "../../../lib/json.ts";
 import * as cluster from "./cluster.ts";
 import * as jobs from "./jobs.ts";
 import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
 import * as sender from "./sender.ts";
-import { type DeepReadonly } from "../../../lib/json.ts";
 
 /** In ascending order. "admin" is the role of the cluster secret; no token has it. */
 export const accessRoles = ["viewer", "operator", "admin"] as const;

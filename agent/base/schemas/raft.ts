@@ -9,7 +9,7 @@ import { STATE_CHARACTERS_MAX } from "./envelope.ts";
 import { count, id, idMax, membershipSchema, membersMax } from "./membership.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import type { Durable } from "../../../raft/types.ts";
-import { isRecord } from "./json.ts";
+import { isRecord } from "../../../lib/json.ts";
 
 /** A node refuses messages of a later version. */
 const RAFT_VERSION = 1;

@@ -211,7 +211,6 @@ export const nodeStatusSchema = v.object({
   settings: v.optional(settings, []),
 });
 
-
 export type NodeStatus = DeepReadonly<v.InferOutput<typeof nodeStatusSchema>>;
 
 export type DecodedStatus =

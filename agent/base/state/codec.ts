@@ -4,11 +4,11 @@ import {
   checksummedText,
   damaged,
   type DecodedState,
-  type Json,
   openEnvelope,
   STATE_CHARACTERS_MAX,
   STATE_VERSION,
 } from "../schemas/envelope.ts";
+import type { Json } from "../../../lib/json.ts";
 
 /**
  * Wraps `payload` in the envelope of a state file.

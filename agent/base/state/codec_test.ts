@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { decodeState, encodeState } from "./codec.ts";
-import { type Json, STATE_VERSION } from "../schemas/envelope.ts";
+import type { Json } from "../../../lib/json.ts";
+import { STATE_VERSION } from "../schemas/envelope.ts";
 
 const payload = { term: 7, votedFor: "a:1", members: ["a:1", "b:1"], founding: null };
 

@@ -2,7 +2,7 @@
  * Prevents two agents from sharing a state directory. The lock is an flock(2), so the kernel
  * releases it however the process ends.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 
 export interface DirectoryLock {
   /** The locked file. It contains the holder's pid, for information only. */

@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { type AdoptionJournal, journalSchema } from "../schemas/adoption.ts";
 import { decodeState, encodeState } from "./codec.ts";
-import type { Json } from "../schemas/envelope.ts";
+import type { Json } from "../../../lib/json.ts";
 import type { VariableChange } from "../../../mysql/plans/plan_applier.ts";
 import type { ThreadRecord } from "../../../mysql/replication/threads.ts";
 import type { Files } from "../ports.ts";

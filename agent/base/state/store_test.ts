@@ -1,7 +1,8 @@
 /** The state survives a restart, whatever its size. */
 import assert from "node:assert/strict";
 import { encodeState } from "./codec.ts";
-import { type Json, STATE_CHARACTERS_MAX } from "../schemas/envelope.ts";
+import type { Json } from "../../../lib/json.ts";
+import { STATE_CHARACTERS_MAX } from "../schemas/envelope.ts";
 import { freshDurable, type NodeId, type Position } from "../../../raft/types.ts";
 import type { Files } from "../ports.ts";
 import { Store } from "./store.ts";

@@ -1,5 +1,5 @@
 /** Answers `node.replication`. It changes nothing on the server or the host. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
 import { argumentsOf, homeOf } from "../../../mysql/server/server_process.ts";
 import { findManagers, type RunningProcess } from "./other_managers.ts";

@@ -3,7 +3,7 @@ import type { AdoptingPrimary, AdoptingReplica } from "../../../mysql/operations
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { withStoppedHeld } from "../../../mysql/replication/threads.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { semiSyncSettingsOf } from "../../../mysql/plans/plan_adopt.ts";
 import { ADOPTED_TERM } from "../../../raft/adoption.ts";
 import { isManaged } from "../../../raft/state.ts";

@@ -1,6 +1,6 @@
 /** The typed client of the HTTP API. */
 import * as v from "valibot";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { readBody } from "../../transport/http/body.ts";
 import {
   type Answer,

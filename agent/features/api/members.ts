@@ -1,7 +1,7 @@
 /** How the API calls the members: this agent in memory, and the others over the connections that heartbeats use too. */
 import { isHookName } from "../../base/config/config_key.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Cluster, KnownMembers } from "../cluster/agents.ts";
 import { accessOf } from "../../base/schemas/methods.ts";
 import {

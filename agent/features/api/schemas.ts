@@ -7,7 +7,13 @@ import { sampleSchema } from "../../base/schemas/node.ts";
 import { nodeStatusSchema } from "../../base/schemas/status.ts";
 import { repositoryStatusSchema } from "../../base/schemas/backup.ts";
 import { summarySchema } from "../../base/schemas/verify.ts";
-import { type CallResult, errorResult, isError, isUnreachable, reasonsOf } from "../../base/schemas/calls.ts";
+import {
+  type CallResult,
+  errorResult,
+  isError,
+  isUnreachable,
+  reasonsOf,
+} from "../../base/schemas/calls.ts";
 import { ratingLevels } from "../cluster/rating.ts";
 import type { DeepReadonly } from "../../../lib/json.ts";
 
@@ -227,7 +233,6 @@ export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
   if (body.denied) return { failed: { kind: "denied", because } };
   return errorResult(body.busy ? "busy" : "refused", because, body.reasons);
 }
-
 
 export type Body<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;
 

@@ -1,5 +1,5 @@
 /** Serves /api/v1: authentication, roles, validation, the audit log, and then the route's handler. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { auditDetails } from "../auth/audit_calls.ts";
 import type { AuditEvent, AuditLog } from "../auth/audit_log.ts";
 import type { Authenticate, Principal } from "../auth/authenticate.ts";

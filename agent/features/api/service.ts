@@ -1,5 +1,5 @@
 /** Assembles the HTTP API of an agent, with its access tokens, audit log and dashboard. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { quorum, voters } from "../../../raft/quorum.ts";
 import type { Membership } from "../../../raft/types.ts";
 import { Feed } from "./feed.ts";

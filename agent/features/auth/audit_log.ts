@@ -3,12 +3,16 @@
  * logins cannot push out a change. Each file is rotated once when it is full.
  */
 import * as v from "valibot";
-import { atMost, type Clock } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { atMost } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { parseJson } from "../../../lib/json.ts";
-import { type AuditEntry, auditEntrySchema, type AuditQuery, newest } from "../../base/schemas/auth.ts";
+import {
+  type AuditEntry,
+  auditEntrySchema,
+  type AuditQuery,
+  newest,
+} from "../../base/schemas/auth.ts";
 import type { Context } from "../context.ts";
-import type { Log } from "../../base/ports.ts";
 
 /** A size-limited file with one rotated predecessor. */
 export interface AuditFile {

@@ -4,8 +4,12 @@
  */
 import * as v from "valibot";
 import { isRecord, parseJson } from "../../../lib/json.ts";
-import { hashToken, type TokenInfo, type TokenRecord, tokenRecordsSchema } from "../../base/schemas/auth.ts";
-import { createHash } from "node:crypto";
+import {
+  hashToken,
+  type TokenInfo,
+  type TokenRecord,
+  tokenRecordsSchema,
+} from "../../base/schemas/auth.ts";
 
 const FORMAT_VERSION = 1;
 /** A record is dropped this long after its original expiry; until then a member's clock may be behind. */

@@ -5,7 +5,7 @@
  * unless it did so within the last two seconds. A member that was down or has just joined therefore learns of a
  * revocation before it accepts that token.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { Params, Result } from "../../base/schemas/methods.ts";

@@ -3,7 +3,7 @@
  * status, and archives transactions that only its own binary log still has.
  */
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import {
   emptySet,
   formatLine,

@@ -4,7 +4,7 @@ import { type Damage, noDamage } from "../../../backup/repository/catalog.ts";
 import { leaseMsMin } from "../../../backup/repository/ownership.ts";
 import type { RetentionPolicy } from "../../../backup/repository/retention.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { contains, parse, union } from "../../../mysql/gtid.ts";
 import type { Log } from "../../base/ports.ts";
 import type { Overview, RepositoryStatus } from "../../base/schemas/backup.ts";

@@ -3,14 +3,13 @@ import type { LocalLog } from "../../../backup/archive/archiver.ts";
 import { type ObservedSettings, observeSettings } from "../../../backup/server_settings.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { type Row, text } from "../../../mysql/sql/rows.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { leaderPosition } from "./position.ts";
 import { repositoryJobs } from "./repository_jobs.ts";
 import { BackupService } from "./service.ts";
 import { backupOptions } from "../jobs/local_backups.ts";
 import type { AgentContext } from "../context.ts";
-import { rebuildOptions, type JobParts } from "../jobs/service.ts";
-import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
+import { rebuildOptions } from "../jobs/service.ts";
 
 const queryMs = 5_000;
 /** A poll reads the GTID set some time before it completes. */

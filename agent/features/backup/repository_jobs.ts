@@ -1,9 +1,8 @@
 /** The jobs that the leader starts on a member: a backup into the repository, and a restore drill. */
 import * as v from "valibot";
-import { makeOpenDirectory } from "../../../lib/directories.ts";
+import { makeOpenDirectory } from "../../../lib/files.ts";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
-import { readInventory } from "../../../backup/inventory.ts";
-import { uncopiedTables } from "../../../backup/inventory_checks.ts";
+import { readInventory, uncopiedTables } from "../../../backup/inventory.ts";
 import { backupsIn } from "../../../backup/local/directory.ts";
 import type { BackupOptions } from "../../../backup/local/request.ts";
 import { decodeManifest, manifestName } from "../../../backup/local/manifest.ts";
@@ -23,7 +22,8 @@ import {
   repositorySettings,
   workDirectoryOf,
 } from "../../base/config/config_shape.ts";
-import type { JobKind, JobTask } from "../jobs/jobs.ts";
+import type { JobKind } from "../jobs/jobs.ts";
+import type { JobTask } from "../../../backup/ports.ts";
 import {
   type BackupStatus,
   jobNames,

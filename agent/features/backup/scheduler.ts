@@ -5,7 +5,7 @@
 import { chooseDonor, type DonorCandidate } from "../../../backup/donor.ts";
 import { backupName, timeOfName } from "../../../backup/local/directory.ts";
 import { seriesOf } from "../../../backup/recovery/ranges.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { dueRun, nextRun, type Schedule } from "../../base/config/schedule.ts";
 import {

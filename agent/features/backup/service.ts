@@ -5,7 +5,7 @@
 import type { ArchiveHold } from "../../../backup/archive/purge_hold.ts";
 import { formatVersion } from "../../../backup/repository/records.ts";
 import { describeLocation, type RepositorySettings } from "../../../backup/repository/settings.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
 import { callPeer } from "../../base/schemas/calls.ts";

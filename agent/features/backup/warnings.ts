@@ -1,6 +1,6 @@
 /** What is wrong with point-in-time recovery. None of it affects commits or failovers. */
 import { describeReason } from "../../../backup/archive/choose_history.ts";
-import { listed } from "../../../backup/inventory_checks.ts";
+import { listed } from "../../../backup/inventory.ts";
 import { formatTime } from "../../../backup/recovery/target.ts";
 import { backupCheckNames, type Finding } from "../../base/schemas/checks.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "../../base/schemas/backup.ts";

@@ -6,7 +6,7 @@ import { setPriority } from "node:os";
 import { createInterface } from "node:readline";
 import process from "node:process";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { endOf } from "../../../lib/real_clock.ts";
 import { type WorkerEvent, WorkerTasks } from "./worker_tasks.ts";
 

@@ -277,7 +277,7 @@ export function checkupOf(host: HostFacts, date: number): Checkup {
         user: backup.sshUser,
         host: backup.sshHost,
         port: backup.sshPort,
-        toolDirectory: backup.xtrabackupDirectory,
+        toolFolder: backup.xtrabackupDirectory,
       }
       : null,
   };

@@ -3,8 +3,7 @@
  * a host name reconnects before the name has moved, and would otherwise keep those connections.
  */
 import type { Clock } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/message_of.ts";
-import { plural } from "../../../lib/plural.ts";
+import { messageOf, plural } from "../../../lib/text.ts";
 import type { Database, Log } from "../../base/ports.ts";
 
 /** Longer than usual DNS caches. */

@@ -1,5 +1,5 @@
 /** `xenon why` for the whole cluster: the verdict, its causes, the next failover, and what to do. */
-import { plural } from "../../../lib/plural.ts";
+import { plural } from "../../../lib/text.ts";
 import type { Change } from "../history/changes.ts";
 import { type Advice, adviceFor, remedy } from "./advice.ts";
 import { lacksServers } from "./conditions.ts";

@@ -5,7 +5,7 @@
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
-import { plural } from "../../../lib/plural.ts";
+import { plural } from "../../../lib/text.ts";
 import type { Position } from "../../../raft/types.ts";
 import { comparePreference, type Preference, PRIORITY_MAX } from "../../../raft/priority.ts";
 import { dataRefusal } from "../../../raft/vote.ts";

@@ -1,5 +1,5 @@
 /** A topology as lines for a terminal: each replica is indented under its source. */
-import { plural } from "../../../lib/plural.ts";
+import { formatAddress, plural } from "../../../lib/text.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
 import type {
   BinlogReader,
@@ -8,7 +8,6 @@ import type {
 } from "../../../mysql/replication/state.ts";
 import type { Source, Topology, TopologyServer } from "./topology.ts";
 import type { NodeReplication } from "../../base/schemas/replication.ts";
-import { formatAddress } from "../../../lib/format_address.ts";
 
 const indent = "    ";
 const setCharactersMax = 200;

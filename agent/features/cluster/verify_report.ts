@@ -1,5 +1,5 @@
 /** Collects the results of a verification, and decides what they prove about each member. Pure. */
-import { plural } from "../../../lib/plural.ts";
+import { plural } from "../../../lib/text.ts";
 import { describeRange } from "../../../mysql/verify/checksum_sql.ts";
 import type { Chunk } from "../../../mysql/verify/compare_table.ts";
 import { tableLabel, type TableName } from "../../../mysql/verify/table.ts";

@@ -1,5 +1,5 @@
 /** Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { directoriesOf, type ServerDirectories } from "../../../mysql/server/server_variables.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import type { Config } from "../../base/config/config_shape.ts";

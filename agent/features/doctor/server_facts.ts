@@ -6,7 +6,7 @@ import { isSame } from "../checks/setting_fixes.ts";
 import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { explainRefusal } from "../../../mysql/client/login.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import {
   findOptionErrors,
   readWritten,

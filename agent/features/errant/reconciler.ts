@@ -5,7 +5,7 @@
 import type { ErrantServer } from "../../../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { parse } from "../../../mysql/gtid.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { extraTransactions } from "../../../raft/heartbeat.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import type { Follower, KnownLeader } from "../../../raft/state.ts";

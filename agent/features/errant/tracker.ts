@@ -7,7 +7,7 @@ import {
   type LogPosition,
   type ServerFacts,
 } from "../../../mysql/facts/facts.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import type { ServerView } from "../../../raft/types.ts";
 import * as record from "../../base/schemas/errant_record.ts";

@@ -2,7 +2,7 @@
  * Sizes the applier of a cluster member, once for each mysqld run. The change is stored, so that a
  * restarted agent does not overwrite a later SET GLOBAL, and a release can undo it.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
 import { isEmpty } from "../../../mysql/gtid.ts";
 import {

@@ -21,7 +21,7 @@ import { Fencer } from "./fencer.ts";
 import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip/vip.ts";
 import { incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { atMost, wait } from "../../../lib/clock.ts";
 import type { ErrantTracker } from "../errant/tracker.ts";
 import type { Context } from "../context.ts";

@@ -2,7 +2,7 @@
 import { formatEndpoint } from "../../base/config/endpoint.ts";
 import type { Config, NodeId } from "../../../raft/types.ts";
 import type { Hooks, Log } from "../../base/ports.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { transferRefusal } from "../../../raft/transfer.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";

@@ -4,7 +4,7 @@
  */
 import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { acceptsWrites, hasMarker, isManaged, type Leader } from "../../../raft/state.ts";
 import { quorum, replicas } from "../../../raft/quorum.ts";
 import { isHeld, relayLogReplacement } from "../../../raft/held.ts";

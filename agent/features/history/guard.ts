@@ -1,5 +1,5 @@
 /** Keeps an error in the history, which runs after every Raft event, from ending the agent. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { HistoryRecorder, Log } from "../../base/ports.ts";
 
 /** Wraps a recorder so that it never throws, and stops at its first error. */

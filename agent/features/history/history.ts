@@ -5,7 +5,7 @@
  */
 import * as v from "valibot";
 import { isRecord, parseJson } from "../../../lib/json.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Clock } from "../../base/ports.ts";
 import {
   type Disturbance,

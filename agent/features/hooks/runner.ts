@@ -2,8 +2,7 @@
  * Runs the operator's hook commands. As in radondb/xenon they are shell commands, taken only from
  * the configuration. Values are passed in environment variables and never interpolated.
  */
-import { describeEnd, type ProcessResult } from "../../../lib/process_end.ts";
-import { run, succeeded } from "../../../lib/process.ts";
+import { describeEnd, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import type { Hooks } from "../../base/ports.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { FileFindings } from "../../base/config/config.ts";

@@ -14,7 +14,7 @@ import {
 import { fixedQuery, type FixedSettings, readFixed } from "../../../backup/fixed_settings.ts";
 import { type Inventory, readInventory } from "../../../backup/inventory.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { noLeaderError, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";

@@ -4,10 +4,9 @@
  */
 import * as v from "valibot";
 import { decodeState, encodeState } from "../../base/state/codec.ts";
-import type { Json } from "../../base/schemas/envelope.ts";
+import { isRecord, type Json } from "../../../lib/json.ts";
 import type { Files } from "../../base/ports.ts";
 import { jobLinesMax, jobStates } from "../../base/schemas/jobs.ts";
-import { isRecord } from "../../../lib/json.ts";
 
 /** Files that can also be listed and removed. */
 export interface JobFiles extends Files {
@@ -27,7 +26,7 @@ const recordSchema = v.object({
   /** The checkpoint from which a restarted agent resumes; null before the first step. */
   checkpoint: v.unknown(),
   /** Why this job controls the server instead of the agent, or null. */
-  serverControl: v.nullable(v.string()),
+  controlReason: v.nullable(v.string()),
   startedAt: v.string(),
   endedAt: v.nullable(v.string()),
   message: v.string(),
@@ -45,7 +44,7 @@ const toStored: Names = new Map([
   ["request", "wish"],
   ["checkpoint", "memo"],
   ["backupState", "word"],
-  ["serverControl", "apart"],
+  ["controlReason", "apart"],
   ["message", "sentence"],
   // Inside the checkpoint of a rebuild or a restore.
   ["locations", "places"],
@@ -60,7 +59,9 @@ function translate(record: unknown, names: Names): unknown {
     if (Array.isArray(value)) return value.map(rename);
     if (!isRecord(value)) return value;
     return Object.fromEntries(
-      Object.entries(value).map(([key, inner]) => [names.get(key) ?? key, nested ? rename(inner) : inner]),
+      Object.entries(value).map((
+        [key, inner],
+      ) => [names.get(key) ?? key, nested ? rename(inner) : inner]),
     );
   };
   return rename(record);

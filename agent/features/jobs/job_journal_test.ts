@@ -45,7 +45,7 @@ Deno.test("the journal of a released version is read, and written back unchanged
   const [record] = await journal.read();
   assert.ok(record !== undefined);
   const checkpoint = decodeCheckpoint(record.checkpoint);
-  assert.equal(record.serverControl, "job 1 is rebuilding it");
+  assert.equal(record.controlReason, "job 1 is rebuilding it");
   assert.equal(checkpoint?.locations[0]?.directory, "/db/data");
   assert.equal(checkpoint.holding, ".xenon-old-1");
   await journal.write({ ...record, checkpoint });

@@ -1,9 +1,9 @@
 /** The job kinds. Each decodes its request and runs it with this node's ports. */
 import * as v from "valibot";
 import { copyChoices } from "../../../backup/copy_method.ts";
-import { rebuild, type RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
-import type { RebuildRequest } from "../../../backup/rebuild/checks.ts";
-import type { Json } from "../../base/schemas/envelope.ts";
+import { rebuild } from "../../../backup/rebuild/rebuild.ts";
+import type { RebuildOptions, RebuildRequest } from "../../../backup/rebuild/checks.ts";
+import type { Json } from "../../../lib/json.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import type { JobKind } from "./jobs.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";

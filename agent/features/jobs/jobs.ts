@@ -7,13 +7,21 @@
  * checkpoint. The job then continues or rolls back, and reports which.
  */
 import type { CopyProgress } from "../../../backup/copy_method.ts";
-import type { Json } from "../../base/schemas/envelope.ts";
+import type { Json } from "../../../lib/json.ts";
 import type { JobJournal, JobRecord } from "./job_journal.ts";
 import { advance, type Meter, shown } from "./job_meter.ts";
 import type { Clock, JobView, Log } from "../../base/ports.ts";
-import { jobLineLengthMax, jobLinesMax, type JobPage, jobsKeptMax, type JobSummary } from "../../base/schemas/jobs.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import {
+  jobLineLengthMax,
+  jobLinesMax,
+  type JobPage,
+  jobsKeptMax,
+  type JobSummary,
+} from "../../base/schemas/jobs.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { JobTask } from "../../../backup/ports.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
 
 /** Why a job's signal was aborted: an operator cancelled it, or the agent is stopping. */
 class JobInterrupt extends Error {
@@ -79,7 +87,7 @@ export class Jobs {
     return {
       backupState: running?.backupState ?? "NONE",
       lastError: ended?.state === "failed" ? ended.message : "",
-      controlReason: running?.serverControl ?? this.#stuck?.serverControl ?? null,
+      controlReason: running?.controlReason ?? this.#stuck?.controlReason ?? null,
       lockReason: holdOf(running ?? this.#stuck),
       lastBackup: this.#lastBackup(),
     };
@@ -87,7 +95,9 @@ export class Jobs {
 
   /** A failed job that could not roll back, and so still controls the server. */
   get #stuck(): JobRecord | undefined {
-    return this.#records.findLast(({ state, serverControl }) => state !== "running" && serverControl !== null);
+    return this.#records.findLast(({ state, controlReason }) =>
+      state !== "running" && controlReason !== null
+    );
   }
 
   /** The latest verified backup on this host. */
@@ -127,7 +137,7 @@ export class Jobs {
       step: "",
       backupState: "NONE",
       checkpoint: null,
-      serverControl: null,
+      controlReason: null,
       startedAt: date(),
       endedAt: null,
       message: "",
@@ -216,24 +226,29 @@ export class Jobs {
       agentIsStopping: () => interruptOf(signal) === "agentIsStopping",
       report: (line) => this.#addLine(number, line),
       progress: (progress) => this.#progress(progress),
-      save: async ({ step, checkpoint, backupState = "NONE", serverControl = null }) => {
+      save: async ({ step, checkpoint, backupState = "NONE", controlReason = null }) => {
         const canceled = interruptOf(signal) === "canceled";
         // Each step has its own transfer rate.
         if (step !== this.#find(number).step) this.#meter = null;
-        await this.#change(number, { step, checkpoint, serverControl, backupState: canceled ? "CANCELED" : backupState });
+        await this.#change(number, {
+          step,
+          checkpoint,
+          controlReason,
+          backupState: canceled ? "CANCELED" : backupState,
+        });
       },
     };
     try {
       const run = this.#options.kinds[kind]?.run;
       if (run === undefined) throw new Error(`This version does not know the job kind "${kind}"`);
       const message = await run(task);
-      await this.#end(number, { state: "done", message, serverControl: null });
+      await this.#end(number, { state: "done", message, controlReason: null });
     } catch (error) {
       if (interruptOf(signal) === "agentIsStopping") return;
       const state = interruptOf(signal) === "canceled" ? "canceled" : "failed";
-      // A complete rollback clears `serverControl`, so a remaining value means that the rollback failed.
-      const { serverControl } = this.#find(number);
-      await this.#end(number, { state, message: messageOf(error), serverControl });
+      // A complete rollback clears `controlReason`, so a remaining value means that the rollback failed.
+      const { controlReason } = this.#find(number);
+      await this.#end(number, { state, message: messageOf(error), controlReason });
     } finally {
       // The end is visible before it is written, so the next job may already have started.
       if (this.#running?.abort.signal === signal) this.#running = null;
@@ -242,7 +257,7 @@ export class Jobs {
 
   async #end(
     number: number,
-    { state, message, serverControl }: Pick<JobRecord, "state" | "message" | "serverControl">,
+    { state, message, controlReason }: Pick<JobRecord, "state" | "message" | "controlReason">,
   ): Promise<void> {
     const { date, log } = this.#options;
     // The result is also the last output line, and is truncated like one.
@@ -250,7 +265,7 @@ export class Jobs {
     const endedAt = date();
     // Update the record in memory first, so that the job is not reported as running during the
     // write.
-    const end = { state, endedAt, backupState: "NONE", serverControl };
+    const end = { state, endedAt, backupState: "NONE", controlReason };
     const written = this.#change(number, end);
     try {
       await written;
@@ -334,10 +349,10 @@ function isDryRun({ request }: JobRecord): boolean {
 /** Which job controls the server, and how to end it. A rebuild controls it from its first check. */
 function holdOf(record: JobRecord | undefined): string | null {
   if (record === undefined) return null;
-  const { number, kind, state, serverControl } = record;
+  const { number, kind, state, controlReason } = record;
   if (state !== "running") return stuckAt(record);
   const replaces = ["rebuild", "restore"].includes(kind) && !isDryRun(record);
-  if (serverControl === null && !replaces) return null;
+  if (controlReason === null && !replaces) return null;
   return `job ${number} (${kind}) controls the server: follow it with "xenon jobs follow ${number}", or ` +
     `cancel it with "xenon jobs cancel ${number}"`;
 }
@@ -351,4 +366,15 @@ function stuckAt({ number, kind }: JobRecord): string {
 function interruptOf(signal: AbortSignal): "canceled" | "agentIsStopping" | null {
   if (!signal.aborted) return null;
   return signal.reason instanceof JobInterrupt ? signal.reason.why : "canceled";
+}
+
+/** `jobs.submit`, `jobs.list`, `jobs.read` and `jobs.cancel`. */
+export function jobMethods(jobs: Jobs): RpcMethods {
+  return serve({
+    "jobs.submit": ({ kind, wish }) =>
+      refusing(async () => ({ number: await jobs.submit(kind, wish) })),
+    "jobs.list": () => ({ jobs: jobs.list() }),
+    "jobs.read": ({ number, from }) => refusing(() => jobs.read(number, from)),
+    "jobs.cancel": ({ number }) => refusing(() => ({ number: jobs.cancel(number) })),
+  });
 }

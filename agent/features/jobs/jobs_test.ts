@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import type { Json } from "../../base/schemas/envelope.ts";
+import type { Json } from "../../../lib/json.ts";
 import { type JobFiles, JobJournal } from "./job_journal.ts";
-import { type JobKind, Jobs, type JobTask } from "./jobs.ts";
+import { type JobKind, Jobs } from "./jobs.ts";
+import type { JobTask } from "../../../backup/ports.ts";
 import { jobLinesMax, jobPageSchema } from "../../base/schemas/jobs.ts";
 
 /** A fake disk that survives an agent restart. */
@@ -100,7 +101,11 @@ Deno.test("a restarted agent resumes the job from its last checkpoint", async ()
   const first = await openJobs({
     files,
     run: async (task) => {
-      await task.save({ step: "S8", checkpoint: { moved: "/aside" }, serverControl: "job 1 rebuilds it" });
+      await task.save({
+        step: "S8",
+        checkpoint: { moved: "/aside" },
+        controlReason: "job 1 rebuilds it",
+      });
       return await untilInterrupted(task);
     },
   });
@@ -167,17 +172,17 @@ Deno.test("a damaged journal stops the agent, because it may refer to moved data
 
 Deno.test("a job that cannot roll back controls the server until a restarted agent rolls it back", async () => {
   const files = memoryFiles();
-  const serverControl = "job 1 rebuilds it";
+  const controlReason = "job 1 rebuilds it";
   const first = await openJobs({
     files,
     run: async (task) => {
-      await task.save({ step: "S9", checkpoint: "aside", serverControl });
+      await task.save({ step: "S9", checkpoint: "aside", controlReason });
       throw new Error("The old data could not be put back");
     },
   });
   await first.submit("copy", {});
   assert.equal((await ended(first)).job.state, "failed");
-  assert.equal(first.view.controlReason, serverControl);
+  assert.equal(first.view.controlReason, controlReason);
   assert.match(
     first.view.lockReason ?? "",
     /^job 1 \(copy\) could not be rolled back.*restart the agent$/,
@@ -187,11 +192,11 @@ Deno.test("a job that cannot roll back controls the server until a restarted age
     files,
     run: async (task) => {
       assert.deepEqual([task.resumed, task.checkpoint], [true, "aside"]);
-      await task.save({ step: "undo", checkpoint: null, serverControl: null });
+      await task.save({ step: "undo", checkpoint: null, controlReason: null });
       throw new Error("It is back");
     },
   });
-  assert.equal(second.view.controlReason, serverControl);
+  assert.equal(second.view.controlReason, controlReason);
   second.resume();
   assert.equal((await ended(second)).job.sentence, "It is back");
   assert.equal(second.view.controlReason, null);

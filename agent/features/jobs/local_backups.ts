@@ -2,26 +2,23 @@
 import { backupKind, restoreKind } from "./job_kinds.ts";
 import type { Config as FileConfig } from "../../base/config/config_shape.ts";
 import type { JobKind } from "./jobs.ts";
-import { isolateScratch } from "./scratch_keyring.ts";
 import { Sender } from "./sender.ts";
 import { createXtrabackupMethod } from "./xtrabackup_method.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
 import { fixedOptions } from "../../../backup/fixed_settings.ts";
 import { loadKeys, saveKeys } from "../../../backup/temporary/keyring.ts";
 import { Receiving } from "../../../backup/xtrabackup/receiving.ts";
-import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
+import type { RebuildOptions } from "../../../backup/rebuild/checks.ts";
 import type { BackupOptions } from "../../../backup/local/request.ts";
 import { restore } from "../../../backup/local/restore.ts";
-import { removeOldSends } from "../../../backup/xtrabackup/cleanup.ts";
-import { Sending } from "../../../backup/xtrabackup/sending.ts";
+import { removeOldSends, Sending } from "../../../backup/xtrabackup/sending.ts";
 import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
 import { startOnce } from "../../../backup/temporary/start_once.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import type { ServerLocation, Clock, Log, Peers } from "../../base/ports.ts";
+import type { ServerLocation } from "../../base/ports.ts";
 import type { AgentContext } from "../context.ts";
 import { isolateServer } from "../../../backup/temporary/isolation.ts";
-import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 
 /** Enough memory to start a prepared backup, without burdening the production server. */
 const checkMemoryBytes = 128 * 1024 ** 2;

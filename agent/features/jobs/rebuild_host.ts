@@ -1,6 +1,6 @@
 /** Gives a rebuild this node's status and that of the other members. */
 import type { DonorCandidate } from "../../../backup/donor.ts";
-import type { Host, LocalNode, Survey, ClusterState } from "../../../backup/ports.ts";
+import type { ClusterState, Host, LocalNode } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import type { CopyCalls } from "./copy_calls.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
@@ -72,7 +72,10 @@ function localOf(status: NodeStatus, inStep: boolean): LocalNode {
 }
 
 /** Gets the members from the leader if one is known, otherwise from the named donor. */
-async function readCluster(options: RebuildHostOptions, from: string | null): Promise<ClusterState> {
+async function readCluster(
+  options: RebuildHostOptions,
+  from: string | null,
+): Promise<ClusterState> {
   const own = options.status();
   const first = await listOf(options, own, from);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);

@@ -1,12 +1,8 @@
 /** The operations of a rebuild on the local server: its process, SQL, variables and logs. */
 import { fixedNames } from "../../../backup/fixed_settings.ts";
-import { readInventory } from "../../../backup/inventory.ts";
-import type { Inspection } from "../../../backup/ports.ts";
 import { saveTransactions } from "../../../backup/rebuild/saved_transactions.ts";
 import { Connection, type Endpoint } from "../../../mysql/client/client.ts";
-import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
-import { quoteTable } from "../../../mysql/facts/engines.ts";
 import { parse } from "../../../mysql/gtid.ts";
 import { rowsOf, text } from "../../../mysql/sql/rows.ts";
 import { checkProcess, type MysqlServer } from "../../../mysql/server/server.ts";
@@ -60,9 +56,9 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
       return await one(connection, "SELECT @@GLOBAL.gtid_executed AS value");
     },
     async inspect() {
-await using connection = await connect(options.endpoint);
-return await inspectTables(connection);
-},
+      await using connection = await connect(options.endpoint);
+      return await inspectTables(connection);
+    },
     forgetSource: () => forgetSource(options.endpoint),
     setPurged: (gtids) => setPurged(options.endpoint, gtids),
     whyItDied: () => server.whyItDied(),

@@ -1,8 +1,14 @@
 /** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
-import { CLONE_USER, type CloneAccount, cloneAccount, copyCallMethods, createCopyCalls } from "./copy_calls.ts";
+import {
+  CLONE_USER,
+  type CloneAccount,
+  cloneAccount,
+  copyCallMethods,
+  createCopyCalls,
+} from "./copy_calls.ts";
 import { JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs } from "./jobs.ts";
-import type { Clock, Log, Peers } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
 import { list, read, remove, writeDurably } from "../../base/host/files.ts";
 import { createRebuildTools } from "./rebuild_tools.ts";
 import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
@@ -13,16 +19,12 @@ import { createClone } from "../../../backup/clone/clone.ts";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
 import type { Ticker } from "../../../backup/ports.ts";
-import type { RebuildOptions } from "../../../backup/rebuild/rebuild.ts";
+import type { RebuildOptions } from "../../../backup/rebuild/checks.ts";
 import { backupKinds, createXtrabackup } from "./local_backups.ts";
-import { localTime, type ServerLocation } from "../server/server.ts";
+import { localTime } from "../server/server.ts";
 import { waitUnless } from "../../../lib/clock.ts";
 import type { AgentContext, RunningNode } from "../context.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
-import type { Config as FileConfig } from "../../base/config/config_shape.ts";
-import type { Node } from "../../assembly/node.ts";
-import type { Endpoint } from "../../../mysql/client/client.ts";
-import type { MysqlServer } from "../../../mysql/server/server.ts";
 
 /** The data directory of the distribution packages, and the configuration's default. */
 const packagedDirectory = "/var/lib/mysql";

@@ -2,8 +2,15 @@
  * The "xtrabackup" method: the donor's agent runs XtraBackup and streams its output over ssh to
  * this host, where the files are unpacked, checked for completeness and prepared.
  */
-import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "../../../backup/copy_method.ts";
-import { EarlyCopy, untilReady } from "../../../backup/early_copy.ts";
+import {
+  type Copied,
+  type CopyControl,
+  type CopyMethod,
+  type CopyProgress,
+  type CopyRequest,
+  EarlyCopy,
+  untilReady,
+} from "../../../backup/copy_method.ts";
 import { sshTargetProblem } from "../../../backup/xtrabackup/ssh.ts";
 import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
 import { parseVersion } from "../../../mysql/version.ts";
@@ -12,7 +19,6 @@ import type { Clock } from "../../base/ports.ts";
 import { callPeer, type CallResult, type Peers } from "../../base/schemas/calls.ts";
 import type { Destination, Sent } from "../../base/schemas/sender.ts";
 import type { Result } from "../../base/schemas/methods.ts";
-import type { PeerResult } from "../../transport/rpc/call_peer.ts";
 import { waitUnless } from "../../../lib/clock.ts";
 
 /** The host operations that the recipient uses. */

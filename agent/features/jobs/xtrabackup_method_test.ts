@@ -200,7 +200,10 @@ Deno.test("copy() that is canceled stops the donor", async () => {
   const cancel = new AbortController();
   const { method, clock, donor, ended } = open({});
   const progress = () => cancel.abort(new Error("canceled"));
-  const copying = settled(clock, method.copy(request, control({ signal: cancel.signal, progress })));
+  const copying = settled(
+    clock,
+    method.copy(request, control({ signal: cancel.signal, progress })),
+  );
   await assert.rejects(copying, /canceled/);
   assert.equal(donor.busy, false);
   assert.deepEqual(ended, [request.target]);

@@ -7,7 +7,7 @@
 import type { KeptLine } from "../../base/schemas/node.ts";
 import { linesOf, LogRing } from "./log_ring.ts";
 import { formatLine, isLogged, type LogEvent, type LogFields, type LogLevel } from "./log_line.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Config as FileConfig } from "../../base/config/config_shape.ts";
 import type { Context } from "../context.ts";
 

@@ -2,7 +2,7 @@
  * Adopts a running primary and its replicas, from the agent that runs `cluster add`. Until the last step all agents
  * only observe and the semi-sync timeout is finite, so a failure leaves working asynchronous replication.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import { type BootstrapConflict, storeList } from "./bootstrap_steps.ts";

@@ -6,7 +6,7 @@ import type { Position } from "../../../raft/types.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { Topology, TopologyServer } from "../cluster/topology.ts";
-import { formatAddress } from "../../../lib/format_address.ts";
+import { formatAddress } from "../../../lib/text.ts";
 
 const { contains, ofOrigin, subtract, union } = gtidPositions;
 

@@ -15,7 +15,7 @@ import { quorum } from "../../../raft/quorum.ts";
 import { chain, type Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import type { Durable, Membership, NodeId } from "../../../raft/types.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Exchanges } from "../failover/exchanges.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Store } from "../../base/state/store.ts";

@@ -22,7 +22,7 @@ import {
   type PreflightResult,
   runPreflight,
 } from "./preflight.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Params, Report, Returned } from "../../base/schemas/methods.ts";
 import { callPeer, isError } from "../../base/schemas/calls.ts";

@@ -1,9 +1,8 @@
 /** The changes and warnings of a plan for `cluster add`, as lines for a terminal. */
-import { plural } from "../../../lib/plural.ts";
+import { formatAddress, plural } from "../../../lib/text.ts";
 import { adoptionTimeoutMs } from "../../../mysql/plans/plan_adopt.ts";
 import type { NodeInfo } from "../status/node_info.ts";
 import type { PlannedReplica, StartPlan } from "./start_plan.ts";
-import { formatAddress } from "../../../lib/format_address.ts";
 
 /** Every change, in the order in which it is made. */
 export function changeLines(plan: StartPlan): readonly string[] {

@@ -2,7 +2,7 @@
  * The join preflight. Before anything changes, it verifies that the nodes are compatible, and that
  * each one can reach the agent and the MySQL of every other.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { checkConnectivity, type Probe, type ProbedNode } from "../checks/logins.ts";
 import { findConflicts } from "../checks/members.ts";
 import { describe } from "../../base/schemas/checks.ts";

@@ -1,5 +1,5 @@
 /** Starts a cluster from new nodes: adopts their running primary, or elects the first one. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { bootstrapCluster, type BootstrapConflict } from "./bootstrap_steps.ts";
 import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../status/node_info.ts";

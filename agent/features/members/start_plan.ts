@@ -1,5 +1,5 @@
 /** What `cluster add` will do to start a cluster from the existing servers, or what prevents it. */
-import { plural } from "../../../lib/plural.ts";
+import { plural } from "../../../lib/text.ts";
 import { formatLine, fromInterval, lastOf, parse } from "../../../mysql/gtid.ts";
 import { quorumOf } from "../../../raft/quorum.ts";
 import type { Position } from "../../../raft/types.ts";

@@ -1,6 +1,6 @@
 /** "xenon mysql hold" and "xenon mysql release" on the agent of a replica. */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { describeDelay, describeHolds } from "../../../mysql/replication/operator_holds.ts";
 import type { Statement } from "../../../mysql/plans/plan.ts";
 import { clearDelay, resumeApplier } from "../../../mysql/plans/plan_hold.ts";

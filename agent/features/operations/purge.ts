@@ -10,7 +10,7 @@
  * of space.
  */
 import { type ArchiveHold, releasable } from "../../../backup/archive/purge_hold.ts";
-import { plural } from "../../../lib/plural.ts";
+import { messageOf, plural } from "../../../lib/text.ts";
 import {
   type BinaryLog,
   type MemberPosition,
@@ -20,7 +20,6 @@ import {
   type Retention,
 } from "../../../mysql/plans/plan_purge.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { messageOf } from "../../../lib/message_of.ts";
 import type { Membership } from "../../../raft/types.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../context.ts";

@@ -9,7 +9,7 @@ import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
 import type { ServerIdentity } from "../../base/ports.ts";
 import { ServerWork, type WorkPage } from "./server_work.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Report } from "../../base/schemas/methods.ts";

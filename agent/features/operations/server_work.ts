@@ -5,7 +5,7 @@
  */
 import type { Log } from "../../base/ports.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 
 /** The progress of the latest operation. */
 export interface WorkPage {

@@ -3,7 +3,7 @@
  * upgrade nor lets it be elected while it stops. Unlike `mysql shutdown`, this ends with the next
  * start or boot.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Clock, Server, ServerIdentity } from "../../base/ports.ts";
 import type { Context } from "../context.ts";
 

@@ -3,7 +3,7 @@
  * command starts with the promotion and never delays or ends it. It is retried until it succeeds,
  * and then repeated, because a request of a former leader may still have been in transit.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { PublishStatus } from "../../base/schemas/status.ts";
 import type { Context } from "../context.ts";
 import { readOnlyBy } from "../../../raft/errant.ts";

@@ -3,7 +3,7 @@
  * that.
  */
 import * as v from "valibot";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { freshDurable } from "../../../raft/types.ts";
 import { detachRefusal, memberBlocker, quorumRefusal } from "../../../raft/release.ts";

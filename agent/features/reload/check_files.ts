@@ -17,7 +17,7 @@ import {
 import type { Config } from "../../base/config/config_shape.ts";
 import { checkAutoStart, readServerLocation } from "../server/server.ts";
 import { whyNoPassword } from "../../../mysql/accounts/replication_account.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Secret } from "../../base/config/secret.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";

@@ -22,7 +22,7 @@ import { type Logger, openLogFile } from "../log/logger.ts";
 import { type LoadedSecrets, loadSecrets } from "../../base/credentials/secrets.ts";
 import type { Reloaded } from "../../base/schemas/node.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Security } from "../../transport/tls/security.ts";
 import { checkFiles } from "./check_files.ts";
 import { serve } from "../../transport/rpc/serve.ts";

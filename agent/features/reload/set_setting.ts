@@ -12,10 +12,10 @@ import {
 import { editSetting, readWanted } from "../../base/config/config_edit.ts";
 import { effectOf } from "../../base/config/running_config.ts";
 import type { Logger } from "../log/logger.ts";
-import { replaceInPlace } from "../../../lib/atomic_file.ts";
+import { replaceInPlace } from "../../../lib/files.ts";
 import type { SettingAnswer } from "../../base/schemas/node.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { checkFiles } from "./check_files.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";

@@ -3,7 +3,7 @@
  * those commits to clients as successful, and the only trace is a warning in the error log.
  */
 import type { ServerVariables } from "../../../mysql/server/server_variables.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 
 /** Matches the error number or name, or the text in log formats that have neither. */
 const forcedLine =

@@ -2,7 +2,7 @@
  * Reads and truncates the binary log of a stopped server. A rewind can be repeated after a crash at
  * any step: it first saves the transactions, then removes the server_uuid, and truncates last.
  */
-import { makeDirectory, syncDirectory } from "../../../backup/files/directory.ts";
+import { makeDirectory, syncDirectory } from "../../../backup/files/real_directories.ts";
 import { count, formatLine, type GtidSet } from "../../../mysql/gtid.ts";
 import type { ServerDirectories } from "../../../mysql/server/server_variables.ts";
 import { has } from "../../../mysql/capabilities.ts";
@@ -13,7 +13,7 @@ import { isWritable } from "../../base/host/files.ts";
 import { basename } from "node:path";
 import { openLog } from "../../../mysql/binary_log/files.ts";
 import { readTail, summarizeLog } from "../../../mysql/binary_log/tail.ts";
-import { unlessMissing, writeAll } from "../../../lib/directories.ts";
+import { unlessMissing, writeAll } from "../../../lib/files.ts";
 
 const directoryName = "taken-back";
 const recordName = "record.json";

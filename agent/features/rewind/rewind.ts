@@ -8,8 +8,7 @@
  */
 import { type Cut, cutOf, type LogEnd } from "../../../mysql/binary_log/tail.ts";
 import { count, formatLine, type GtidSet, isEmpty, parse } from "../../../mysql/gtid.ts";
-import { plural } from "../../../lib/plural.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf, plural } from "../../../lib/text.ts";
 import { usualStartMsMax } from "../../../mysql/server/restart.ts";
 import { acknowledgedPart } from "../../../raft/committed.ts";
 import { extraTransactions } from "../../../raft/heartbeat.ts";

@@ -6,7 +6,7 @@ import { ReplicationThreads, type ThreadMemory } from "../../../mysql/replicatio
 import { Connection, type ConnectOptions, type Endpoint } from "../../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../../mysql/database.ts";
 import type { Transport } from "../../../mysql/client/transport.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import { plainMode } from "../../../mysql/client/sessions.ts";
 import type { Context } from "../context.ts";

@@ -1,7 +1,7 @@
 /** Reads a server's startup settings, and applies a plan's changes over one connection. */
 import type { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type {
   ServerChange,
   StartupFacts,
@@ -22,7 +22,7 @@ import type { Config } from "../../base/config/config_shape.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 import { chooseRunning, readServerLocation } from "./server.ts";
 import { connectAsAgent } from "./database.ts";
-import { writeAtomically } from "../../../lib/atomic_file.ts";
+import { writeAtomically } from "../../../lib/files.ts";
 
 const statementMs = 20_000;
 /** The file that `xenon doctor --fix` writes. */

@@ -3,14 +3,13 @@
  * any failure it looks at the cluster again, and continues from its checkpoint.
  */
 import { waitUnless } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/message_of.ts";
-import { plural } from "../../../lib/plural.ts";
+import { messageOf, plural } from "../../../lib/text.ts";
 import { compareTable, type Comparison } from "../../../mysql/verify/compare_table.ts";
 import { compareNames, type TableName } from "../../../mysql/verify/table.ts";
 import type { Cluster } from "../cluster/agents.ts";
 import { type ClusterView, gatherCluster } from "../cluster/gather.ts";
-import type { JobTask } from "../jobs/jobs.ts";
-import type { Json } from "../../base/schemas/envelope.ts";
+import type { JobTask } from "../../../backup/ports.ts";
+import type { Json } from "../../../lib/json.ts";
 import { canContinue, firstCheckpoint, obstacleOf, primaryOf } from "../cluster/verify_members.ts";
 import { remoteServer } from "../cluster/remote_server.ts";
 import {

@@ -1,11 +1,12 @@
 /** Verification in one agent: its job kind, its schedule and its reports. */
 import * as v from "valibot";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { dueRun } from "../../base/config/schedule.ts";
 import { gatherCluster } from "../cluster/gather.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import type { JobKind, Jobs, JobTask } from "../jobs/jobs.ts";
+import type { JobKind, Jobs } from "../jobs/jobs.ts";
+import type { JobTask } from "../../../backup/ports.ts";
 import type { Log } from "../../base/ports.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";

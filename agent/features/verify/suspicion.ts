@@ -2,7 +2,7 @@
  * Whether this server is suspect: it has replicated with a setting that skips changes, a
  * verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { serve } from "../../transport/rpc/serve.ts";

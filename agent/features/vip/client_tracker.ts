@@ -6,7 +6,7 @@
  * because the shared list lacks the newest ones. An outdated list does no harm.
  */
 import { wait } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import { unclosedCommand } from "./client_reset_commands.ts";

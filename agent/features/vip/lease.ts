@@ -32,7 +32,7 @@ import {
   probeWindowMs,
   whyNotFree,
 } from "./conflict_probe.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Context } from "../context.ts";
 
 export interface VipLeaseOptions

@@ -1,5 +1,5 @@
 /** Status messages that explain why MySQL is not being started. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Server } from "../../base/ports.ts";
 import { StartError } from "../../../mysql/server/restart.ts";
 

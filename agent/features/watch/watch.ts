@@ -3,7 +3,7 @@
  * after a crash. It reports views to the Raft core and makes no failover decisions.
  */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import {
   noRestarts,
   noteAnswer,

@@ -3,11 +3,10 @@
  * posted.
  */
 import * as v from "valibot";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { parseJson } from "../../../lib/json.ts";
 import type { WebhookEvent } from "./webhook_event.ts";
 import type { Context } from "../context.ts";
-import type { Files, Log } from "../../base/ports.ts";
 
 /** The history cannot produce more events than this. */
 const idsMax = 400;

@@ -1,5 +1,5 @@
 /** Posts one event. Errors never include the URL, which may contain a password. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Post } from "./webhooks.ts";
 import { readSecretFile } from "../../base/credentials/secrets.ts";
 import { openHttpsClient } from "../../../lib/trust_store.ts";

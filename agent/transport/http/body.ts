@@ -1,5 +1,5 @@
 /** Reads the body of a request or a response, with a size limit and a signal for the time limit. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { HeaderReader } from "./route.ts";
 
 /** The web's `Request` and `Response` have this shape too. */

@@ -1,5 +1,5 @@
 /** Serves POST /rpc: authenticates the caller, runs the method within limits, and signs the answer. */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import { InvariantError } from "../../../raft/invariant.ts";
 import type { Secret } from "../../base/config/secret.ts";
 import { exceededJsonLimit } from "../http/limits.ts";

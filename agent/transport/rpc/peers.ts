@@ -36,7 +36,7 @@ import {
 } from "../http/transport.ts";
 import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
 import { after } from "../../../lib/real_clock.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type {
   CallDeadline,
   CallFailure,

@@ -13,7 +13,7 @@ import {
   type RpcMethod,
   type RpcMethods,
 } from "../../base/schemas/rpc.ts";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 
 export type Handlers = {
   readonly [M in MethodName]?: (

@@ -4,7 +4,7 @@
  * New files and a new mode are first tried against the other members. A change that would cut this
  * node off from one of them is refused, because on the leader it would cause a failover.
  */
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { Log } from "../../base/ports.ts";
 import { type CallFailure, callPeer } from "../../base/schemas/calls.ts";

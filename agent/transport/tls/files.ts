@@ -1,7 +1,7 @@
 /** Reads the certificate files that the configuration names, and checks that they work together. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { messageOf } from "../../../lib/message_of.ts";
+import { messageOf } from "../../../lib/text.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import { decodeFileText } from "../../base/config/file_text.ts";
 import {

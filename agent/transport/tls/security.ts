@@ -5,7 +5,7 @@ import { editSetting } from "../../base/config/config_edit.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { Secret } from "../../base/config/secret.ts";
 import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
-import { replaceInPlace } from "../../../lib/atomic_file.ts";
+import { replaceInPlace } from "../../../lib/files.ts";
 import type { ClientTls } from "../http/transport.ts";
 import { readExactly } from "../../base/host/files.ts";
 import type { Params } from "../../base/schemas/methods.ts";

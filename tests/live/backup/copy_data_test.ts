@@ -5,7 +5,7 @@ import { defaultDeadlineMs } from "../../../lab/wait.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { contentsOf } from "../../../backup/files/checksums.ts";
+import { contentsOf } from "../../../backup/local/backup_files.ts";
 import { decodeManifest, encodeManifest } from "../../../backup/local/manifest.ts";
 import { startOnce } from "../../../backup/temporary/start_once.ts";
 import { Connection } from "../../../mysql/client/client.ts";

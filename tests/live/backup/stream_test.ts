@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
-import { removeSoon } from "../../../backup/files/directory.ts";
+import { removeSoon } from "../../../backup/files/real_directories.ts";
 import { Sending } from "../../../backup/xtrabackup/sending.ts";
 import { sshCommand, type SshIdentity } from "../../../backup/xtrabackup/ssh.ts";
 import { sendCopy, type SendLimits, type SendResult } from "../../../backup/xtrabackup/stream.ts";
@@ -141,7 +141,7 @@ class Fixture implements AsyncDisposable {
       return await sendCopy({
         source: this.donor.command(backupCommand(copying)),
         sink: this.donor.command(sshCommand(place, identity, receiving)),
-        place,
+        destination: place,
         identity,
         workDirectory,
       }, limits);
@@ -244,7 +244,12 @@ async function checkedTogether(fixture: Fixture): Promise<void> {
     parentDirectory: fixture.directory.path,
   });
   // Nothing listens on this port.
-  const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: fixture.toolDirectory };
+  const destination = {
+    user: "root",
+    host: "127.0.0.1",
+    port: 1,
+    toolFolder: fixture.toolDirectory,
+  };
   const { problems } = await sending.check(destination);
   await root.query("DROP USER poor@localhost", { deadlineMs: statementMs });
   const [tool = "", privileges = "", table = "", component = "", members = "", login = ""] =

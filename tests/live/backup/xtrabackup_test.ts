@@ -97,7 +97,7 @@ await testWithSeries(
       user: "root",
       host: "127.0.0.1",
       port: listener.addr.port,
-      toolDirectory: "/",
+      toolFolder: "/",
     };
     const sent = new Sending({
       toolDirectory: place.path,

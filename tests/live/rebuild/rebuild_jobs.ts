@@ -52,7 +52,7 @@ export async function waitForJob(node: ClusterNode, number: number | null): Prom
 }
 
 /**
- * Waits until the running job reaches this step ID or a later one; see backup/rebuild/plan.ts.
+ * Waits until the running job reaches this step ID or a later one; see backup/rebuild/checkpoint.ts.
  */
 export async function waitForStep(node: ClusterNode, step: `S${number}`): Promise<void> {
   const isReached = (id: string) => Number(id.slice(1)) >= Number(step.slice(1));

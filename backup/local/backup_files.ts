@@ -1,10 +1,11 @@
 /**
- * SHA-256 of all files in a directory tree. sha256sum computes them, so the agent stays responsive.
+ * Checksums and copies the files of a backup. sha256sum and cp do the work, so the agent stays
+ * responsive. They get batches that fit on a command line and allow regular progress reports.
  */
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { batchesOf, type SizedFile } from "./batches.ts";
-import { walk } from "./directory.ts";
-import type { ManifestFile } from "../local/manifest.ts";
+import { walk } from "../files/real_directories.ts";
+import type { Manifest, ManifestFile } from "./manifest.ts";
+import type { CopyProgress } from "../copy_method.ts";
 
 export interface Contents {
   readonly folders: readonly string[];
@@ -63,4 +64,60 @@ async function sumsOf(
     }
     return { path, bytes, sha256 };
   });
+}
+
+/** Copies all files of the manifest in batches, and reports progress. */
+export async function copyFiles(
+  { from, to, manifest }: {
+    readonly from: string;
+    readonly to: string;
+    readonly manifest: Manifest;
+  },
+  control: {
+    readonly signal: AbortSignal;
+    readonly progress: (progress: CopyProgress) => void;
+  },
+): Promise<void> {
+  for (const directory of manifest.folders) {
+    await Deno.mkdir(`${to}/${directory}`, { recursive: true, mode: 0o750 });
+  }
+  let bytesDone = 0;
+  for (const batch of batchesOf(manifest.files)) {
+    const paths = batch.map(({ path }) => path);
+    const command = ["cp", "--reflink=auto", "--parents", "-t", to, "--", ...paths];
+    const { signal } = control;
+    const result = await run(command, { directory: from, deadlineMs: batchMs, signal });
+    signal.throwIfAborted();
+    if (!succeeded(result)) throw new Error(`Cannot copy the backup: ${describeResult(result)}`);
+    bytesDone += batch.reduce((sum, { bytes }) => sum + bytes, 0);
+    control.progress({ bytesDone, bytesTotal: manifest.bytes });
+  }
+}
+
+export interface SizedFile {
+  readonly path: string;
+  readonly bytes: number;
+}
+
+/** Their names must fit on one command line. */
+const filesMax = 200;
+const bytesMax = 2 * 1024 ** 3;
+
+/** Keeps the order of the files. A file above the size limit gets its own batch. */
+function batchesOf<File extends SizedFile>(
+  files: Iterable<File>,
+): readonly (readonly File[])[] {
+  const batches: File[][] = [];
+  let bytesInLast = 0;
+  for (const file of files) {
+    const last = batches.at(-1);
+    if (last === undefined || last.length >= filesMax || bytesInLast + file.bytes > bytesMax) {
+      batches.push([file]);
+      bytesInLast = file.bytes;
+    } else {
+      last.push(file);
+      bytesInLast += file.bytes;
+    }
+  }
+  return batches;
 }

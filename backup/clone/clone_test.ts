@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { SslMode } from "../../mysql/client/transport.ts";
-import { cloneStatements } from "./statement.ts";
+import { cloneStatements } from "./clone.ts";
 
 function statements(mode: SslMode) {
   return cloneStatements({

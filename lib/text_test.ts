@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { messageOf } from "./message_of.ts";
+import { messageOf } from "./text.ts";
 
 Deno.test("messageOf() lists the distinct messages of an AggregateError", () => {
   // This is how a connection to "localhost" fails, since it has two addresses.

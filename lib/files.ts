@@ -1,9 +1,34 @@
+/** File system helpers, and the atomic file writer. */
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+
 /**
- * Atomic, durable writes: a temporary file is written, synced and renamed, and its directory is
- * synced. After a crash or power loss, the file has either its old or its new content.
+ * Creates directories that mysqld, which runs as another user, must be able to enter. New ones get
+ * mode 0755 whatever the umask is. Existing ones are left as they are.
  */
-import { dirname } from "node:path";
-import { writeAll } from "./directories.ts";
+export function makeOpenDirectory(path: string): void {
+  const missing: string[] = [];
+  for (let at = resolve(path); !existsSync(at); at = dirname(at)) missing.push(at);
+  mkdirSync(path, { recursive: true });
+  for (const created of missing) chmodSync(created, 0o755);
+}
+
+/** Null instead of a "not found" error. */
+export async function unlessMissing<T>(work: Promise<T>): Promise<T | null> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return null;
+    throw error;
+  }
+}
+
+export async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+}
+
+// Atomic, durable writes: a temporary file is written, synced and renamed, and its directory is
+// synced. After a crash or power loss, the file has either its old or its new content.
 
 export interface AtomicWriteOptions {
   /** Applied whatever the umask is. Default: readable by the owner only. */

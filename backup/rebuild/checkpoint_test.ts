@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { phases } from "./checkpoint.ts";
-import { afterRestart, rollbackPlan } from "./plan.ts";
+import { afterRestart, phases, rollbackPlan } from "./checkpoint.ts";
 
 Deno.test("rollback is possible only until the new server may have acknowledged a commit", () => {
   assert.deepEqual(phases.map(rollbackPlan), [

@@ -1,6 +1,19 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { replaceInPlace, writeAtomically } from "./atomic_file.ts";
+import { makeOpenDirectory, replaceInPlace, writeAtomically } from "./files.ts";
+
+Deno.test("new directories can be entered by others despite a strict umask", () => {
+  const root = Deno.makeTempDirSync();
+  const umask = Deno.umask(0o077);
+  try {
+    makeOpenDirectory(`${root}/work/restore`);
+    const modeOf = (path: string) => Deno.statSync(`${root}${path}`).mode! & 0o777;
+    assert.deepEqual(["", "/work", "/work/restore"].map(modeOf), [0o700, 0o755, 0o755]);
+  } finally {
+    Deno.umask(umask);
+    Deno.removeSync(root, { recursive: true });
+  }
+});
 
 Deno.test("a write sets or keeps the mode, and leaves no temporary file", async () => {
   const directory = Deno.makeTempDirSync();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { run } from "../../lib/process.ts";
 import { argumentsOf } from "../../mysql/server/server_process.ts";
-import { removeOldSends } from "./cleanup.ts";
+import { removeOldSends } from "./sending.ts";
 
 Deno.test("a process blocked on a leftover FIFO is killed and its directory removed", async () => {
   const parent = Deno.makeTempDirSync({ prefix: "xenon-sends-" });

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
-import type { CopyControl, CopyRequest } from "./copy_method.ts";
-import { type Copying, EarlyCopy, untilReady } from "./early_copy.ts";
+import {
+  type CopyControl,
+  type Copying,
+  type CopyRequest,
+  EarlyCopy,
+  untilReady,
+} from "./copy_method.ts";
 
 const request: CopyRequest = {
   donor: { id: "b:1", mysql: { host: "b", port: 3306 }, version: "8.0.36", dataBytes: null },

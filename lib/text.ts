@@ -1,0 +1,24 @@
+/** Formats values for messages and command lines. */
+
+/** The message of any thrown value. An AggregateError without one yields those of its errors. */
+export function messageOf(error: unknown): string {
+  if (error instanceof AggregateError && error.message === "") {
+    return [...new Set(error.errors.map(messageOf))].join(", ");
+  }
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** "1 file", "2 files". */
+export function plural(count: number | bigint, one: string, many = `${one}s`): string {
+  return `${count} ${Number(count) === 1 ? one : many}`;
+}
+
+/** Formats an address for messages as `host:port`, with an IPv6 host in brackets. */
+export function formatAddress(host: string, port: number): string {
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
+/** Quotes one argument for a POSIX shell, unless it is plain. */
+export function quoteShell(argument: string): string {
+  return /^[\w/.,:=@-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`;
+}
