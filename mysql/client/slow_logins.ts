@@ -19,7 +19,7 @@ export const slowLoginAdvice =
 const lockedSecondsMin = 3;
 
 const loginsQuery = "SELECT " +
-  `COUNT(IF(STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}, 1, NULL)) AS entering, ` +
+  `COUNT(IF(STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}, 1, NULL)) AS pending, ` +
   `COUNT(IF(STATE = 'Waiting for acl cache lock' AND TIME >= ${lockedSecondsMin}, 1, NULL)) ` +
   "AS locked FROM information_schema.PROCESSLIST WHERE USER = 'unauthenticated user'";
 
@@ -40,7 +40,7 @@ export async function readPendingLogins(
   if (semiSyncSource.waitSessions === 0) return { replicasLoggingIn: false, deadlocked: false };
   const [row = {}] = await connection.query(loginsQuery, { deadlineMs });
   return {
-    replicasLoggingIn: integer(row, "loggingIn") > 0,
+    replicasLoggingIn: integer(row, "pending") > 0,
     deadlocked: integer(row, "locked") > 0 && semiSyncSource.clients < semiSyncSource.waitForCount,
   };
 }
