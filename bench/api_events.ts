@@ -8,7 +8,7 @@ import { parseArgs } from "node:util";
 import { loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { probeMs } from "../lab/agent_client.ts";
 import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -26,7 +26,7 @@ const { values: options } = parseArgs({
 });
 const healthyMs = 120_000;
 
-const world = createWorld("bench");
+const world = createEnvironment("bench");
 await using cluster = loopbackCluster({
   mysqld: await findMysqld(undefined, world),
   cacheDirectory: templateDirectory(world),

@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
 import { tableName, Workload } from "../lab/workload.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
 import { pause } from "../lib/real_clock.ts";
 import { faultNamed } from "./fault_list.ts";
@@ -81,7 +81,7 @@ async function main(words: readonly string[]): Promise<void> {
     mixed: values.mixed,
     freezeMs: Number(values["freeze-ms"]),
   };
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   const mysqld = await findMysqld(undefined, world);
   const order = values.fault.flatMap((name) =>
     Array.from({ length: Number(values.runs) }, () => name)

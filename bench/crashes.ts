@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import { waitFor } from "../lab/wait.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { failOver } from "../lab/failover.ts";
 import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -39,7 +39,7 @@ async function main(args: readonly string[]): Promise<void> {
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   const mysqld = await findMysqld(undefined, world);
   await using cluster = loopbackCluster({
     mysqld,

@@ -13,7 +13,7 @@
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { failOver, waitForRejoin } from "../lab/failover.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { withDefaultApplier } from "../lab/sandbox_options.ts";
@@ -62,7 +62,7 @@ async function main(args: readonly string[]): Promise<void> {
   if (unknown !== undefined) throw new Error(`Unknown case "${unknown}": use ${cases.join(", ")}`);
   const [writers, seconds] = [Number(values.writers), Number(values.seconds)];
   const plan = { writers, seconds, budgetMs: Number(values.budget), timeline: values.timeline };
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),

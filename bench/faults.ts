@@ -11,7 +11,7 @@
 import { parseArgs } from "node:util";
 import { median } from "../lab/ledger.ts";
 import { describePhases } from "../lab/timeline.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { findMysqld } from "../cmd/demo/find_mysqld.ts";
 import { timingNamed } from "../lab/node_config.ts";
 import { faultNamed, faultNames } from "./fault_list.ts";
@@ -32,7 +32,7 @@ if (import.meta.main) Deno.exit(await main(Deno.args));
 
 async function main(words: readonly string[]): Promise<number> {
   const options = optionsOf(words);
-  const mysqld = await findMysqld(undefined, createWorld("bench"));
+  const mysqld = await findMysqld(undefined, createEnvironment("bench"));
   const results: RunResult[] = [];
   await using runner = new LabRunner({ ...options.runner, mysqld, report: print });
   const stop = () => {

@@ -9,7 +9,7 @@ import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { median } from "../lab/ledger.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { pause } from "../lib/real_clock.ts";
 import { buildCommit, type Program } from "./build_commit.ts";
 import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
@@ -54,7 +54,7 @@ async function measure(
     readonly settleMs: number;
   },
 ): Promise<void> {
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),

@@ -7,7 +7,7 @@
  */
 import { startCluster } from "../lab/start_cluster.ts";
 import { readMeter, useOf } from "./process_use.ts";
-import { print } from "../cmd/real/print.ts";
+import { print } from "../cmd/real/terminal.ts";
 import { pause } from "../lib/real_clock.ts";
 
 const settledMs = 45_000;

@@ -9,7 +9,7 @@ import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { Ledger, median } from "../lab/ledger.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
 import { print } from "./measure.ts";
@@ -42,7 +42,7 @@ async function main(words: readonly string[]): Promise<void> {
     seconds: Number(values.seconds),
     ledger: new Ledger(),
   };
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   await using cluster = loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),

@@ -13,7 +13,7 @@ import { withNameResolution } from "../lab/sandbox_options.ts";
 import { loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { Ledger } from "../lab/ledger.ts";
 import { describeResult, type ProcessResult, succeeded } from "../lib/process.ts";
 import {
@@ -41,7 +41,7 @@ const { values } = parseArgs({
   },
 });
 
-const world = createWorld("bench");
+const world = createEnvironment("bench");
 const cluster = loopbackCluster({
   mysqld: await findMysqld(undefined, world),
   cacheDirectory: templateDirectory(world),

@@ -11,7 +11,7 @@ import { compareReplay } from "./recovery_replay.ts";
 import { compareTransfer } from "./recovery_transfer.ts";
 import { withRepository } from "../cmd/demo/recovery_act.ts";
 import { findMysqld, programOf, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { print } from "./measure.ts";
@@ -26,7 +26,7 @@ const { values: options } = parseArgs({
     runs: { type: "string", default: "3" },
   },
 });
-const world = createWorld("bench");
+const world = createEnvironment("bench");
 const parts = options.parts.split(",");
 const runs = Number(options.runs);
 const patienceMs = 180_000;

@@ -8,7 +8,7 @@
 import { parseArgs } from "node:util";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { median } from "../lab/ledger.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import type { Connection } from "../mysql/client/client.ts";
 import { count, type GtidSet, parse, subtract, union } from "../mysql/gtid.ts";
 import {
@@ -96,7 +96,7 @@ async function main(words: readonly string[]): Promise<void> {
 }
 
 async function openLab(resources: AsyncDisposableStack): Promise<Lab> {
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   const mysqld = await findMysqld(undefined, world);
   const directory = Deno.makeTempDirSync({ prefix: "xenon-settings-" });
   resources.defer(() => Deno.removeSync(directory, { recursive: true }));

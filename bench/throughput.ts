@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { FixedLocator } from "../lab/locator.ts";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
 import { type Account, Workload } from "../lab/workload.ts";
@@ -51,7 +51,7 @@ async function main(args: readonly string[]): Promise<void> {
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   const mysqld = await findMysqld(undefined, world);
   const servers = { mysqld, cacheDirectory: templateDirectory(world), serverLines: memoryLines };
   await using group = await GroupLab.open(servers);

@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createWorld } from "../cmd/real/world.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
 import { failOver, waitForRejoin } from "../lab/failover.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { Locator } from "../lab/locator.ts";
@@ -49,7 +49,7 @@ for (const variant of options.variants.split(",")) {
 }
 
 async function createLab(variant: string): Promise<Cluster> {
-  const world = createWorld("bench");
+  const world = createEnvironment("bench");
   return loopbackCluster({
     mysqld: await findMysqld(undefined, world),
     cacheDirectory: templateDirectory(world),

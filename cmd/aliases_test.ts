@@ -15,7 +15,7 @@ function helpOf(...path: readonly string[]): string {
 }
 
 function completions(...words: readonly string[]): readonly string[] {
-  const completion = complete(buildTree(() => {}), words);
+  const completion = complete(buildTree(), words);
   assert.equal(completion.kind, "words");
   return completion.candidates.map(({ value }) => value);
 }
@@ -24,7 +24,10 @@ for (const { parent, former, name } of renamed) {
   Deno.test(`${parent.join(" ")} ${former} is a hidden alias of ${name}`, () => {
     const parsed = parseArguments([...parent, name, "-o", "json"]);
     assert.equal(parsed.kind, "command");
-    assert.deepEqual(parseArguments([...parent, former, "-o", "json"]), parsed);
+    const alias = parseArguments([...parent, former, "-o", "json"]);
+    assert.equal(alias.kind, "command");
+    assert.equal(alias.target.name(), parsed.target.name());
+    assert.deepEqual({ ...alias.target.opts(), ...parsed.target.opts() }, alias.target.opts());
     assert.ok(helpOf(...parent).includes(name));
     assert.ok(!helpOf(...parent).includes(former));
     assert.deepEqual(completions(...parent, former), []);

@@ -1,50 +1,28 @@
-/** Options, argument parsers and help formatting shared by the command groups. */
-import {
-  type CommandUnknownOpts as Tree,
-  InvalidArgumentError,
-  Option,
-} from "@commander-js/extra-typings";
+/** Options and argument parsers that several commands share. */
+import { Argument, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { withPort } from "../agent/base/config/endpoint.ts";
-import { type CommonOptions, outputForms } from "./options.ts";
+import type { CommandLine } from "./command.ts";
+import { outputFormats } from "./output/output.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
-
-export type { Tree };
-
-/** Receives the parsed command. */
-export type Found<Command> = (command: Command) => void;
 
 const timeoutSecondsMax = 600;
 const watchSecondsMin = 0.2;
 const watchSecondsMax = 3600;
-const defaultWatchMs = 1_000;
 const nodesMax = 16;
-
-/** Reads the global options, which may appear before or after the command. */
-export function commonOf(command: Tree): CommonOptions {
-  const options: { config?: string; timeout?: number } = command.optsWithGlobals();
-  return { config: options.config, timeoutMs: options.timeout };
-}
 
 export function outputOption() {
   return new Option("-o, --output <format>", "Output format")
-    .choices(
-      outputForms,
-    );
+    .choices(outputFormats);
+}
+
+/** For a command whose only option is `-o`. */
+export function withOutput(line: CommandLine) {
+  return line.addOption(outputOption());
 }
 
 export function watchOption() {
   return new Option("--watch [seconds]", "Refresh at this interval (default: 1); press q to quit")
     .argParser(parseInterval);
-}
-
-/** The refresh interval in milliseconds, or undefined without `--watch`. */
-export function watchMsOf(watch: number | true | undefined): number | undefined {
-  return watch === true ? defaultWatchMs : watch;
-}
-
-/** Formats the examples at the end of a help text. */
-export function examples(...lines: readonly string[]): string {
-  return `\nExamples:\n${lines.map((line) => `  ${line}`).join("\n")}`;
 }
 
 /** Parses seconds and returns milliseconds. */
@@ -104,10 +82,12 @@ export function integerBetween(min: number, max: number): (text: string) => numb
   };
 }
 
-/** Parses the trailing `json` argument that radondb/xenon's commands accept. */
-export function parseExact(text: string): true {
-  if (text !== "json") throw new InvalidArgumentError('Expected "json" or no argument.');
-  return true;
+/** The trailing `json` that radondb/xenon's commands accept. It selects the format "compatible". */
+export function jsonArgument() {
+  return new Argument("[json]", "Print JSON in the format of radondb/xenon").argParser((text) => {
+    if (text !== "json") throw new InvalidArgumentError('Expected "json" or no argument.');
+    return text;
+  });
 }
 
 /** Parses one `host:port` or `host`. */
@@ -130,9 +110,4 @@ export function parseNodes(text: string): readonly string[] {
     throw new InvalidArgumentError(`Expected at most ${nodesMax} nodes, but got ${nodes.length}.`);
   }
   return [...new Set(nodes)];
-}
-
-/** Finds a subcommand by its name or by a hidden alias. */
-export function findSubcommand(parent: Tree, name: string): Tree | undefined {
-  return parent.commands.find((one) => one.name() === name || one.aliases().includes(name));
 }

@@ -1,62 +1,100 @@
-/**
- * The parsed form of a command line. Each command group defines its part in `cmd/GROUP/command.ts`.
- */
-import type { AgentCommand } from "./agent/command.ts";
-import type { BackupCommand } from "./backup/command.ts";
-import type { ClusterCommand } from "./cluster/command.ts";
-import type { CompletionCommand } from "./completion/command.ts";
-import type { ConfigCommand } from "./config/command.ts";
-import type { DemoCommand } from "./demo/command.ts";
-import type { DoctorCommand } from "./doctor/command.ts";
-import type { ErrantCommand } from "./errant/command.ts";
-import type { HistoryCommand } from "./history/command.ts";
-import type { JobsCommand } from "./jobs/command.ts";
-import type { InitCommand } from "./init/command.ts";
-import type { MysqlCommand } from "./mysql/command.ts";
-import type { PerfCommand } from "./perf.ts";
-import type { RaftCommand } from "./raft/command.ts";
-import type { RestoreCommand } from "./restore/command.ts";
-import type { TopCommand } from "./top/command.ts";
-import type { VersionCommand } from "./version.ts";
-import type { SecretCommand } from "./secret/command.ts";
-import type { TlsCommand } from "./tls/command.ts";
-import type { WebhookCommand } from "./webhook/command.ts";
-import type { WhyCommand } from "./why/command.ts";
-import type { XenonCommand } from "./xenon.ts";
-import type { TokenCommand } from "./token/command.ts";
-import type { UiCommand } from "./ui/command.ts";
-import type { AuditCommand } from "./audit/command.ts";
+/** How a command is declared: its help, its typed options and its handler, in one place. */
+import type { Command, CommandUnknownOpts, OptionValues } from "@commander-js/extra-typings";
+import type { Outcome } from "./exit.ts";
+import { type Output, type OutputFormat, render } from "./output/output.ts";
+import type { CommandContext, CommonOptions } from "./ports.ts";
 
-/** `group` is the first argument of the command line and selects the runner. */
-export type Command =
-  | AgentCommand
-  | BackupCommand
-  | AuditCommand
-  | UiCommand
-  | ClusterCommand
-  | CompletionCommand
-  | ConfigCommand
-  | DemoCommand
-  | DoctorCommand
-  | ErrantCommand
-  | HistoryCommand
-  | JobsCommand
-  | InitCommand
-  | MysqlCommand
-  | PerfCommand
-  | RaftCommand
-  | RestoreCommand
-  | TokenCommand
-  | TopCommand
-  | VersionCommand
-  | SecretCommand
-  | TlsCommand
-  | WebhookCommand
-  | WhyCommand
-  | XenonCommand;
+/** A node of commander's command tree. */
+export type Tree = CommandUnknownOpts;
 
-/** The result of parsing: a command, a help text or a usage error. */
-export type Parsed =
-  | { readonly kind: "command"; readonly command: Command }
-  | { readonly kind: "help"; readonly text: string }
-  | { readonly kind: "usageError"; readonly because: string };
+/** A command that has no options or arguments yet. */
+export type CommandLine = Command;
+
+/** The parsed values of the options that a function adds. */
+export type OptionsOf<Add extends (line: CommandLine) => { opts(): unknown }> = ReturnType<
+  ReturnType<Add>["opts"]
+>;
+
+/** A handler, bound to the options and arguments of one command line. */
+export type Invocation = (context: CommandContext) => Promise<Outcome>;
+
+/** Adds a command to the tree. A parse that selects the command calls `select`, and runs nothing. */
+export type Declaration = (parent: Tree, select: (invocation: Invocation) => void) => void;
+
+interface CommandHelp {
+  readonly name: string;
+  /** A former name. It keeps working, but is not shown. */
+  readonly alias?: string;
+  /** Also runs if only its group is named. */
+  readonly isDefault?: boolean;
+  /** Replaces a long description in the list of commands. */
+  readonly summary?: string;
+  readonly description: string;
+  readonly examples: readonly string[];
+}
+
+interface CommandDefinition<Args extends unknown[], Options extends OptionValues>
+  extends CommandHelp {
+  /** Adds the options and arguments. The handler's types are inferred from them. */
+  readonly options?: (line: CommandLine) => Command<Args, Options>;
+  /** The output format without `-o`. */
+  readonly defaultFormat?: OutputFormat;
+  /** An `Output` is printed in the selected format. An `InvalidArgumentError` is a usage error. */
+  run(context: CommandContext, options: Options, args: Args): Outcome | Promise<Outcome | Output>;
+}
+
+export function command<
+  Args extends unknown[] = [],
+  Options extends OptionValues = Record<never, never>,
+>(
+  definition: CommandDefinition<Args, Options>,
+): Declaration {
+  return (parent, select) => {
+    const line = addCommand(parent, definition);
+    definition.options?.(line);
+    line.action(() =>
+      select(async (base) => {
+        const context = { ...base, ...commonOptions(line, definition.defaultFormat) };
+        const args: unknown[] = line.processedArgs;
+        const result = await definition.run(context, line.opts() as Options, args as Args);
+        return "code" in result ? result : render(result, context);
+      })
+    );
+  };
+}
+
+/** `commands` is in the order of the help text. */
+export function group(
+  definition: CommandHelp & { readonly commands: readonly Declaration[] },
+): Declaration {
+  return (parent, select) => {
+    const line = addCommand(parent, definition);
+    for (const add of definition.commands) add(line, select);
+  };
+}
+
+function addCommand(parent: Tree, help: CommandHelp): CommandLine {
+  const { name, alias, isDefault = false, summary = "", description, examples } = help;
+  const line = parent.command(name, { isDefault }).summary(summary).description(description)
+    .addHelpText("after", formatExamples(examples));
+  return alias === undefined ? line : line.alias(alias);
+}
+
+/** Global options may appear before or after the command. `-o` overrides the `json` argument. */
+function commonOptions(line: Tree, defaultFormat: OutputFormat | undefined): CommonOptions {
+  const options: { config?: string; timeout?: number; output?: OutputFormat } = line
+    .optsWithGlobals();
+  const json = line.registeredArguments[0]?.name() === "json" && line.args.length > 0;
+  const format = options.output ?? (json ? "compatible" : defaultFormat);
+  return { config: options.config, timeoutMs: options.timeout, format };
+}
+
+/** The end of a help text. */
+export function formatExamples(lines: readonly string[]): string {
+  return `\nExamples:\n${lines.map((line) => `  ${line}`).join("\n")}`;
+}
+
+/** Finds a subcommand by its name or by a hidden alias. */
+export function findSubcommand(parent: Tree, name: string): Tree | undefined {
+  return parent.commands.find((one) => one.name() === name || one.aliases().includes(name));
+}

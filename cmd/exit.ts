@@ -71,11 +71,7 @@ export function success(stdout: string, code: ExitCode = exitCodes.ok): Outcome 
 }
 
 /** An outcome with one error line on stderr, preceded by any details. */
-export function failure(
-  code: ExitCode,
-  reason: string,
-  details: readonly string[] = [],
-): Outcome {
+export function failure(code: ExitCode, reason: string, details: readonly string[] = []): Outcome {
   const shown = details.slice(0, detailsMax).map((detail) => oneLine(detail));
   if (details.length > detailsMax) shown.push(`and ${details.length - detailsMax} more`);
   const lines = [...shown, `xenon: ${oneLine(reason)}`];
@@ -99,4 +95,16 @@ function withCauses(error: Error): string {
     cause = cause.cause;
   }
   return messages.join(": ");
+}
+
+/** Keeps the output, and adds the error and its exit code. */
+export function withFailure(outcome: Outcome, failed: CommandError | null): Outcome {
+  if (failed === null) return outcome;
+  const { code, stderr } = explain(failed);
+  return { code, stdout: outcome.stdout, stderr: outcome.stderr + stderr };
+}
+
+/** For long-running commands, which print their own output. An unknown code counts as a failure. */
+export function exitWith(code: number): Outcome {
+  return success("", Object.values(exitCodes).find((known) => known === code) ?? exitCodes.failed);
 }

@@ -3,7 +3,7 @@
  * and the default location.
  */
 import { CommandError } from "./exit.ts";
-import type { FoundConfig, World } from "./ports.ts";
+import type { Environment, FoundConfig } from "./ports.ts";
 
 /** The default location. */
 export const packagedConfig = "/etc/xenon/xenon.toml";
@@ -11,8 +11,8 @@ export const packagedConfig = "/etc/xenon/xenon.toml";
 const pointerName = "config.path";
 
 /** Finds and reads the config, or throws an error that lists every location tried. */
-export async function findConfig(world: World, flag: string | undefined): Promise<FoundConfig> {
-  const { found, looked } = await lookForConfig(world, flag);
+export async function findConfig(env: Environment, flag: string | undefined): Promise<FoundConfig> {
+  const { found, looked } = await lookForConfig(env, flag);
   if (found !== null) return found;
   const places = looked.map((place) => `"${place}"`).join(", ");
   throw new CommandError(
@@ -29,20 +29,20 @@ export interface Lookup {
 }
 
 /** Like `findConfig`, for commands that also work without a config. */
-export async function lookForConfig(world: World, flag: string | undefined): Promise<Lookup> {
-  const named = flag ?? (world.env("XENON_CONFIG") || undefined);
+export async function lookForConfig(env: Environment, flag: string | undefined): Promise<Lookup> {
+  const named = flag ?? (env.variable("XENON_CONFIG") || undefined);
   if (named !== undefined) {
     const by = flag === undefined ? "XENON_CONFIG" : "--config";
-    const found = await readNamed(world, resolvePath(world.workingDirectory, named), by);
+    const found = await readNamed(env, resolvePath(env.workingDirectory, named), by);
     return { found, looked: [] };
   }
-  const directories = [world.workingDirectory, directoryOf(world.executable)];
+  const directories = [env.workingDirectory, directoryOf(env.executable)];
   const pointers = directories.filter((directory) => directory !== "").map((directory) =>
     resolvePath(directory, pointerName)
   );
   const looked: string[] = [];
   for (const pointer of new Set(pointers)) {
-    const target = (await read(world, pointer))?.trim();
+    const target = (await read(env, pointer))?.trim();
     if (target === undefined) {
       looked.push(pointer);
       continue;
@@ -53,38 +53,38 @@ export async function lookForConfig(world: World, flag: string | undefined): Pro
       });
     }
     const found = await readNamed(
-      world,
+      env,
       resolvePath(directoryOf(pointer), target),
       `"${pointer}"`,
     );
     return { found, looked };
   }
-  const text = await read(world, packagedConfig);
+  const text = await read(env, packagedConfig);
   if (text !== undefined) return { found: { path: packagedConfig, text }, looked };
-  await rejectTxtExtension(world, packagedConfig);
+  await rejectTxtExtension(env, packagedConfig);
   return { found: null, looked: [...looked, packagedConfig] };
 }
 
-async function readNamed(world: World, path: string, by: string): Promise<FoundConfig> {
-  const text = await read(world, path);
+async function readNamed(env: Environment, path: string, by: string): Promise<FoundConfig> {
+  const text = await read(env, path);
   if (text !== undefined) return { path, text };
-  await rejectTxtExtension(world, path);
+  await rejectTxtExtension(env, path);
   throw new CommandError(`Cannot read the config: "${path}", specified by ${by}, does not exist`, {
     next: "correct the path or create the file",
   });
 }
 
 /** Some Windows and macOS editors append a hidden .txt extension. */
-async function rejectTxtExtension(world: World, path: string): Promise<void> {
-  if (await read(world, `${path}.txt`) === undefined) return;
+async function rejectTxtExtension(env: Environment, path: string): Promise<void> {
+  if (await read(env, `${path}.txt`) === undefined) return;
   throw new CommandError(`Cannot find the config "${path}": the file is named "${path}.txt"`, {
     next: `rename it: mv "${path}.txt" "${path}"`,
   });
 }
 
-async function read(world: World, path: string): Promise<string | undefined> {
+async function read(env: Environment, path: string): Promise<string | undefined> {
   try {
-    return await world.readText(path);
+    return await env.readText(path);
   } catch (error) {
     throw new CommandError(`Cannot read "${path}"`, {
       next: /is a directory/i.test(String(error))

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { createFakeEnvironment } from "../tests/fakes/environment.ts";
 import { CommandError } from "./exit.ts";
 import { findConfig, packagedConfig } from "./lookup.ts";
-import { createFakeWorld } from "../tests/fakes/world.ts";
-import type { World } from "./ports.ts";
+import type { Environment } from "./ports.ts";
 
 interface Place {
   readonly files?: Readonly<Record<string, string>>;
@@ -11,10 +11,10 @@ interface Place {
   readonly locked?: string;
 }
 
-function worldOf({ files = {}, env = {}, executable = "/opt/xenon", locked }: Place): World {
-  return createFakeWorld({
+function worldOf({ files = {}, env = {}, executable = "/opt/xenon", locked }: Place): Environment {
+  return createFakeEnvironment({
     executable,
-    env: (name) => env[name],
+    variable: (name) => env[name],
     readText: (path) =>
       path === locked
         ? Promise.reject(new Error("permission denied"))
@@ -37,13 +37,13 @@ function without(...names: readonly string[]): Readonly<Record<string, string>> 
 }
 
 Deno.test("findConfig() prefers --config", async () => {
-  const world = worldOf({ files: everywhere, env: { XENON_CONFIG: "/b.toml" } });
-  assert.deepEqual(await findConfig(world, "a.toml"), { path: "/home/op/a.toml", text: "flag" });
+  const env = worldOf({ files: everywhere, env: { XENON_CONFIG: "/b.toml" } });
+  assert.deepEqual(await findConfig(env, "a.toml"), { path: "/home/op/a.toml", text: "flag" });
 });
 
 Deno.test("findConfig() prefers a non-empty XENON_CONFIG to config.path", async () => {
-  const world = worldOf({ files: everywhere, env: { XENON_CONFIG: "/b.toml" } });
-  assert.equal((await findConfig(world, undefined)).text, "env");
+  const env = worldOf({ files: everywhere, env: { XENON_CONFIG: "/b.toml" } });
+  assert.equal((await findConfig(env, undefined)).text, "env");
   const empty = worldOf({ files: everywhere, env: { XENON_CONFIG: "" } });
   assert.equal((await findConfig(empty, undefined)).text, "here");
 });
@@ -100,14 +100,14 @@ Deno.test("findConfig() reports a config with an added .txt extension", async ()
 Deno.test("findConfig() reports an empty config.path and an unreadable file", async () => {
   const files = { ...everywhere, "/home/op/config.path": " \n" };
   await assert.rejects(findConfig(worldOf({ files }), undefined), /config\.path" is empty/);
-  const world = worldOf({ files: everywhere, locked: "/home/op/here.toml" });
-  await assert.rejects(findConfig(world, undefined), /Cannot read "\/home\/op\/here\.toml"/);
+  const env = worldOf({ files: everywhere, locked: "/home/op/here.toml" });
+  await assert.rejects(findConfig(env, undefined), /Cannot read "\/home\/op\/here\.toml"/);
 });
 
 Deno.test("findConfig() lists config.path once if the executable is in the working directory", async () => {
-  const world = worldOf({ executable: "/home/op/xenon" });
+  const env = worldOf({ executable: "/home/op/xenon" });
   await assert.rejects(
-    findConfig(world, undefined),
+    findConfig(env, undefined),
     /there is no "\/home\/op\/config\.path", "\/etc\/xenon\/xenon\.toml"$/,
   );
 });

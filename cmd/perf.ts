@@ -1,54 +1,67 @@
-/** `xenon perf`: command definition and runner. */
-import type { Outcome } from "./exit.ts";
-import { printFacts } from "./output/facts.ts";
+/** `xenon perf`, and the tools that can capture stack traces. */
+import { jsonArgument, outputOption } from "./arguments.ts";
+import { command, group } from "./command.ts";
 import { findConfig } from "./lookup.ts";
-import type { CommandContext } from "./ports.ts";
-import type { CommonOptions, FactsForm } from "./options.ts";
-import {
-  commonOf,
-  examples,
-  type Found,
-  outputOption,
-  parseExact,
-  type Tree,
-} from "./arguments.ts";
 
-export interface PerfCommand {
-  readonly group: "perf";
-  readonly kind: "quickstack";
-  readonly form: FactsForm;
-  readonly common: CommonOptions;
-}
-
-export function addPerf(tree: Tree, found: Found<PerfCommand>): void {
-  const group = tree.command("perf").description("Diagnose a slow or hung local MySQL server")
-    .addHelpText("after", examples("xenon perf quickstack"));
-  group.command("quickstack")
-    .summary("Print the stack traces of all mysqld threads")
-    .description(
+export const perfCommand = group({
+  name: "perf",
+  description: "Diagnose a slow or hung local MySQL server",
+  examples: ["xenon perf quickstack"],
+  commands: [command({
+    name: "quickstack",
+    summary: "Print the stack traces of all mysqld threads",
+    description:
       "Print the stack traces of all mysqld threads, using quickstack, eu-stack or gdb. This " +
-        "freezes the server for up to 10 s, so prefer a replica",
-    )
-    .argument("[json]", "Print JSON in the format of radondb/xenon", parseExact)
-    .addOption(outputOption())
-    .addHelpText("after", examples("xenon perf quickstack", "xenon perf quickstack json"))
-    .action((exact, { output }, self) => {
-      const form: FactsForm = output ?? (exact ? "exact" : "usual");
-      found({ group: "perf", kind: "quickstack", form, common: commonOf(self) });
-    });
+      "freezes the server for up to 10 s, so prefer a replica",
+    examples: ["xenon perf quickstack", "xenon perf quickstack json"],
+    options: (line) =>
+      line.addArgument(jsonArgument())
+        .addOption(outputOption()),
+    async run(context) {
+      const { env, services } = context;
+      const { program, pid, text } = await services.takeStacks(
+        await findConfig(env, context.config),
+      );
+      return {
+        text,
+        table: { header: ["Program", "PID", "Stacks"], rows: [[program, String(pid), text]] },
+        exact: { status: text },
+        value: { status: text, program, pid },
+        notes: [`stack traces of process ${pid} captured by ${program}`],
+      };
+    },
+  })],
+});
+
+export interface StackProgram {
+  readonly name: string;
+  /** The Debian package that provides it, if any. */
+  readonly package: string | null;
+  readonly command: (pid: number) => readonly string[];
 }
 
-export async function runPerf(command: PerfCommand, around: CommandContext): Promise<Outcome> {
-  const { world, programs } = around;
-  const { program, pid, text } = await programs.takeStacks(
-    await findConfig(world, command.common.config),
-  );
-  const facts = {
-    text,
-    table: { header: ["Program", "PID", "Stacks"], rows: [[program, String(pid), text]] },
-    exact: { status: text },
-    value: { status: text, program, pid },
-    notes: [`stack traces of process ${pid} captured by ${program}`],
-  };
-  return printFacts(facts, { form: command.form, world });
+/** Least intrusive first. radondb/xenon uses quickstack. */
+export const stackPrograms: readonly StackProgram[] = [
+  {
+    name: "quickstack",
+    package: null,
+    command: (pid) => ["quickstack", "-s", "-k", "10", "-p", String(pid)],
+  },
+  {
+    name: "eu-stack",
+    package: "elfutils",
+    command: (pid) => ["eu-stack", "-p", String(pid)],
+  },
+  {
+    name: "gdb",
+    package: "gdb",
+    command: (pid) => ["gdb", "-nx", "-batch", "-p", String(pid), "-ex", "thread apply all bt"],
+  },
+];
+
+/** Stack traces and the program that captured them. */
+export interface Stacks {
+  readonly program: string;
+  readonly pid: number;
+  readonly text: string;
 }

@@ -1,34 +1,45 @@
 /** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
 
-import type { NodeReplication } from "../agent/base/schemas/replication.ts";
 import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
+import type { NodeReplication } from "../agent/base/schemas/replication.ts";
 import type { HostFacts } from "../agent/features/checks/host_facts.ts";
-import type { ListedAddress } from "../agent/features/vip/vip_commands.ts";
 import type { Cluster, KnownMembers } from "../agent/features/cluster/agents.ts";
-import type { BackupCommand } from "./backup/command.ts";
-import type { RestoreCommand } from "./restore/command.ts";
-import type { Outcome } from "./exit.ts";
-import type { Stacks } from "./mysql/stacks.ts";
-import type { RemoteAccess } from "./calls/remote.ts";
+import type { ListedAddress } from "../agent/features/vip/vip_commands.ts";
 import type * as authority from "../agent/transport/tls/authority.ts";
+import type * as repository from "./backup/repository.ts";
+import type { RemoteAccess } from "./calls/connect.ts";
+import type { Outcome } from "./exit.ts";
+import type { OutputFormat } from "./output/output.ts";
+import type { Stacks } from "./perf.ts";
+import type * as restore from "./restore/run.ts";
 
 export type { Cluster, FileFindings, FoundConfig, KnownMembers };
 
-/** Everything that a command's runner receives. */
-export interface CommandContext {
-  readonly world: World;
-  readonly programs: Programs;
+/** Options that mean the same in every command. */
+export interface CommonOptions {
+  /** The value of `--config`. */
+  readonly config?: string | undefined;
+  /** The value of `--timeout`, in milliseconds. */
+  readonly timeoutMs?: number | undefined;
+  /** The value of `-o`, or the command's default. */
+  readonly format?: OutputFormat | undefined;
+}
+
+/** What every handler receives. */
+export interface CommandContext extends CommonOptions {
+  readonly env: Environment;
+  readonly services: Services;
 }
 
 /** Operations with side effects that only some commands need. */
-export interface Programs {
+export interface Services {
   /** An authenticated client for the agents, built from the local config. */
   openCluster(found: FoundConfig): Promise<Cluster>;
   /** A client that calls the agents with a token, through one member. */
   openRemote(access: RemoteAccess): Promise<Cluster>;
   /** Runs the agent until it is stopped, and returns the exit code. */
-  runAgent(found: FoundConfig, world: World): Promise<number>;
+  runAgent(found: FoundConfig, env: Environment): Promise<number>;
   /** Captures the stack traces of the local mysqld. */
   takeStacks(found: FoundConfig): Promise<Stacks>;
   /** Fences the local primary before the unit with this main process stops. Returns a message. */
@@ -36,7 +47,7 @@ export interface Programs {
   /** Checks the files that a config refers to, as the agent does at startup. */
   checkFiles(found: FoundConfig): Promise<FileFindings>;
   /** Opens the local agent's state. The agent must be stopped. */
-  openIdleState(found: FoundConfig): Promise<StoppedAgentState>;
+  openStoppedState(found: FoundConfig): Promise<StoppedAgentState>;
   /** Atomically writes a file with mode 0600. Overwrites only if `replace` is set. */
   writePrivate(path: string, text: string, how: { readonly replace: boolean }): Promise<void>;
   /** Terminal output for streaming progress. */
@@ -48,12 +59,10 @@ export interface Programs {
   openAuthority(): Promise<typeof authority>;
   openDoctor(): Promise<Doctor>;
   /** Runs the demo and returns the exit code. */
-  runDemo(options: DemoOptions, world: World): Promise<number>;
-  /** Runs a command that works on the backup repository itself. */
-  runRepositoryCommand(
-    command: BackupCommand | RestoreCommand,
-    around: CommandContext,
-  ): Promise<Outcome>;
+  runDemo(options: DemoOptions, env: Environment): Promise<number>;
+  /** Loads the code that opens the backup repository, which would slow down other commands. */
+  loadRepository(): Promise<typeof repository>;
+  loadRestore(): Promise<typeof restore>;
 }
 
 /** The state of a stopped agent. The agent cannot start until this is disposed of. */
@@ -108,9 +117,9 @@ export interface Setup {
   /** Generates a random cluster secret. */
   newSecret(): string;
   /** The local mysqld that listens on this socket or port, or null. */
-  findServer(place: MysqlLocation): Promise<FoundServer | null>;
+  findServer(location: MysqlLocation): Promise<FoundServer | null>;
   /** Tests a login without changing anything. */
-  tryLogin(place: MysqlLocation, account: MysqlLogin): Promise<LoginResult>;
+  tryLogin(location: MysqlLocation, account: MysqlLogin): Promise<LoginResult>;
 }
 
 /** The socket takes precedence over the port. */
@@ -146,7 +155,7 @@ export interface FoundServer {
 export interface DemoOptions {
   readonly keep: boolean;
   /** If undefined, mysqld is searched for on this machine. */
-  readonly mysqld: string | undefined;
+  readonly mysqld?: string;
   readonly writers: number;
 }
 
@@ -160,13 +169,13 @@ export type SecretSource =
   | { readonly kind: "prompt" };
 
 /** The process a command runs in. */
-export interface World {
+export interface Environment {
   readonly workingDirectory: string;
   /** Absolute path of the xenon executable, empty when started from source. */
   readonly executable: string;
   readonly version: string;
   /** True if standard output is a terminal and colors are enabled. */
-  readonly colour: boolean;
+  readonly color: boolean;
   /** Terminal width, or null if standard output is not a terminal. */
   readonly columns: number | null;
   /** Monotonic milliseconds. */
@@ -178,7 +187,7 @@ export interface World {
   report(line: string): void;
   /** Reads a password; rejects when there is none. */
   readSecret(source: SecretSource, fileOption: string): Promise<string>;
-  env(name: string): string | undefined;
+  variable(name: string): string | undefined;
   /** Returns undefined if the file does not exist. Rejects if it cannot be read. */
   readText(path: string): Promise<string | undefined>;
 }

@@ -1,52 +1,72 @@
-/**
- * Builds the command tree from all groups and parses a command line into a Command, a help text or
- * a usage error. Nothing is executed here.
- */
+/** Builds the command tree, parses a command line, and runs the command or explains its usage. */
 import {
   Command as Root,
   CommanderError,
   Help,
+  InvalidArgumentError,
   type OutputConfiguration,
 } from "@commander-js/extra-typings";
-import type { Command, Parsed } from "./command.ts";
-import { addAgent } from "./agent/command.ts";
-import { addBackup } from "./backup/command.ts";
-import { addCluster } from "./cluster/command.ts";
-import { addCompletion } from "./completion/command.ts";
-import { addConfig } from "./config/command.ts";
-import { addDemo } from "./demo/command.ts";
-import { addDoctor } from "./doctor/command.ts";
-import { addErrant } from "./errant/command.ts";
-import { addHistory } from "./history/command.ts";
-import { addJobs } from "./jobs/command.ts";
-import { addInit } from "./init/command.ts";
-import { addMysql } from "./mysql/command.ts";
-import { addPerf } from "./perf.ts";
-import { addRaft } from "./raft/command.ts";
-import { addRestore } from "./restore/command.ts";
-import { addTop } from "./top/command.ts";
-import { addVersion } from "./version.ts";
-import { addSecret } from "./secret/command.ts";
-import { addTls } from "./tls/command.ts";
-import { addWebhook } from "./webhook/command.ts";
-import { addWhy } from "./why/command.ts";
-import { addXenon } from "./xenon.ts";
-import { examples, findSubcommand, type Found, parseTimeout, type Tree } from "./arguments.ts";
-import { addToken } from "./token/command.ts";
-import { addUi } from "./ui/command.ts";
-import { addAudit } from "./audit/command.ts";
+import { tokenCommand, uiCommand } from "./access.ts";
+import { agentCommand, demoCommand, pingCommand, versionCommand, xenonCommand } from "./agent.ts";
+import { parseTimeout } from "./arguments.ts";
+import { auditCommand } from "./audit.ts";
+import { backupCommand } from "./backup/command.ts";
+import { clusterCommand } from "./cluster/command.ts";
+import { findSubcommand, formatExamples, type Invocation, type Tree } from "./command.ts";
+import { completeArguments, completionCommand } from "./completion/command.ts";
+import { configCommand } from "./config/command.ts";
+import { doctorCommand } from "./doctor/command.ts";
+import { errantCommand } from "./errant/command.ts";
+import { exitCodes, explain, failure, type Outcome, success } from "./exit.ts";
+import { historyCommand } from "./history.ts";
+import { initCommand } from "./init/command.ts";
+import { jobsCommand } from "./jobs.ts";
+import { mysqlCommand } from "./mysql/command.ts";
+import { perfCommand } from "./perf.ts";
+import type { CommandContext } from "./ports.ts";
+import { raftCommand } from "./raft.ts";
+import { restoreCommand } from "./restore/command.ts";
+import { secretCommand } from "./secret.ts";
+import { tlsCommand } from "./tls/command.ts";
+import { topCommand } from "./top.ts";
+import { webhookCommand } from "./webhook.ts";
+import { whyCommand } from "./why.ts";
 
 const helpWidth = 80;
+
+/** The hidden command that the completion scripts call. */
+const completeCommand = "__complete";
+
+type Parsed =
+  | { readonly kind: "command"; readonly invoke: Invocation; readonly target: Tree }
+  | { readonly kind: "help"; readonly text: string }
+  | { readonly kind: "usageError"; readonly message: string };
+
+/** Never rejects: errors become an outcome with an exit code. */
+export async function run(args: readonly string[], context: CommandContext): Promise<Outcome> {
+  try {
+    if (args[0] === completeCommand) return await completeArguments(buildTree(), args, context);
+    const parsed = parseArguments(args);
+    if (parsed.kind === "help") return success(parsed.text);
+    if (parsed.kind === "usageError") return failure(exitCodes.usage, parsed.message);
+    return await parsed.invoke(context).catch((error: unknown) => {
+      if (!(error instanceof InvalidArgumentError)) throw error;
+      return failure(exitCodes.usage, usageErrorOf(parsed.target, error.message));
+    });
+  } catch (error) {
+    return explain(error);
+  }
+}
 
 /** Parses the arguments after the program name. */
 export function parseArguments(args: readonly string[]): Parsed {
   if (args.length === 1 && ["--version", "-V", "-v"].includes(args[0] ?? "")) {
-    return { kind: "command", command: { group: "version", kind: "own" } };
+    return parseArguments(["version"]);
   }
-  let found: Command | undefined;
+  let selected: Invocation | undefined;
   let help = "";
   let errorText = "";
-  const tree = buildTree((command) => found = command);
+  const tree = buildTree((invocation) => selected = invocation);
   const { names, options } = separate(tree, args);
   const asked = names[0] === "help" ? names.slice(1) : names;
   const path = commandPath(tree, asked);
@@ -62,7 +82,7 @@ export function parseArguments(args: readonly string[]): Parsed {
   });
   const unknown = asked[path.length];
   if (names[0] === "help" && unknown !== undefined) {
-    return { kind: "usageError", because: unknownCommand(target, unknown) };
+    return { kind: "usageError", message: unknownCommand(target, unknown) };
   }
   try {
     // Rewrite `help a b` as `a b --help`, which works at any depth.
@@ -75,56 +95,57 @@ export function parseArguments(args: readonly string[]): Parsed {
     if (errorText.startsWith("Usage:") && target.args.length <= 1) {
       return { kind: "help", text: errorText };
     }
-    return { kind: "usageError", because: usageErrorOf(target, errorText || error.message) };
+    return { kind: "usageError", message: usageErrorOf(target, errorText || error.message) };
   }
-  if (found === undefined) return { kind: "help", text: help };
-  return { kind: "command", command: found };
+  if (selected === undefined) return { kind: "help", text: help };
+  return { kind: "command", invoke: selected, target };
 }
 
 /** In the order of the help text. */
-const groups: readonly ((tree: Tree, found: Found<Command>) => void)[] = [
-  addAgent,
-  addCluster,
-  addTop,
-  addWhy,
-  addHistory,
-  addErrant,
-  addMysql,
-  addBackup,
-  addRestore,
-  addJobs,
-  addRaft,
-  addXenon,
-  addPerf,
-  addInit,
-  addDoctor,
-  addConfig,
-  addTls,
-  addSecret,
-  addWebhook,
-  addToken,
-  addAudit,
-  addUi,
-  addCompletion,
-  addDemo,
-  addVersion,
+const commands = [
+  agentCommand,
+  clusterCommand,
+  topCommand,
+  whyCommand,
+  historyCommand,
+  errantCommand,
+  mysqlCommand,
+  backupCommand,
+  restoreCommand,
+  jobsCommand,
+  raftCommand,
+  xenonCommand,
+  pingCommand,
+  perfCommand,
+  initCommand,
+  doctorCommand,
+  configCommand,
+  tlsCommand,
+  secretCommand,
+  webhookCommand,
+  tokenCommand,
+  auditCommand,
+  uiCommand,
+  completionCommand,
+  demoCommand,
+  versionCommand,
 ];
 
-/** The complete command tree. `found` receives the command that a later parse selects. */
-export function buildTree(found: Found<Command>): Tree {
+/** The complete command tree. `select` receives the command that a later parse finds. */
+export function buildTree(select: (invocation: Invocation) => void = () => {}): Tree {
   const tree: Tree = new Root("xenon")
     .description("High availability for MySQL: automatic failover with one agent per server.")
     .option("--config <file>", "Path of the local agent's config file")
     .option("--timeout <seconds>", "How long to wait for agents to respond", parseTimeout)
     .addHelpText(
       "after",
-      examples(
+      formatExamples([
         "xenon cluster status",
         "xenon cluster switchover --dry-run",
         "xenon help cluster add",
-      ),
+      ]),
     );
-  for (const add of groups) add(tree, found);
+  for (const add of commands) add(tree, select);
   return tree;
 }
 

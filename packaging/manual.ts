@@ -5,10 +5,10 @@
  */
 import manifest from "../package.json" with { type: "json" };
 import { buildTree, parseArguments } from "../cmd/program.ts";
-import type { Tree } from "../cmd/arguments.ts";
+import type { Tree } from "../cmd/command.ts";
 
 const [directory = "", date = ""] = Deno.args;
-const tree = buildTree(() => {});
+const tree = buildTree();
 const groups = tree.commands;
 write("xenon", [
   ...head("xenon", tree.description()),

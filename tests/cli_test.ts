@@ -1,19 +1,19 @@
 /** Commands with their real files and sockets, in this process and with the time frozen. */
 import assert from "node:assert/strict";
-import type { Programs } from "../cmd/ports.ts";
+import type { Services } from "../cmd/ports.ts";
 import { openCluster } from "../cmd/real/cluster.ts";
-import { createWorld } from "../cmd/real/world.ts";
-import { run } from "../cmd/run.ts";
+import { createEnvironment } from "../cmd/real/environment.ts";
+import { run } from "../cmd/program.ts";
 import { secretText, withAgents, writeSecret } from "./fakes/agents.ts";
 import { FrozenTime, until } from "./fakes/frozen_time.ts";
 
 /** The commands under test use no other program. */
-const programs = { openCluster } as Programs;
-const world = { ...createWorld("1.0.0"), colour: false, columns: null, env: () => undefined };
+const services = { openCluster } as Services;
+const env = { ...createEnvironment("1.0.0"), color: false, columns: null, env: () => undefined };
 
 async function xenon(words: readonly string[], workingDirectory = "/") {
   using _time = new FrozenTime();
-  return await run(words, { world: { ...world, workingDirectory }, programs });
+  return await run(words, { env: { ...env, workingDirectory }, services });
 }
 
 Deno.test("xenon cluster status prints the table of three agents and exits with 0", async () => {
@@ -39,7 +39,7 @@ Deno.test("xenon cluster status does not hang on a host that accepts and never a
         call: (id, ...call) => cluster.call(id, ...call).finally(() => answered.add(id)),
       };
     };
-    const outcome = run(words, { world, programs: { ...programs, openCluster: observed } });
+    const outcome = run(words, { env, services: { ...services, openCluster: observed } });
     await until(() => answered.size === 2);
     await time.advance(500);
     const { code, stdout } = await outcome;
@@ -100,7 +100,7 @@ Deno.test("xenon raft trytoleader shows the agent's own reason for a refusal", a
   await withAgents(async ({ config }) => {
     const { code, stderr } = await xenon(["raft", "trytoleader", "--config", config]);
     assert.equal(code, 1);
-    assert.match(stderr, /Cannot make "127\.0\.0\.1:\d+" the primary: .*not today/);
+    assert.match(stderr, /Cannot make this node the primary: .*not today/);
   });
 });
 

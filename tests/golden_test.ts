@@ -7,11 +7,10 @@ import { stripVTControlCharacters } from "node:util";
 import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "./fakes/cluster.ts";
 import { createFakePages } from "./fakes/pages.ts";
 import { createFakeScreen } from "./fakes/screen.ts";
-import { createFakeWorld } from "./fakes/world.ts";
-import { outputForms } from "../cmd/options.ts";
-import { buildTree } from "../cmd/program.ts";
-import type { World } from "../cmd/ports.ts";
-import { run } from "../cmd/run.ts";
+import { createFakeEnvironment } from "./fakes/environment.ts";
+import { outputFormats } from "../cmd/output/output.ts";
+import { buildTree, run } from "../cmd/program.ts";
+import type { Environment } from "../cmd/ports.ts";
 
 const directory = new URL("golden/", import.meta.url);
 const [first = "", second = "", leader = ""] = guideNodes;
@@ -20,7 +19,7 @@ const [first = "", second = "", leader = ""] = guideNodes;
 async function printed(
   words: string,
   changes: Readonly<Record<string, FakeNode>> = {},
-  terminal: Partial<Pick<World, "colour" | "columns">> = {},
+  terminal: Partial<Pick<Environment, "color" | "columns">> = {},
 ) {
   const well = guideNodes.map((id): [string, FakeNode] => [
     id,
@@ -28,15 +27,15 @@ async function printed(
   ]);
   const cluster = createFakeCluster({ ...Object.fromEntries(well), ...changes });
   const outcome = run(words.split(" "), {
-    world: createFakeWorld({ ...terminal, readText: () => Promise.resolve("[server]") }),
-    programs: {
+    env: createFakeEnvironment({ ...terminal, readText: () => Promise.resolve("[server]") }),
+    services: {
       openCluster: () => Promise.resolve(cluster),
       openRemote: () => Promise.reject(new Error("no token is set")),
       runAgent: () => Promise.resolve(1),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
       writePrivate: () => Promise.resolve(),
       openAuthority: () => Promise.reject(new Error("not used")),
-      openIdleState: () => Promise.reject(new Error("its agent runs")),
+      openStoppedState: () => Promise.reject(new Error("its agent runs")),
       openSetup: () => Promise.reject(new Error("this host is set up")),
       openDoctor: () => Promise.reject(new Error("this host is well")),
       fenceWithoutAgent: () => Promise.resolve(""),
@@ -44,7 +43,8 @@ async function printed(
       openScreen: () => Promise.resolve(createFakeScreen()),
       openPages: () => Promise.resolve(createFakePages(1)),
       runDemo: () => Promise.resolve(1),
-      runRepositoryCommand: () => Promise.reject(new Error("no repository")),
+      loadRepository: () => Promise.reject(new Error("no repository")),
+      loadRestore: () => Promise.reject(new Error("no repository")),
     },
   });
   const { result } = await cluster.finish(outcome);
@@ -220,7 +220,7 @@ Deno.test("mysql status, raft status and raft nodes print the original's keys", 
 
 Deno.test("the help of every command matches its group's golden file", async () => {
   compare("help.txt", await helpOf([[]]));
-  for (const group of buildTree(() => {}).commands) {
+  for (const group of buildTree().commands) {
     const name = group.name();
     const words = [[name], ...group.commands.map((command) => [name, command.name()])];
     compare(`help_${name}.txt`, await helpOf(words));
@@ -228,7 +228,7 @@ Deno.test("the help of every command matches its group's golden file", async () 
 });
 
 Deno.test("help texts fit a terminal of 80 columns, except for examples", async () => {
-  for (const group of buildTree(() => {}).commands) {
+  for (const group of buildTree().commands) {
     for (const words of [[], ...group.commands.map((command) => [command.name()])]) {
       const [text = ""] = (await printed(["help", group.name(), ...words].join(" "))).split(
         "Examples:",
@@ -259,21 +259,21 @@ Deno.test("-o prints the output of every command in every format", async () => {
   const commands = ["cluster status", "cluster gtid", "cluster mysql", "cluster raft"];
   for (const words of [...commands, "cluster xenon", "mysql status", "raft status", "raft nodes"]) {
     const texts = [];
-    for (const form of outputForms) {
-      const line = `${words} -o ${form}`;
+    for (const format of outputFormats) {
+      const line = `${words} -o ${format}`;
       texts.push(`$ xenon ${line}\n${await printed(line, dead)}`);
     }
     compare(`forms_${words.replace(" ", "_")}.txt`, texts.join("\n"));
   }
 });
 
-Deno.test("colours show on a terminal only, and change no width", async () => {
+Deno.test("colors show on a terminal only, and change no width", async () => {
   const plain = await printed("cluster status");
-  const coloured = await printed("cluster status", {}, { colour: true });
-  assert.notEqual(coloured, plain);
-  assert.equal(stripVTControlCharacters(coloured), plain);
+  const colored = await printed("cluster status", {}, { color: true });
+  assert.notEqual(colored, plain);
+  assert.equal(stripVTControlCharacters(colored), plain);
   assert.equal(
-    await printed("cluster status -o tsv", {}, { colour: true }),
+    await printed("cluster status -o tsv", {}, { color: true }),
     await printed("cluster status -o tsv"),
   );
 });

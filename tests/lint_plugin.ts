@@ -26,8 +26,8 @@ const sentenceNames = new Set([
   "refused",
 ]);
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
-/** Exempt files: one finds failover phases in logs, the other avoids repeating a message. */
-const sentenceReaders = ["lab/timeline.ts", "cmd/calls/ask.ts"];
+/** Exempt: it finds failover phases in logs. */
+const sentenceReaders = ["lab/timeline.ts"];
 
 type FunctionNode =
   | Deno.lint.FunctionDeclaration

@@ -5,7 +5,7 @@ import { buildTree } from "../cmd/program.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-const tree = buildTree(() => {});
+const tree = buildTree();
 const checkedFiles =
   /^(?:agent|backup|cmd|mysql|raft|ui|docs|packaging|README).*(?<!_test)\.(?:tsx?|md|yml)$/;
 const mention = /(?<![\w/.-])(run |run "|`)?xenon ((?:[\w.:,/-]+ ?)+)/g;

@@ -43,7 +43,6 @@ export const agentForCommands = {
   ],
   /** For the commands that do part of their work without an agent, by path prefix. */
   local: {
-    "cmd/agent": ["agent/assembly/run.ts"],
     "cmd/backup": ["agent/features/backup/overview.ts"],
     "cmd/cluster/readdress": ["agent/features/members/readdress.ts"],
     "cmd/cluster/release": ["agent/features/release/release_guard.ts"],
@@ -175,8 +174,7 @@ export const impureFiles: readonly string[] = [
   "backup/xtrabackup/sending.ts",
   "backup/xtrabackup/stream.ts",
   "bench/",
-  "cmd/agent/run.ts",
-  "cmd/backup/run.ts",
+  "cmd/backup/repository.ts",
   "cmd/restore/run.ts",
   "cmd/demo/find_mysqld.ts",
   "cmd/demo/live_view.ts",

@@ -1,97 +1,110 @@
-/** The command line of `xenon backup`. */
-import {
-  commonOf,
-  examples,
-  type Found,
-  integerBetween,
-  outputOption,
-  type Tree,
-} from "../arguments.ts";
-import type { CommonOptions, FactsForm } from "../options.ts";
-import type { When } from "../when.ts";
-import {
-  addRepositoryOptions,
-  parseTimeOrAge,
-  type RepositoryFlags,
-  repositoryFlagsOf,
-} from "./repository_options.ts";
+/** `xenon backup`, and the summary of backups that other commands show. */
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { createCluster } from "../../agent/features/cluster/agents.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
+import { integerBetween, outputOption, withOutput } from "../arguments.ts";
+import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
+import { callOrThrow } from "../calls/request.ts";
+import { command, type CommandLine, group, type OptionsOf } from "../command.ts";
+import type { Outcome } from "../exit.ts";
+import { followJob } from "../jobs.ts";
+import type { CommandContext } from "../ports.ts";
+import { parseTimeOrAge, withRepositoryOptions } from "./repository_options.ts";
 
-interface Reading {
-  readonly flags: RepositoryFlags;
-  readonly form: FactsForm;
+export const backupCommand = group({
+  name: "backup",
+  description: "Backups and archived binary logs in the repository",
+  examples: ["xenon backup list", "xenon backup find --text 'DROP TABLE'"],
+  commands: [
+    command({
+      name: "list",
+      description: "List the backups and the recoverable time ranges",
+      examples: ["xenon backup list -o json"],
+      options: (line) => withRepositoryOptions(withOutput(line)),
+      // The lines below the table matter most, and the layout for narrow terminals would drop them.
+      defaultFormat: "table",
+      run: async (context, options) =>
+        (await context.services.loadRepository()).list(context, options),
+    }),
+    command({
+      name: "find",
+      description: "Find archived transactions, and print their GTID and time",
+      examples: ["xenon backup find --table shop.orders --text drop --since 2h"],
+      options: findOptions,
+      run: async (context, options) =>
+        (await context.services.loadRepository()).find(context, options),
+    }),
+    command({
+      name: "now",
+      description: "Take a backup into the repository now, on a replica",
+      examples: ["xenon backup now"],
+      run: (context) => startJob(context, "backup"),
+    }),
+    command({
+      name: "drill",
+      description: "Test a restore of the newest point now, on a replica",
+      examples: ["xenon backup drill"],
+      run: (context) => startJob(context, "drill"),
+    }),
+    command({
+      name: "verify",
+      description: "Download every object and compare it with its checksum",
+      examples: ["xenon backup verify"],
+      options: (line) => withRepositoryOptions(line),
+      run: async (context, options) =>
+        (await context.services.loadRepository()).verify(context, options),
+    }),
+    command({
+      name: "claim",
+      description: "Make a cluster the only owner of the repository",
+      examples: ["xenon backup claim 3e11fa47-71ca-41e1-9e33-c80aa9429562"],
+      options: (line) =>
+        withRepositoryOptions(line).argument(
+          "<cluster>",
+          "The cluster's UUID, from its status warning",
+        ),
+      run: async (context, options, [cluster]) =>
+        (await context.services.loadRepository()).claim(context, options, cluster),
+    }),
+  ],
+});
+
+function findOptions(line: CommandLine) {
+  const own = line.option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
+    .option("--text <text>", "Statements that contain this text")
+    .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
+    .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
+    .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
+    .addOption(outputOption());
+  return withRepositoryOptions(own);
 }
 
-export interface FindRequest extends Reading {
-  readonly kind: "find";
-  readonly table: string | null;
-  readonly text: string | null;
-  readonly since: When | null;
-  readonly until: When | null;
-  readonly limit: number;
-}
+export type FindOptions = OptionsOf<typeof findOptions>;
 
-export type BackupCommand =
-  & { readonly group: "backup"; readonly common: CommonOptions }
-  & (
-    | Reading & { readonly kind: "list" | "verify" }
-    | FindRequest
-    | Reading & { readonly kind: "claim"; readonly cluster: string }
-    | { readonly kind: "now" | "drill" }
-  );
-
-export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
-  const group = tree.command("backup")
-    .description("Backups and archived binary logs in the repository")
-    .addHelpText("after", examples("xenon backup list", "xenon backup find --text 'DROP TABLE'"));
-  const base = (self: Tree) => ({ group: "backup", common: commonOf(self) } as const);
-  const reading = (self: Tree, form: FactsForm = "usual") => ({
-    ...base(self),
-    flags: repositoryFlagsOf(self),
-    form,
+async function startJob(context: CommandContext, kind: "backup" | "drill"): Promise<Outcome> {
+  const cluster = await openCluster(context);
+  const { node, job } = await callOrThrow(cluster, {
+    method: "backup.start",
+    params: { kind },
+    deadlineMs: changeDeadlineMs(context),
+    next: "see xenon backup list",
   });
-  addRepositoryOptions(
-    group.command("list")
-      .description("List the backups and the recoverable time ranges")
-      .addOption(outputOption())
-      .addHelpText("after", examples("xenon backup list -o json"))
-      .action(({ output }, self) => found({ ...reading(self, output), kind: "list" })),
-  );
-  addRepositoryOptions(
-    group.command("find")
-      .description("Find archived transactions, and print their GTID and time")
-      .option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
-      .option("--text <text>", "Statements that contain this text")
-      .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
-      .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
-      .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
-      .addOption(outputOption())
-      .addHelpText(
-        "after",
-        examples("xenon backup find --table shop.orders --text drop --since 2h"),
-      )
-      .action(({ table = null, text = null, since = null, until = null, limit, output }, self) =>
-        found({ ...reading(self, output), kind: "find", table, text, since, until, limit })
-      ),
-  );
-  group.command("now")
-    .description("Take a backup into the repository now, on a replica")
-    .addHelpText("after", examples("xenon backup now"))
-    .action((_options, self) => found({ ...base(self), kind: "now" }));
-  group.command("drill")
-    .description("Test a restore of the newest point now, on a replica")
-    .addHelpText("after", examples("xenon backup drill"))
-    .action((_options, self) => found({ ...base(self), kind: "drill" }));
-  addRepositoryOptions(
-    group.command("verify")
-      .description("Download every object and compare it with its checksum")
-      .addHelpText("after", examples("xenon backup verify"))
-      .action((_options, self) => found({ ...reading(self), kind: "verify" })),
-  );
-  addRepositoryOptions(
-    group.command("claim")
-      .description("Make a cluster the only owner of the repository")
-      .argument("<cluster>", "The cluster's UUID, from its status warning")
-      .addHelpText("after", examples("xenon backup claim 3e11fa47-71ca-41e1-9e33-c80aa9429562"))
-      .action((cluster, _options, self) => found({ ...reading(self), kind: "claim", cluster })),
-  );
+  context.env.report(`Started job ${job} on ${node}`);
+  return await followJob(createCluster(cluster, node), { number: job, context });
+}
+
+/** For `cluster status` and `doctor`. Empty without a repository. */
+export function repositoryLines(status: NodeStatus | null): readonly string[] {
+  if (status?.repository === undefined) return [];
+  const { at, lagSeconds, lastBackupAt, lastDrill } = status.repository;
+  const age = (time: number) => `${formatDuration(Math.max(0, at - time))} ago`;
+  const drill = lastDrill === null
+    ? "none"
+    : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
+  return [
+    `Last backup: ${lastBackupAt === null ? "none" : age(lastBackupAt)}; ` +
+    `archive lag: ${
+      lagSeconds === null ? "unknown" : `${lagSeconds} s`
+    }; last restore drill: ${drill}`,
+  ];
 }

@@ -1,15 +1,28 @@
-/** The options that name a repository on a host without a configuration, and the parser of zoned times. */
-import { InvalidArgumentError } from "@commander-js/extra-typings";
+/** Finds the repository of a command, from its options and from the configuration if there is one. */
+import { type Command, InvalidArgumentError, type OptionValues } from "@commander-js/extra-typings";
+import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
+import { type Config, repositorySettings } from "../../agent/base/config/config_shape.ts";
 import { parseZonedTime } from "../../backup/recovery/target.ts";
-import type { RepositoryOptions } from "../../backup/repository/settings.ts";
-import type { Tree } from "../arguments.ts";
+import {
+  optionsProblem,
+  type RepositoryOptions,
+  type RepositorySettings,
+  settingsOf,
+} from "../../backup/repository/settings.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import { invalidConfigError, lookForConfig } from "../lookup.ts";
+import type { CommandContext } from "../ports.ts";
 import { parseWhen, type When } from "../when.ts";
 
-/** What was given on the command line. It overrides [repository]. */
-export type RepositoryFlags = Partial<RepositoryOptions>;
+/** The options that override [repository]. */
+export type RepositoryFlags = Partial<Omit<RepositoryOptions, "url">> & {
+  readonly repository?: string;
+};
 
-export function addRepositoryOptions(command: Tree): void {
-  command.optionsGroup("Repository (default: [repository] of the configuration):")
+export function withRepositoryOptions<Args extends unknown[], Options extends OptionValues>(
+  line: Command<Args, Options>,
+) {
+  return line.optionsGroup("Repository (default: [repository] of the configuration):")
     .option("--repository <url>", "Directory or s3://BUCKET/PREFIX")
     .option("--s3-endpoint <url>", "URL of the S3 service")
     .option("--s3-region <name>", "Region of the bucket")
@@ -20,34 +33,64 @@ export function addRepositoryOptions(command: Tree): void {
     .option("--key-file <file>", "The age key of an encrypted repository");
 }
 
-export function repositoryFlagsOf(command: Tree): RepositoryFlags {
-  const { repository: url, ...options }: Record<string, unknown> = command.opts();
-  const names = [
-    "url",
-    "s3Endpoint",
-    "s3Region",
-    "s3VirtualHosted",
-    "s3CaFile",
-    "s3CredentialsFile",
-    "s3CredentialsCommand",
-    "keyFile",
-  ];
-  return Object.fromEntries(
-    Object.entries({ ...options, url }).filter(([name, value]) =>
-      names.includes(name) && value !== undefined
-    ),
-  );
-}
-
 export type TimeOrAge = Exclude<When, { readonly kind: "today" }>;
 
-export function parseTimeOrAge(word: string): TimeOrAge {
-  const age = parseWhen(word);
+export function parseTimeOrAge(argument: string): TimeOrAge {
+  const age = parseWhen(argument);
   if (age?.kind === "ago") return age;
-  const at = parseZonedTime(word);
+  const at = parseZonedTime(argument);
   if (at !== null) return { kind: "at", ms: at };
   throw new InvalidArgumentError(
     'Expected an unambiguous time with a zone, such as "2026-07-31 15:58:33Z", ' +
       '"2026-07-31 17:58:33+02:00" or "2026-07-31 17:58 Europe/Berlin", or an age such as "10m".',
   );
+}
+
+/** Null on a host without a configuration. */
+export async function optionalConfig({ env, config }: CommandContext): Promise<Config | null> {
+  const { found } = await lookForConfig(env, config);
+  if (found === null) return null;
+  const read = parseConfig(found.text);
+  if (read.kind !== "wrong") return read.config;
+  const details = read.problems.map((problem) => describeConfigMessage(found.path, problem));
+  throw invalidConfigError(found.path, details.length, details);
+}
+
+const unset = {
+  url: "",
+  s3Endpoint: "",
+  s3Region: "us-east-1",
+  s3CredentialsFile: "",
+  s3CredentialsCommand: "",
+  keyFile: "",
+  bandwidthMegabytes: 0,
+};
+
+export function settingsFor(flags: RepositoryFlags, config: Config | null): RepositorySettings {
+  const configured = config !== null && repositorySettings(config) !== null
+    ? config.repository
+    : unset;
+  // The configured key and credentials belong to the configured repository only.
+  const url = flags.repository ?? configured.url;
+  const base = url === configured.url ? configured : unset;
+  const replacesLogin = flags.s3CredentialsFile !== undefined ||
+    flags.s3CredentialsCommand !== undefined;
+  const options = {
+    ...base,
+    ...replacesLogin && { s3CredentialsFile: "", s3CredentialsCommand: "" },
+    ...flags,
+    url,
+  };
+  if (options.url === "") {
+    throw new CommandError("No backup repository is configured", {
+      next: "set url in [repository] on every member, or name one with --repository",
+    });
+  }
+  const problem = optionsProblem(options);
+  if (problem === null) return settingsOf(options);
+  const option = problem.key === "url" ? "repository" : problem.key;
+  throw new CommandError(`--${option} ${problem.fix}`, {
+    next: "correct the option",
+    code: exitCodes.usage,
+  });
 }

@@ -1,4 +1,7 @@
-/** Collects the cluster's status for a command, and explains why that failed. */
+/** Collects the cluster's status for a command, once or until a condition holds (`--wait`). */
+import { isUnreachable } from "../../agent/base/schemas/calls.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { Condition } from "../../agent/features/cluster/conditions.ts";
 import {
   askStatus,
   type ClusterView,
@@ -8,10 +11,9 @@ import {
   newestOf,
   roundDeadlineMs,
 } from "../../agent/features/cluster/gather.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { CommandError } from "../exit.ts";
-import type { Cluster } from "../ports.ts";
-import { type CallFailure, isUnreachable } from "../../agent/base/schemas/calls.ts";
+import type { Cluster, Environment } from "../ports.ts";
+import { callError } from "./request.ts";
 
 /** Throws if no member responds. */
 export async function gather(cluster: Cluster, deadlineMs: number): Promise<Gathered> {
@@ -70,28 +72,57 @@ export async function askLocal(cluster: Cluster, deadlineMs: number): Promise<No
 }
 
 function missingLocal(endpoint: string, local: MissingNode | undefined): CommandError {
-  const { failed = { kind: "unreachable", because: "" } } = local ?? {};
-  return isUnreachable(failed)
-    ? unreachableAgent(endpoint, failed)
-    : refusedBy(endpoint, failed.because);
+  return callError(endpoint, local?.failed ?? { kind: "unreachable", because: "" });
 }
 
-export function refusedBy(endpoint: string, because: string): CommandError {
-  return new CommandError(`The agent at "${endpoint}" refused the request: ${because}`, {
-    next:
-      "check that this command and the agent use the same rpc.secret-file, then read the agent's log",
-  });
+export interface Wait {
+  readonly condition: Condition;
+  /** Completes "Timed out waiting for ...", for example "a healthy cluster". */
+  readonly wanted: string;
+  /** For the whole wait. */
+  readonly limitMs: number;
+  /** For one round of status calls. */
+  readonly deadlineMs: number;
 }
 
-const elsewhere = "run the command on another member";
-const lateNext = "check that its host is reachable and its agent is not frozen or overloaded, " +
-  `allow more time with --timeout, or ${elsewhere}`;
+/** The last status and, after a timeout, the error. */
+export interface Waited {
+  readonly gathered: Gathered | null;
+  readonly failed: CommandError | null;
+  readonly tookMs: number;
+}
 
-export function unreachableAgent(
-  endpoint: string,
-  { because, kind }: CallFailure,
-): CommandError {
-  return new CommandError(`Cannot reach the agent at "${endpoint}": ${because}`, {
-    next: kind === "timeout" ? lateNext : `start it with systemctl start xenon, or ${elsewhere}`,
-  });
+const pauseMs = 250;
+/** A distant agent needs this long to respond. */
+const deadlineMsMin = 100;
+
+/** Never rejects: an unreachable agent may be about to start. */
+export async function waitUntil(
+  cluster: Cluster,
+  { condition, wanted, limitMs, deadlineMs }: Wait,
+  env: Pick<Environment, "now" | "sleep">,
+): Promise<Waited> {
+  const startedAt = env.now();
+  let gathered: Gathered | null = null;
+  while (true) {
+    const leftMs = limitMs - (env.now() - startedAt);
+    const roundMs = Math.max(deadlineMsMin, Math.min(deadlineMs, leftMs));
+    const round = await gather(cluster, roundMs).catch((error: unknown) => reasonOf(error));
+    gathered = typeof round === "string" ? gathered : round;
+    const missing = typeof round === "string" ? round : condition(round);
+    const tookMs = env.now() - startedAt;
+    if (missing === null) return { gathered, failed: null, tookMs };
+    if (tookMs + pauseMs >= limitMs) {
+      const seconds = Math.round(limitMs / 100) / 10;
+      const message = `Timed out after ${seconds} s waiting for ${wanted}: ${missing}`;
+      const next = "run xenon why, or wait longer with --timeout SECONDS";
+      return { gathered, failed: new CommandError(message, { next }), tookMs };
+    }
+    await env.sleep(pauseMs);
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (error instanceof CommandError) return error.message;
+  throw error;
 }

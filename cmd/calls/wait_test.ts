@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { clusterIsHealthy, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
-import { exitCodes } from "../exit.ts";
 import {
   createFakeCluster,
   type FakeNode,
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Programs } from "../ports.ts";
-import { run } from "../run.ts";
-import { waitUntil } from "./wait.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import { exitCodes } from "../exit.ts";
+import type { Services } from "../ports.ts";
+import { run } from "../program.ts";
+import { waitUntil } from "./gather.ts";
 
 const [first = "", , leader = ""] = guideNodes;
 const wait = {
@@ -31,9 +31,9 @@ function changing(
 ) {
   const nodes = { ...before };
   const cluster = createFakeCluster(nodes);
-  const clock = createFakeWorld();
+  const clock = createFakeEnvironment();
   let slept = 0;
-  const world = createFakeWorld({
+  const env = createFakeEnvironment({
     now: clock.now,
     readText: () => Promise.resolve("[server]"),
     async sleep(ms) {
@@ -41,28 +41,28 @@ function changing(
       if (++slept === pauses) Object.assign(nodes, after);
     },
   });
-  return { cluster, world };
+  return { cluster, env };
 }
 
 Deno.test("waitUntil() ends as soon as the condition holds", async () => {
   const followers = { ...healthy(), [leader]: { kind: "refusing", because: "no" } } as const;
-  const { cluster, world } = changing(followers, { after: healthy(), pauses: 3 });
-  const { failed, tookMs, gathered } = await waitUntil(cluster, wait, world);
+  const { cluster, env } = changing(followers, { after: healthy(), pauses: 3 });
+  const { failed, tookMs, gathered } = await waitUntil(cluster, wait, env);
   assert.equal(failed, null);
   assert.equal(tookMs, 750);
   assert.equal(gathered?.view.id, leader);
 });
 
 Deno.test("waitUntil() keeps polling while the local agent is down", async () => {
-  const { cluster, world } = changing({}, { after: healthy(), pauses: 2 });
+  const { cluster, env } = changing({}, { after: healthy(), pauses: 2 });
   const started = { ...cluster, local: first };
-  assert.equal((await waitUntil(started, wait, world)).failed, null);
+  assert.equal((await waitUntil(started, wait, env)).failed, null);
 });
 
 Deno.test("waitUntil() times out and reports what was missing", async () => {
   const nodes = { ...healthy(), [leader]: { kind: "refusing", because: "no" } } as const;
-  const { cluster, world } = changing(nodes, { after: {}, pauses: 1 });
-  const { failed, tookMs } = await waitUntil(cluster, wait, world);
+  const { cluster, env } = changing(nodes, { after: {}, pauses: 1 });
+  const { failed, tookMs } = await waitUntil(cluster, wait, env);
   assert.match(failed?.message ?? "", /^Timed out after 5 s waiting for .*: there is no primary$/);
   assert.ok(tookMs <= 5000, `${tookMs}`);
 });
@@ -72,17 +72,17 @@ Deno.test("cluster status --wait prints the last status, and fails after a timeo
     ...healthy(),
     [first]: { kind: "up", status: statusOf(first, { role: "LEARNER", sentence: "copying" }) },
   };
-  const { cluster, world } = changing(nodes, { after: {}, pauses: 1 });
-  const programs = { openCluster: () => Promise.resolve(cluster) } as unknown as Programs;
+  const { cluster, env } = changing(nodes, { after: {}, pauses: 1 });
+  const services = { openCluster: () => Promise.resolve(cluster) } as unknown as Services;
   const words = ["cluster", "status", "--wait", "--timeout", "2"];
-  const vain = await run(words, { world, programs });
+  const vain = await run(words, { env, services });
   assert.equal(vain.code, exitCodes.failed);
   assert.match(vain.stdout, /\(3 rows\)/);
   assert.match(
     vain.stderr,
     /^xenon: Timed out after 2 s waiting for a healthy cluster: 192\.168\.0\.109:8801 is LEARNER: copying; next: /,
   );
-  const leads = await run(["cluster", "status", "--wait-leader"], { world, programs });
+  const leads = await run(["cluster", "status", "--wait-leader"], { env, services });
   assert.deepEqual([leads.code, leads.stderr], [exitCodes.ok, ""]);
 });
 
@@ -93,10 +93,10 @@ Deno.test("cluster add --wait and raft add --wait wait until the leader counts t
     { kind: "up", status: statusOf(id, { voters }) },
   ]));
   for (const group of ["cluster", "raft"]) {
-    const { cluster, world } = changing(before, { after: healthy(), pauses: 4 });
-    const programs = { openCluster: () => Promise.resolve(cluster) } as unknown as Programs;
+    const { cluster, env } = changing(before, { after: healthy(), pauses: 4 });
+    const services = { openCluster: () => Promise.resolve(cluster) } as unknown as Services;
     const words = [group, "add", first, "--wait"];
-    const { code, stdout } = await run(words, { world, programs });
+    const { code, stdout } = await run(words, { env, services });
     assert.equal(code, exitCodes.ok);
     assert.equal(stdout, `${first} did cluster.add\nComplete after 1.0 s\n`);
   }
@@ -109,14 +109,14 @@ Deno.test("a cluster is not healthy while its leader counts a voter that could n
     reasons: [],
   };
   const short = { ...healthy(), [leader]: { kind: "up", status: { ...statusOf(leader), margin } } };
-  const { cluster, world } = changing(short as Record<string, FakeNode>, {
+  const { cluster, env } = changing(short as Record<string, FakeNode>, {
     after: healthy(),
     pauses: 2,
   });
   const { failed, tookMs } = await waitUntil(
     cluster,
     { ...wait, condition: clusterIsHealthy, wanted: "a healthy cluster" },
-    world,
+    env,
   );
   assert.equal(failed, null);
   assert.equal(tookMs, 500);

@@ -1,9 +1,8 @@
 /** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
 import type { ClusterView, Gathered, StatusResult } from "../../agent/features/cluster/gather.ts";
-import { repositoryLines } from "../backup/status_line.ts";
-import { readerLines } from "./node_json.ts";
+import { repositoryLines } from "../backup/command.ts";
+import { readerLines, secondsBehind } from "./node_tables.ts";
 import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
-import { secondsBehind } from "./node_tables.ts";
 import { verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 import { zoneLines } from "../../agent/features/cluster/zones.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { nodeLines } from "./brief.ts";
-import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
 

@@ -1,28 +1,28 @@
 /** Membership changes: `cluster add`, `addidle`, `remove` and `removeidle`. */
 import {
+  type AgentCall,
+  callPeer,
+  isError,
+  isUnreachable,
+  reasonsOf,
+} from "../../agent/base/schemas/calls.ts";
+import {
   type Condition,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
 } from "../../agent/features/cluster/conditions.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
-import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
-import type { CommonOptions } from "../options.ts";
-import type { Cluster, CommandContext, World } from "../ports.ts";
-import { printReport } from "../calls/ask.ts";
-import { waitUntil, withFailure } from "../calls/wait.ts";
-import { showAddPlan } from "./add_plan.ts";
-import { unreachableAgent } from "../calls/gather.ts";
+import { parseNode, parseNodes } from "../arguments.ts";
+import { changeDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/connect.ts";
+import { waitUntil } from "../calls/gather.ts";
+import { callError, callOrThrow, printReport } from "../calls/request.ts";
+import { command, type CommandLine, type Declaration, type OptionsOf } from "../command.ts";
+import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
+import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { enableGtid } from "./enable_gtid.ts";
-import { callPeer, isError, isUnreachable, reasonsOf } from "../../agent/base/schemas/calls.ts";
 
-/** The options of `add`. Only those that were given are sent to the agent. */
-export interface AddOptions {
-  /** Bootstrap a single-node cluster. */
-  readonly alone?: boolean;
-  readonly primary?: string;
-  readonly ignoreManagers?: boolean;
-}
+/** The other membership commands have none of these. */
+type AddOptions = OptionsOf<typeof addOptions>;
 
 export interface ChangeRequest extends AddOptions {
   /** The agents to add or to remove, as `host:port`. */
@@ -31,17 +31,6 @@ export interface ChangeRequest extends AddOptions {
 }
 
 export type ChangeVerb = "add" | "addidle" | "remove" | "removeidle";
-
-export interface ChangeCommand<Kind extends ChangeVerb = ChangeVerb> extends AddOptions {
-  readonly kind: Kind;
-  readonly nodes: readonly string[];
-  /** Wait until the change has taken effect, not only until it is stored. */
-  readonly wait: boolean;
-  readonly dryRun?: boolean;
-  readonly enableGtid?: boolean;
-  readonly yes?: boolean;
-  readonly common: CommonOptions;
-}
 
 interface Change {
   readonly method: `cluster.${"add" | "addIdle" | "remove" | "removeIdle"}`;
@@ -84,33 +73,74 @@ const changes: Readonly<Record<ChangeVerb, Change>> = {
   },
 };
 
+const waitHelp: Readonly<Record<ChangeVerb, string>> = {
+  add: "Wait until the nodes vote and replicate (up to --timeout, default 60 s)",
+  addidle: "Wait until the nodes replicate (up to --timeout, default 60 s)",
+  remove: "Wait until the nodes are removed (up to --timeout, default 60 s)",
+  removeidle: "Wait until the nodes are removed (up to --timeout, default 60 s)",
+};
+
+/** `xenon cluster` has all four commands, and `xenon raft` has two of them. */
+export function membershipCommand(
+  parent: string,
+  name: ChangeVerb,
+  description: string,
+): Declaration {
+  return command({
+    name,
+    description,
+    examples: [`xenon ${parent} ${name} 10.0.0.2:8801,10.0.0.3:8801 --wait`],
+    options(line) {
+      const shared = line.argument(
+        "<nodes>",
+        "Comma-separated agents, each HOST or HOST:PORT",
+        parseNodes,
+      )
+        .option("--wait", waitHelp[name], false);
+      if (name === "add") addOptions(line);
+      return shared;
+    },
+    run: (context, options, [nodes]) => runChange(context, name, { ...options, nodes }),
+  });
+}
+
+function addOptions(line: CommandLine) {
+  return line.option("--alone", "Bootstrap a single-node cluster")
+    .option("--dry-run", "Show the existing replication and the planned changes; change nothing")
+    .option("--primary <node>", "The server with the correct data, if that is ambiguous", parseNode)
+    .option("--enable-gtid", "Enable GTIDs online first; requires two runs")
+    .option("--yes", "Confirm the second run of --enable-gtid")
+    .option("--ignore-managers", "Continue even if keepalived or another manager is running");
+}
+
 /** Makes the change and, with `--wait`, waits until it has taken effect. */
-export async function runChange(
-  cluster: Cluster,
-  command: ChangeCommand,
-  around: CommandContext,
+async function runChange(
+  context: CommandContext,
+  kind: ChangeVerb,
+  options: AddOptions & { readonly nodes: readonly string[]; readonly wait: boolean },
 ): Promise<Outcome> {
-  const { world } = around;
-  const { kind, nodes, wait, dryRun = false, common } = command;
-  if (command.enableGtid) {
-    const stopped = await enableGtid(cluster, command, around);
+  const { env } = context;
+  const { nodes, wait, dryRun = false } = options;
+  const cluster = await openCluster(context);
+  if (options.enableGtid) {
+    const stopped = await enableGtid(cluster, options, context);
     if (stopped !== null) return stopped;
   }
-  const request = { ...command, deadlineMs: changeDeadlineMs(common) };
+  const request = { ...options, deadlineMs: changeDeadlineMs(context) };
   // An older agent would silently ignore --primary, but it rejects the dry run, so ask that first.
-  if (dryRun || command.primary !== undefined) {
+  if (dryRun || options.primary !== undefined) {
     const plan = await showAddPlan(cluster, { ...request, params: paramsOf(request) });
     if (dryRun) return plan;
   }
   const change = () => changeCluster(cluster, kind, request);
-  const outcome = await whileCatchingUp(change, waitMs(common), world);
+  const outcome = await whileCatchingUp(change, waitMs(context), env);
   if (!wait) return outcome;
   const { failed, tookMs } = await waitUntil(cluster, {
     condition: changes[kind].complete(nodes),
     wanted: `the membership change of ${nodes.join(", ")}`,
-    limitMs: waitMs(common),
+    limitMs: waitMs(context),
     deadlineMs: roundDeadlineMs,
-  }, world);
+  }, env);
   if (failed !== null) return withFailure(outcome, failed);
   return success(`${outcome.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
 }
@@ -123,20 +153,21 @@ class CatchingUp extends CommandError {}
 async function whileCatchingUp(
   change: () => Promise<Outcome>,
   limitMs: number,
-  world: World,
+  env: Environment,
 ): Promise<Outcome> {
-  const endsAt = world.now() + limitMs;
+  const endsAt = env.now() + limitMs;
   while (true) {
     try {
       return await change();
     } catch (error) {
-      if (!(error instanceof CatchingUp) || world.now() >= endsAt) throw error;
-      world.report(`Waiting: ${error.details.join("; ")}`);
-      await world.sleep(retryMs);
+      if (!(error instanceof CatchingUp) || env.now() >= endsAt) throw error;
+      env.report(`Waiting: ${error.details.join("; ")}`);
+      await env.sleep(retryMs);
     }
   }
 }
 
+/** Only the options that were given are sent to the agent. */
 function paramsOf({ nodes, alone, primary, ignoreManagers }: ChangeRequest) {
   return {
     nodes,
@@ -158,7 +189,7 @@ export async function changeCluster(
   const answer = await callPeer(cluster, cluster.local, { method, params, deadlineMs });
   if ("ok" in answer) return printReport(answer.ok);
   if ("failed" in answer && isUnreachable(answer.failed)) {
-    throw unreachableAgent(cluster.local, answer.failed);
+    throw callError(cluster.local, answer.failed);
   }
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
   const { because } = answer.failed;
@@ -175,4 +206,27 @@ export async function changeCluster(
     next,
     details: reasons.map((reason) => `- ${reason}`),
   });
+}
+
+/** `--dry-run`: the existing replication and the planned changes. Ends with exit code 1 if the command would be refused. */
+async function showAddPlan(
+  cluster: Cluster,
+  { params, deadlineMs }: Omit<AgentCall<"cluster.planAdd">, "method">,
+): Promise<Outcome> {
+  const answer = await callOrThrow(cluster, {
+    method: "cluster.planAdd",
+    params,
+    deadlineMs,
+    action: "plan the change",
+    next: "use the same xenon version as the local agent",
+  });
+  const { report, obstacles } = answer;
+  const printed = report.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("") +
+    printReport(answer).stdout;
+  if (obstacles.length === 0) return success(`${printed}Dry run: nothing was changed\n`);
+  const refusal = new CommandError("Adding the nodes would fail for the reasons above", {
+    next: "fix them and repeat the dry run",
+    details: obstacles.map((obstacle) => `- ${obstacle}`),
+  });
+  return withFailure(success(printed), refusal);
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { changeCluster } from "./change.ts";
-import { exitCodes } from "../exit.ts";
 import {
   createFakeCluster,
   type FakeNode,
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
+import { exitCodes } from "../exit.ts";
+import { changeCluster } from "./change.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const deadlineMs = 1500;

@@ -12,19 +12,19 @@ import type { ChangeReport } from "../../agent/base/schemas/release.ts";
 import { formatAddress, plural } from "../../lib/text.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/facts/facts.ts";
-import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
-import { callTyped, reportLines } from "../calls/typed_call.ts";
+import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
+import { reportLines } from "../calls/request.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
-import type { CommonOptions } from "../options.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { requireConfirmation } from "../confirm.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */
   readonly nodes: readonly string[];
   readonly dryRun?: boolean;
   readonly yes?: boolean;
-  readonly common: CommonOptions;
 }
 
 const pollMs = 200;
@@ -36,21 +36,21 @@ const drift = "GTIDs cover only transactions from now on. Earlier drift between 
 export function enableGtid(
   cluster: Cluster,
   request: EnableGtidRequest,
-  around: CommandContext,
+  context: CommandContext,
 ): Promise<Outcome | null> {
-  return new GtidProcedure(cluster, request, around).run();
+  return new GtidProcedure(cluster, request, context).run();
 }
 
 class GtidProcedure {
   readonly #cluster: Cluster;
   readonly #request: EnableGtidRequest;
-  readonly #around: CommandContext;
+  readonly #context: CommandContext;
   readonly #reports: (ChangeReport & { readonly id: string })[] = [];
 
-  constructor(cluster: Cluster, request: EnableGtidRequest, around: CommandContext) {
+  constructor(cluster: Cluster, request: EnableGtidRequest, context: CommandContext) {
     this.#cluster = cluster;
     this.#request = request;
-    this.#around = around;
+    this.#context = context;
   }
 
   async run(): Promise<Outcome | null> {
@@ -112,10 +112,11 @@ class GtidProcedure {
       ));
     }
     if (dryRun || yes) return;
-    const { interactive, ask } = await this.#around.programs.openSetup();
     const risk = "Statements that violate GTID consistency fail once GTIDs are enabled";
-    if (interactive && /^y(es)?$/i.test(await ask(`${risk}. Continue? (yes/no)`))) return;
-    throw new CommandError(`Nothing was changed. ${risk}`, {
+    await requireConfirmation(this.#context, {
+      question: `${risk}. Continue?`,
+      withoutTerminal: "refuse",
+      declined: risk,
       next: "fix those in the application, then repeat the command with --yes",
     });
   }
@@ -152,16 +153,16 @@ class GtidProcedure {
   }
 
   async #wait(what: string, isDone: () => Promise<boolean>): Promise<void> {
-    const { world } = this.#around;
-    const endsAt = world.now() + workDeadlineMs(this.#request.common);
+    const { env } = this.#context;
+    const endsAt = env.now() + workDeadlineMs(this.#context);
     for (let round = 0; !await isDone(); round++) {
-      if (round === 5) world.report(`Waiting until ${what}`);
-      if (world.now() >= endsAt) {
+      if (round === 5) env.report(`Waiting until ${what}`);
+      if (env.now() >= endsAt) {
         throw new CommandError(`Cannot enable GTIDs yet: timed out waiting until ${what}`, {
           next: "repeat the command, with a longer --timeout; replication keeps working meanwhile",
         });
       }
-      await world.sleep(pollMs);
+      await env.sleep(pollMs);
     }
   }
 
@@ -170,14 +171,16 @@ class GtidProcedure {
   }
 
   async #call<M extends MethodName>(id: string, call: MethodCall<M>): Promise<Result<M>> {
-    const deadlineMs = changeDeadlineMs(this.#request.common);
-    const reply = await callTyped(this.#cluster, id, { ...call, deadlineMs });
-    if (reply.failure === undefined) return reply.value;
-    throw new CommandError(`Cannot enable GTIDs: ${reply.failure}`, { next: repeat });
+    const deadlineMs = changeDeadlineMs(this.#context);
+    const result = await callPeer(this.#cluster, id, { ...call, deadlineMs });
+    if ("ok" in result) return result.ok;
+    throw new CommandError(`Cannot enable GTIDs: ${id}: ${result.failed.because}`, {
+      next: repeat,
+    });
   }
 
   #report(lines: readonly string[]): void {
-    for (const line of lines) this.#around.world.report(line.replace(/\p{Cc}/gu, " "));
+    for (const line of lines) this.#context.env.report(line.replace(/\p{Cc}/gu, " "));
   }
 }
 

@@ -3,34 +3,27 @@
  * reachable, it holds a normal election. If a majority is permanently lost, it evicts the lost
  * members, after the operator has confirmed the possible data loss.
  */
-import { seconds } from "../../agent/features/history/changes.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
+import type { MethodCall } from "../../agent/base/schemas/methods.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { lacksServers, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
-import { gatherAnywhere, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import type { Gathered, Unanswered } from "../../agent/features/cluster/gather.ts";
-import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
-import { CommandError, type Outcome } from "../exit.ts";
-import type { CommonOptions, FactsForm } from "../options.ts";
-import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, CommandContext, Programs, World } from "../ports.ts";
 import { nextLeader } from "../../agent/features/cluster/next_leader.ts";
 import { type Line, listed, oneLine, type Section } from "../../agent/features/cluster/text.ts";
-import { renderSections } from "../why/sections.ts";
-import { startServers } from "./survivors.ts";
 import { assessCluster, pauseOf } from "../../agent/features/cluster/verdict.ts";
-import type { MethodCall } from "../../agent/base/schemas/methods.ts";
-import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
-
-export interface FailoverRequest {
-  readonly kind: "failover";
-  readonly to: string;
-  readonly allowDataLoss: boolean;
-  /** The cluster ID or a prefix of it, in place of the interactive confirmation. */
-  readonly cluster: string | undefined;
-  readonly dryRun: boolean;
-  readonly form: FactsForm;
-}
+import { seconds } from "../../agent/features/history/changes.ts";
+import { outputOption, parseNode } from "../arguments.ts";
+import { changeDeadlineMs, openCluster, roundDeadlineMs } from "../calls/connect.ts";
+import { gatherAnywhere } from "../calls/gather.ts";
+import { callOrThrow } from "../calls/request.ts";
+import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import { renderSections } from "../output/blocks.ts";
+import type { Output } from "../output/output.ts";
+import type { Cluster, CommandContext, Environment } from "../ports.ts";
+import { startServers } from "./survivors.ts";
 
 /** Long, because the agent waits for unreachable members before it responds. */
 const surveyMs = 10_000;
@@ -38,45 +31,67 @@ const pauseMs = 250;
 /** Shortest prefix of the cluster ID that is accepted as confirmation. */
 const nameLength = 8;
 
+export const failoverCommand = command({
+  name: "failover",
+  description: "Promote a node when there is no primary, even without a quorum",
+  examples: [
+    "xenon cluster failover --to 10.0.0.3",
+    "xenon cluster failover --to 10.0.0.3 --allow-data-loss --dry-run",
+  ],
+  options: failoverOptions,
+  run: failOver,
+});
+
+function failoverOptions(line: CommandLine) {
+  return line.requiredOption("--to <node>", "The new primary", parseNode)
+    .option(
+      "--allow-data-loss",
+      "Evict unreachable members to force a new quorum; first shows what may be lost",
+      false,
+    )
+    .option("--cluster <id>", "Confirm with the cluster ID (at least its first 8 characters)")
+    .option("--dry-run", "Show the plan; change nothing", false)
+    .addOption(outputOption());
+}
+
+type FailoverRequest = OptionsOf<typeof failoverOptions>;
+
 /** Promotes the given node, or reports what prevents that and what forcing it may lose. */
-export async function failOver(
-  cluster: Cluster,
-  request: FailoverRequest & { readonly common: CommonOptions },
-  { world, programs }: CommandContext,
-): Promise<Outcome> {
-  const { to, dryRun, allowDataLoss, common, form } = request;
+export async function failOver(context: CommandContext, request: FailoverRequest): Promise<Output> {
+  const { env } = context;
+  const { to, dryRun, allowDataLoss } = request;
+  const cluster = await openCluster(context);
   const leads = await isBlockedLeader(cluster, to);
-  const limitMs = changeDeadlineMs(common);
+  const limitMs = changeDeadlineMs(context);
   const ask = () => surveyFrom(cluster, to);
-  const survey = dryRun ? await ask() : await startServers(cluster, { ask, limitMs, world });
-  const show = (facts: Facts) => printFacts(facts, { form, world });
+  const survey = dryRun ? await ask() : await startServers(cluster, { ask, limitMs, env });
   if (survey.electable.length > 0) {
     refuseIfUnnecessary(survey, request);
-    if (dryRun) return show(elected(to, false));
+    if (dryRun) return elected(to, false);
     const leader = await promote(cluster, to, {
       method: "raft.tryToLeader",
       params: {},
       limitMs,
-      world,
+      env,
     });
-    return show(elected(leader.id, true));
+    return elected(leader.id, true);
   }
   if (!allowDataLoss) throw dataLossError(survey, to, leads);
   if (survey.refused !== null) throw refusalError(survey.refused, to);
-  if (dryRun) return show(planned(survey, to, world.columns));
-  await confirm(survey, request, { world, programs });
+  if (dryRun) return planned(survey, to, env.columns);
+  await confirmClusterId(survey, request, context);
   const params = { without: survey.silent.map(({ id }) => id) };
-  const call = { method: "cluster.failover", params, limitMs, world } as const;
+  const call = { method: "cluster.failover", params, limitMs, env } as const;
   if (leads) {
     await promoteAgain(cluster, to, call);
-    return show(done(survey, to));
+    return done(survey, to);
   }
   const leader = await promote(cluster, to, call);
   // The unreachable members returned in time, so the election was a normal one.
   if (leader.members.some((id) => params.without.includes(id))) {
-    return show(elected(leader.id, true));
+    return elected(leader.id, true);
   }
-  return show(done(survey, leader.id));
+  return done(survey, leader.id);
 }
 
 /**
@@ -105,22 +120,14 @@ async function isBlockedLeader(cluster: Cluster, to: string): Promise<boolean> {
 
 /** Only the candidate itself knows which members it can reach. */
 async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey> {
-  const answer = await callPeer(cluster, to, {
+  return await callOrThrow(cluster, {
+    node: to,
     method: "cluster.survey",
     params: {},
     deadlineMs: surveyMs,
+    action: `get a failover plan from ${to}`,
+    next: "check that it is a member and runs this version of xenon, then retry",
   });
-  if ("failed" in answer && isUnreachable(answer.failed)) throw unreachableAgent(to, answer.failed);
-  if ("failed" in answer && !isUnreachable(answer.failed) && answer.failed.kind === "denied") {
-    throw refusedBy(to, answer.failed.because);
-  }
-  if ("ok" in answer) return answer.ok;
-  throw new CommandError(
-    `Cannot get a failover plan from ${to}: ${oneLine(answer.failed.because)}`,
-    {
-      next: "check that it is a member and runs this version of xenon, then retry",
-    },
-  );
 }
 
 function refuseIfUnnecessary(
@@ -242,35 +249,37 @@ function without({ silent }: FailoverSurvey): string {
 }
 
 /** Requires the cluster ID, because "yes" is too easy to type without reading. */
-async function confirm(
+async function confirmClusterId(
   survey: FailoverSurvey,
   { to, cluster: given }: FailoverRequest,
-  { world, programs }: { readonly world: World; readonly programs: Programs },
+  context: CommandContext,
 ): Promise<void> {
   const { cluster } = survey;
   const name = cluster.slice(0, nameLength);
-  const plan = planOf(survey, to, world.columns);
-  if (given === undefined) { for (const line of plan.trimEnd().split("\n")) world.report(line); }
-  const typed = given ?? await askClusterId(programs, name);
-  if (typed.length >= nameLength && cluster.startsWith(typed.toLowerCase())) return;
+  const accepts = (text: string) =>
+    text.length >= nameLength && cluster.startsWith(text.toLowerCase());
+  if (given === undefined) {
+    const { env } = context;
+    for (const line of planOf(survey, to, env.columns).trimEnd().split("\n")) env.report(line);
+    return await requireConfirmation(context, {
+      question: `Type the cluster ID ${name} to confirm`,
+      withoutTerminal: "refuse",
+      accepts,
+      declined: `the cluster ID ${cluster} was not entered`,
+      next: `review the output of --dry-run, then add --cluster ${name}`,
+    });
+  }
+  if (accepts(given)) return;
   throw new CommandError(
-    `Nothing was changed: ${JSON.stringify(typed)} does not match the cluster ID ${cluster}`,
+    `Nothing was changed: ${JSON.stringify(given)} does not match the cluster ID ${cluster}`,
     { next: `confirm with ${name} or the full ID` },
   );
-}
-
-async function askClusterId(programs: Programs, name: string): Promise<string> {
-  const setup = await programs.openSetup();
-  if (setup.interactive) return await setup.ask(`Type the cluster ID ${name} to confirm`);
-  throw new CommandError("Nothing was changed: cannot ask for confirmation without a terminal", {
-    next: `review the output of --dry-run, then add --cluster ${name}`,
-  });
 }
 
 interface PromoteCall extends MethodCall<"raft.tryToLeader" | "cluster.failover"> {
   /** Limit for the election, including retries. */
   readonly limitMs: number;
-  readonly world: Pick<World, "now" | "sleep" | "report">;
+  readonly env: Pick<Environment, "now" | "sleep" | "report">;
 }
 
 /** Returns the resulting primary. That is another node if the candidate has priority 0. */
@@ -279,18 +288,18 @@ async function promote(
   to: string,
   call: PromoteCall,
 ): Promise<Pick<NodeStatus, "id" | "members">> {
-  const { method, params, limitMs, world } = call;
-  const endsAt = world.now() + limitMs;
+  const { method, params, limitMs, env } = call;
+  const endsAt = env.now() + limitMs;
   const answer = await callPeer(cluster, to, { method, params, deadlineMs: limitMs });
   if ("ok" in answer) return { id: to, members: [] };
   const poll = () => gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
   let seen = await poll();
   if (isPending(seen)) {
     const what = seen?.view?.role === "LEADER" ? "a writable primary" : "the next election";
-    world.report(`Waiting for ${what}: ${oneLine(answer.failed.because)}`);
+    env.report(`Waiting for ${what}: ${oneLine(answer.failed.because)}`);
   }
-  while (isPending(seen) && world.now() < endsAt) {
-    await world.sleep(pauseMs);
+  while (isPending(seen) && env.now() < endsAt) {
+    await env.sleep(pauseMs);
     seen = await poll();
   }
   if (seen !== null && seen.view !== null && seen.view.role === "LEADER") {
@@ -312,15 +321,15 @@ async function promote(
 
 /** The leader gives up its term, and is elected under the new member list. */
 async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Promise<void> {
-  const { method, params, limitMs, world } = call;
-  const endsAt = world.now() + limitMs;
+  const { method, params, limitMs, env } = call;
+  const endsAt = env.now() + limitMs;
   const next = "check xenon cluster status";
   const answer = await callPeer(cluster, to, { method, params, deadlineMs: limitMs });
   if ("failed" in answer) {
     throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.because)}`, { next });
   }
-  world.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
-  for (; world.now() < endsAt; await world.sleep(pauseMs)) {
+  env.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
+  for (; env.now() < endsAt; await env.sleep(pauseMs)) {
     const seen = await gatherAnywhere(cluster, roundDeadlineMs);
     if (seen.view !== null && primaryIsWritable(seen) === null) return;
   }
@@ -345,41 +354,38 @@ function planOf(survey: FailoverSurvey, to: string, columns: number | null): str
   );
 }
 
-function planned(survey: FailoverSurvey, to: string, columns: number | null): Facts {
+function planned(survey: FailoverSurvey, to: string, columns: number | null): Output {
   const sentence = `Dry run: ${to} would become the primary${without(survey)}. Nothing was changed`;
   return {
-    ...factsOf(sentence, { to, survey, done: false }),
+    ...outputOf(sentence, { to, survey, done: false }),
     text: renderSections(sentence, sectionsOf(survey, to), columns),
   };
 }
 
-function done(survey: FailoverSurvey, to: string): Facts {
+function done(survey: FailoverSurvey, to: string): Output {
   const { n, q, k } = survey.next;
   const sentence = `Forced failover complete: ${to} is the primary${
     without(survey)
   } (n=${n}, q=${q}, k=${k})`;
-  const facts = factsOf(sentence, { to, survey, done: true });
+  const output = outputOf(sentence, { to, survey, done: true });
   const later =
     "An evicted host that returns stays read-only; its status shows how to add it again";
-  return { ...facts, text: `${sentence}\n${survey.silent.length === 0 ? "" : `${later}\n`}` };
+  return { ...output, text: `${sentence}\n${survey.silent.length === 0 ? "" : `${later}\n`}` };
 }
 
-function elected(to: string, isDone: boolean): Facts {
+function elected(to: string, isDone: boolean): Output {
   const sentence = isDone
     ? `Failover complete: ${to} is the primary. No data was lost.`
     : `Dry run: ${to} would be elected without data loss. Nothing was changed`;
-  return factsOf(sentence, { to, survey: null, done: isDone });
+  return outputOf(sentence, { to, survey: null, done: isDone });
 }
 
 /** `survey` is null if no member has to be evicted. */
-function factsOf(
-  sentence: string,
-  { to, survey, done }: {
-    readonly to: string;
-    readonly survey: FailoverSurvey | null;
-    readonly done: boolean;
-  },
-): Facts {
+function outputOf(sentence: string, { to, survey, done }: {
+  readonly to: string;
+  readonly survey: FailoverSurvey | null;
+  readonly done: boolean;
+}): Output {
   const { silent = [], lastLeader = null, silentMs = null, held = null, lost = null, next = null } =
     survey ?? {};
   const known = { lastLeader, silentMs, held, lost, next };

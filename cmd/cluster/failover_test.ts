@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { errorResult } from "../../agent/base/schemas/calls.ts";
 import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
 import {
   createFakeCluster,
@@ -6,10 +7,9 @@ import {
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Cluster, Programs } from "../ports.ts";
-import { run } from "../run.ts";
-import { errorResult } from "../../agent/base/schemas/calls.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import type { Cluster, Services } from "../ports.ts";
+import { run } from "../program.ts";
 
 const [left = "", other = "", gone = ""] = guideNodes;
 const id = "5d4b9f7e-0000-4000-8000-000000000182";
@@ -72,7 +72,7 @@ async function failover(words: string, place: Place = {}) {
       if (slow && question.method === "cluster.failover") {
         return Promise.resolve(errorResult("refused", "not elected: no majority answered"));
       }
-      if (slow && question.method === "node.status" && world.now() > 4_000) {
+      if (slow && question.method === "node.status" && env.now() > 4_000) {
         const { mysql } = statusOf(gone);
         const status = statusOf(left, { ...alone, role: "LEADER", leader: left, mysql });
         return Promise.resolve({ ok: status });
@@ -83,7 +83,7 @@ async function failover(words: string, place: Place = {}) {
         return Promise.resolve(errorResult("refused", closedSentence));
       }
       if (handsOn !== undefined && question.method === "node.status" && asked) {
-        const isOver = handsOn === "soon" && world.now() > 4_000;
+        const isOver = handsOn === "soon" && env.now() > 4_000;
         if (endpoint === gone) {
           const result = statusOf(gone, isOver ? {} : { leader: left, role: "FOLLOWER" });
           return Promise.resolve({ ok: result });
@@ -104,20 +104,20 @@ async function failover(words: string, place: Place = {}) {
       return Promise.resolve({ ok: { ...lost, refused: dead } });
     },
   };
-  const programs = {
+  const services = {
     openCluster: () => Promise.resolve(cluster),
     openSetup: () =>
       Promise.resolve({ interactive: typed !== null, ask: () => Promise.resolve(typed) }),
-  } as unknown as Programs;
+  } as unknown as Services;
   const said: string[] = [];
-  const world = createFakeWorld({
+  const env = createFakeEnvironment({
     readText: () => Promise.resolve("[server]"),
     report: (line) => said.push(line),
   });
   const typedWords = words.split(" ").filter((word) => word !== "");
   const outcome = await run(["cluster", "failover", "--to", left, ...typedWords], {
-    world,
-    programs,
+    env,
+    services,
   });
   const changes = ["raft.tryToLeader", "cluster.failover"];
   const asked = fake.calls.filter(({ method }) => changes.includes(method));
@@ -155,7 +155,7 @@ Deno.test("cluster failover --allow-data-loss requires the cluster ID as confirm
   for (const typed of ["yes", "", "5d4b", "5d4b9f7f"]) {
     const { code, stderr, asked } = await failover("--allow-data-loss", { typed });
     assert.deepEqual([code, asked], [1, []], typed);
-    assert.match(stderr, /does not match the cluster ID 5d4b9f7e-.*; next: confirm with 5d4b9f7e/);
+    assert.match(stderr, /the cluster ID 5d4b9f7e-.* was not entered; next: .* 5d4b9f7e/);
   }
 });
 
@@ -174,6 +174,9 @@ Deno.test("without a terminal, cluster failover requires --cluster", async () =>
   const value = JSON.parse(named.stdout);
   assert.deepEqual([value.to, value.done, value.lossless], [left, true, false]);
   assert.deepEqual(value.without, [other, gone]);
+  const wrong = await failover("--allow-data-loss --cluster 5d4b9f7f");
+  assert.match(wrong.stderr, /does not match the cluster ID/);
+  assert.deepEqual([wrong.code, wrong.asked], [1, []]);
   const silent = await failover("--allow-data-loss");
   assert.match(silent.stderr, /without a terminal.*then add --cluster 5d4b9f7e/);
   assert.deepEqual([silent.code, silent.asked], [1, []]);

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { leaveCluster, type LeaveRequest } from "./leave.ts";
-import type { Cluster, Programs, StoppedAgentState } from "../ports.ts";
 import type { CallResult } from "../../agent/base/schemas/calls.ts";
+import { contextOf, runLine } from "../../tests/fakes/commands.ts";
+import type { Cluster, Services, StoppedAgentState } from "../ports.ts";
 
 const self = "10.0.0.1:8801";
 const other = "10.0.0.2:8801";
 const silent: CallResult = { failed: { kind: "unreachable", because: "nobody there" } };
-const found = { path: "/etc/xenon.toml", text: "" };
 
 const info = { id: other, member: "m", founding: false, witness: false, held: "", problems: [] };
 
@@ -20,7 +19,7 @@ interface Place {
 
 async function leave(
   { members, answer = silent, typed = null }: Place,
-  wish: Partial<LeaveRequest>,
+  { yes = true, force = false },
 ) {
   const done: string[] = [];
   const state: StoppedAgentState = {
@@ -34,17 +33,16 @@ async function leave(
     [Symbol.dispose]: () => void done.push("free"),
   };
   const cluster: Cluster = { local: self, call: () => Promise.resolve(answer) };
-  const programs = {
-    openIdleState: () => Promise.resolve(state),
+  const context = contextOf(cluster);
+  const services = {
+    ...context.services,
+    openStoppedState: () => Promise.resolve(state),
     openSetup: () =>
       Promise.resolve({ interactive: typed !== null, ask: () => Promise.resolve(typed) }),
-  } as unknown as Programs;
-  const whole = { yes: true, force: false, deadlineMs: 1_000, ...wish };
-  const told = await leaveCluster(cluster, whole, { programs, found }).then(
-    ({ stdout }) => stdout,
-    (error: Error) => `refused: ${error.message}`,
-  );
-  return { told, done: done.join() };
+  } as unknown as Services;
+  const line = `cluster leave${yes ? " --yes" : ""}${force ? " --force" : ""}`;
+  const { code, stdout, stderr } = await runLine(line, { ...context, services });
+  return { told: code === 0 ? stdout : stderr, done: done.join() };
 }
 
 Deno.test("the only member leaves its cluster and is shown the next step", async () => {
@@ -60,7 +58,7 @@ Deno.test("a node that other members still list cannot leave", async () => {
   };
   for (const force of [false, true]) {
     const { told, done } = await leave({ members: [self, other], answer }, { force });
-    assert.match(told, /^refused: .*still a member according to 10\.0\.0\.2:8801/);
+    assert.match(told, /^xenon: .*still a member according to 10\.0\.0\.2:8801/);
     assert.equal(done, "free");
   }
 });
@@ -76,16 +74,16 @@ Deno.test("unreachable members block leaving, unless --force is given", async ()
   const place = { members: [self, other] };
   assert.match(
     (await leave(place, {})).told,
-    /^refused: Cannot verify that cluster c no longer needs/,
+    /^xenon: Cannot verify that cluster c no longer needs/,
   );
   assert.equal((await leave(place, { force: true })).done, "forgotten,free");
 });
 
 Deno.test("leaving requires confirmation", async () => {
   const members = [self];
-  assert.equal(
+  assert.match(
     (await leave({ members }, { yes: false })).told,
-    "refused: Cannot ask for confirmation without a terminal",
+    /cannot ask for confirmation without a terminal/,
   );
   assert.equal((await leave({ members, typed: "no" }, { yes: false })).done, "free");
   assert.equal((await leave({ members, typed: "yes" }, { yes: false })).done, "forgotten,free");

@@ -1,9 +1,13 @@
 /** `xenon cluster log`: recent log lines of all agents, merged by timestamp. */
+import { callPeer, type NodeResult } from "../../agent/base/schemas/calls.ts";
 import type { LogPage } from "../../agent/base/schemas/node.ts";
-import type { Facts } from "../output/facts.ts";
+import { outputOption, parseTime } from "../arguments.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
-import type { Cluster, World } from "../ports.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { command } from "../command.ts";
+import type { Output } from "../output/output.ts";
+import type { Cluster, Environment } from "../ports.ts";
+import { resolveWhen } from "../when.ts";
 
 export interface LogRequest {
   /** Unix time in milliseconds, both inclusive. */
@@ -15,23 +19,45 @@ export interface LogRequest {
 /** A smaller clock offset is not worth reporting. */
 const offsetMsMin = 100;
 
-type LogAnswer =
-  | { readonly kind: "page"; readonly id: string; readonly page: LogPage; readonly clock: string }
-  | { readonly kind: "none"; readonly id: string; readonly because: string };
+/** `clock` describes the offset of the node's clock. */
+type NodeLog = NodeResult<{ readonly page: LogPage; readonly clock: string }>;
+
+export const logCommand = command({
+  name: "log",
+  description: "Show recent log lines of all agents, merged by time",
+  examples: [
+    "xenon cluster log --start-datetime 10m",
+    "xenon cluster log --start-datetime '2026/07/31 15:58:00' --stop-datetime 16:00",
+    "xenon cluster log -o json",
+  ],
+  options: (line) =>
+    line.option("--start-datetime <time>", "Show lines from this time on", parseTime)
+      .option("--stop-datetime <time>", "Show lines up to this time", parseTime)
+      .option("--logdir <dir>", "Ignored; accepted for compatibility with radondb/xenon")
+      .addOption(outputOption()),
+  async run(context, { startDatetime: since, stopDatetime: until }) {
+    const now = context.env.date();
+    return await clusterLog(await openCluster(context), {
+      sinceMs: since === undefined ? -Infinity : resolveWhen(since, now),
+      untilMs: until === undefined ? Infinity : resolveWhen(until, now),
+      deadlineMs: readDeadlineMs(context),
+    }, context.env);
+  },
+});
 
 /** The lines in a time range, with notes on clock offsets and missing lines. */
 export async function clusterLog(
   cluster: Cluster,
   request: LogRequest,
-  world: Pick<World, "date">,
-): Promise<Facts> {
+  env: Pick<Environment, "date">,
+): Promise<Output> {
   const { nodes } = await gather(cluster, request.deadlineMs);
-  const answers = await Promise.all(nodes.map(async (node): Promise<LogAnswer> => {
-    if ("failed" in node) return { kind: "none", id: node.id, because: node.failed.because };
-    return await askForLog(cluster, node.id, { ...request, world });
+  const answers = await Promise.all(nodes.map(async (node): Promise<NodeLog> => {
+    if ("failed" in node) return node;
+    return await askForLog(cluster, node.id, { ...request, env });
   }));
   const lines = answers.flatMap((answer) =>
-    answer.kind === "page" ? answer.page.lines.map((line) => ({ id: answer.id, ...line })) : []
+    "ok" in answer ? answer.ok.page.lines.map((line) => ({ id: answer.id, ...line })) : []
   );
   // The sort is stable: equal timestamps keep the order of members and of each node's lines.
   lines.sort((left, right) => left.time < right.time ? -1 : left.time > right.time ? 1 : 0);
@@ -44,7 +70,7 @@ export async function clusterLog(
     },
     value: { log: lines },
     notes: answers.flatMap(notesOf).concat(answers.length > 1 ? [clockCaveat] : []),
-    complete: answers.every(({ kind }) => kind === "page"),
+    complete: answers.every((answer) => "ok" in answer),
   };
 }
 
@@ -54,15 +80,15 @@ const clockCaveat =
 async function askForLog(
   cluster: Cluster,
   id: string,
-  { sinceMs, untilMs, deadlineMs, world }: LogRequest & { readonly world: Pick<World, "date"> },
-): Promise<LogAnswer> {
-  const askedAt = world.date();
+  { sinceMs, untilMs, deadlineMs, env }: LogRequest & { readonly env: Pick<Environment, "date"> },
+): Promise<NodeLog> {
+  const askedAt = env.date();
   const params = { since: instant(sinceMs), until: instant(untilMs) };
   const answer = await callPeer(cluster, id, { method: "node.log", params, deadlineMs });
-  if ("failed" in answer) return { kind: "none", id, because: answer.failed.because };
+  if ("failed" in answer) return { id, ...answer };
   const page = answer.ok;
-  const answeredAt = world.date();
-  return { kind: "page", id, page, clock: clockNote(Date.parse(page.now), askedAt, answeredAt) };
+  const answeredAt = env.date();
+  return { id, ok: { page, clock: clockNote(Date.parse(page.now), askedAt, answeredAt) } };
 }
 
 /** Describes a node's clock offset if it exceeds the measurement error. Otherwise empty. */
@@ -74,10 +100,10 @@ function clockNote(nodeMs: number, askedAt: number, answeredAt: number): string 
   return `its clock is ${seconds} s ${offsetMs > 0 ? "ahead of" : "behind"} the clock of this host`;
 }
 
-function notesOf(answer: LogAnswer): readonly string[] {
+function notesOf(answer: NodeLog): readonly string[] {
   const { id } = answer;
-  if (answer.kind === "none") return [`${id}: no lines: ${answer.because}`];
-  const { clock, page: { forgotBefore } } = answer;
+  if ("failed" in answer) return [`${id}: no lines: ${answer.failed.because}`];
+  const { clock, page: { forgotBefore } } = answer.ok;
   const notes = clock === "" ? [] : [`${id}: ${clock}`];
   if (forgotBefore === null) return notes;
   return [

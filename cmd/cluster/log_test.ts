@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { clusterLog } from "./log.ts";
 import {
   createFakeCluster,
   type FakeNode,
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import { clusterLog } from "./log.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const startMs = Date.UTC(2026, 6, 31, 15, 58);
@@ -29,8 +29,8 @@ function node(
 
 async function logOf(nodes: Readonly<Record<string, FakeNode>>) {
   const cluster = createFakeCluster(nodes);
-  const world = createFakeWorld({ date: () => startMs });
-  return { cluster, ...await cluster.finish(clusterLog(cluster, request, world)) };
+  const env = createFakeEnvironment({ date: () => startMs });
+  return { cluster, ...await cluster.finish(clusterLog(cluster, request, env)) };
 }
 
 Deno.test("clusterLog() merges the lines of all nodes by time and names the node of each", async () => {

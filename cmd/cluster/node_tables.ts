@@ -1,11 +1,13 @@
 /**
- * Column definitions of the per-node tables. Titles and cell formats are those of radondb/xenon,
- * because scripts parse them.
+ * The per-node tables and JSON. Titles, keys and cell formats are those of radondb/xenon, because
+ * scripts parse them.
  */
+import { readerName } from "../../agent/base/schemas/readers.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { Table } from "../output/table.ts";
 import { applierRuns, receiverRuns } from "../../agent/features/cluster/conditions.ts";
 import type { StatusResult } from "../../agent/features/cluster/gather.ts";
+import { sentenceOf } from "../../agent/features/cluster/text.ts";
+import type { Table } from "../output/table.ts";
 
 /** The cell of an unreachable node. The misspelling is radondb/xenon's. */
 export const unknown = "UNKNOW";
@@ -112,7 +114,7 @@ export function tableOf(
 }
 
 /** The Backup cell, which is also a value in `cluster status json`. */
-export function backupCell({ backup }: NodeStatus): string {
+function backupCell({ backup }: NodeStatus): string {
   return `state:[${backup.state}]\nLastError:\n${backup.lastError}`.trim();
 }
 
@@ -124,13 +126,13 @@ function shortened(cell: string): string {
 }
 
 /** The server's state, and whether it is writable. */
-export function mysqlCell({ mysql }: NodeStatus): string {
+function mysqlCell({ mysql }: NodeStatus): string {
   if (mysql.state !== "ALIVE") return `[${mysql.state}]`;
   return mysql.option === "" ? "[ALIVE]" : `[ALIVE] [${mysql.option}]`;
 }
 
 /** Receiver and applier state, in radondb/xenon's format. */
-export function threadsCell(status: NodeStatus): string {
+function threadsCell(status: NodeStatus): string {
   return `[${receiverRuns(status)}/${applierRuns(status)}]`;
 }
 
@@ -155,4 +157,86 @@ function semiSyncCell({ mysql: { semiSync } }: NodeStatus): string {
 /** Each line is indented by six tabs, which the table expands as radondb/xenon does. */
 function settingsCell({ settings }: NodeStatus): string {
   return settings.map(({ name, value }) => `${"\t".repeat(6)}${name}:[${value}]`).join("\n");
+}
+
+type Json = Readonly<Record<string, unknown>>;
+
+/**
+ * One element of `cluster status json`. Key order is fixed. Values are empty for an unreachable
+ * node.
+ */
+export function statusJson(node: StatusResult): Json {
+  const of = reader(node);
+  return {
+    "id": node.id,
+    "raft": of(({ term, epoch, role }) => `[ViewID:${term} EpochID:${epoch}]@${role}`),
+    "mysqld-info": of(({ mysqld }) => mysqld.running),
+    "monitor-info": of(({ mysqld }) => mysqld.monitor),
+    "backup-info": of(backupCell),
+    "mysql-info": of(mysqlCell),
+    "slave-info": of(threadsCell),
+    "myleader": of(({ leader }) => leader),
+  };
+}
+
+/** One element of `cluster gtid json`. Newlines inside GTID sets are removed. */
+export function gtidJson(node: StatusResult): Json {
+  const of = reader(node);
+  return {
+    "id": node.id,
+    "raft": of(({ role }) => role),
+    "mysql": of(mysqlCell),
+    "executed-gtid-set": of(({ mysql }) => mysql.executed).replaceAll("\n", ""),
+    "retrieved-gtid-set": of(({ mysql }) => mysql.received).replaceAll("\n", ""),
+  };
+}
+
+/** The output of `mysql status`. */
+export function mysqlStatusJson(status: NodeStatus): Json {
+  const alive = status.mysql.state === "ALIVE";
+  return {
+    "slave_io_running": receiverRuns(status),
+    "slave_sql_running": applierRuns(status),
+    "mysqld_running": status.mysqld.running === "RUNNING" || alive,
+    "mysql_working": alive,
+    "seconds_behind_master": secondsBehind(status),
+    "last_error": status.mysql.lastError,
+    "monitor": status.mysqld.monitor,
+  };
+}
+
+/** Keys that radondb/xenon lacks. They never appear in the compatible JSON. */
+export function extraKeys(node: StatusResult): Json {
+  if ("failed" in node) return { answered: false, sentence: sentenceOf(node) };
+  const { ok: status } = node;
+  return {
+    answered: true,
+    sentence: sentenceOf(node),
+    role: status.role,
+    term: status.term,
+    epoch: status.epoch,
+    facts: status.mysql,
+    "last-backup": status.backup.last,
+    "age-ms": status.ageMs,
+    "uptime-seconds": status.uptimeSeconds,
+    "agent-version": status.agentVersion,
+    troubles: status.troubles,
+    reasons: status.reasons,
+    ...status.readers === undefined ? {} : { readers: status.readers },
+    ...status.verification && { verification: status.verification },
+    ...status.publish === undefined ? {} : { publish: status.publish },
+  };
+}
+
+/** One line for each replica or other reader outside the cluster. */
+export function readerLines(node: StatusResult): readonly string[] {
+  const readers = "ok" in node ? node.ok.readers ?? [] : [];
+  return readers.map((one) => {
+    const kind = one.serverUuid === "" ? "Binary log reader" : "Unmanaged replica";
+    return `${kind} of ${node.id}: ${readerName(one)}${one.connected ? "" : ", disconnected"}`;
+  });
+}
+
+function reader(node: StatusResult): (of: (status: NodeStatus) => string) => string {
+  return (of) => "ok" in node ? of(node.ok) : "";
 }

@@ -1,10 +1,10 @@
 /** Shows the existing replication of a server whose agent is not in a cluster. */
-import { topologyOf } from "../../agent/features/cluster/topology.ts";
-import { topologyLines } from "../../agent/features/cluster/topology_text.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { callTyped } from "../calls/typed_call.ts";
-import type { Facts } from "../output/facts.ts";
+import { topologyOf } from "../../agent/features/cluster/topology.ts";
+import { topologyLines } from "../../agent/features/cluster/topology_text.ts";
+import type { Output } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
 
 export const observedTitle = "Existing replication, as this server sees it";
@@ -21,13 +21,13 @@ export async function askObserved(
   deadlineMs: number,
 ): Promise<NodeReplication | null> {
   if (view === null || view.cluster !== null || view.mysql.option === "") return null;
-  const reply = await callTyped(cluster, view.id, {
+  const reply = await callPeer(cluster, view.id, {
     method: "node.replication",
     params: {},
 
     deadlineMs: Math.max(deadlineMs, deadlineMsMin),
   });
-  return reply.failure === undefined ? reply.value : null;
+  return "ok" in reply ? reply.ok : null;
 }
 
 /**
@@ -45,13 +45,13 @@ export function observedBlock(node: NodeReplication): readonly string[] {
   return [observedTitle, ...observedLines(node).map((line) => `  ${line}`), adoptionHint];
 }
 
-/** Adds the replication to the facts of `cluster status`. */
-export function withObserved(facts: Facts, node: NodeReplication | null): Facts {
-  if (node === null) return facts;
+/** Adds the replication to the output of `cluster status`. */
+export function withObserved(output: Output, node: NodeReplication | null): Output {
+  if (node === null) return output;
   const text = `\n${observedBlock(node).join("\n")}\n`;
-  const { brief, below = "", value } = facts;
+  const { brief, below = "", value } = output;
   return {
-    ...facts,
+    ...output,
     below: below + text,
     ...brief && { brief: (columns) => brief(columns) + text },
     value: { ...value as object, replication: node },

@@ -1,4 +1,5 @@
 /** `xenon cluster pause` and `resume`. The procedure is in agent/features/cluster/pause.ts. */
+import { Option } from "@commander-js/extra-typings";
 import {
   endPause,
   pauseLines,
@@ -7,47 +8,58 @@ import {
   startPause,
 } from "../../agent/features/cluster/pause.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
+import { outputOption, parseReason, parseSpan, parseTime, withOutput } from "../arguments.ts";
+import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { gatherForChange } from "../calls/gather.ts";
-import { changeDeadlineMs } from "../calls/open.ts";
-import { CommandError, exitCodes, type Outcome } from "../exit.ts";
-import type { CommonOptions, FactsForm } from "../options.ts";
-import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
+import { command } from "../command.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import type { Output } from "../output/output.ts";
 import { resolveAhead, type When } from "../when.ts";
 
-export interface PauseRequest {
-  readonly kind: "pause";
-  /** A duration such as "2h" is parsed as "ago", and here means that long from now. */
-  readonly until: When;
-  readonly reason: string;
-  readonly form: FactsForm;
-}
+/** A duration is parsed as "ago", and here means that long from now. */
+const hour: When = { kind: "ago", ms: 3_600_000 };
 
-export interface ResumeRequest {
-  readonly kind: "resume";
-  readonly form: FactsForm;
-}
+export const pauseCommand = command({
+  name: "pause",
+  description: "Pause automatic failover for maintenance",
+  examples: ["xenon cluster pause --for 2h --reason 'new switches'", "xenon cluster resume"],
+  options: (line) =>
+    line.addOption(
+      new Option("--for <duration>", "How long to pause (default: 1h, at most 7d)").argParser(
+        parseSpan,
+      ),
+    )
+      .addOption(
+        new Option("--until <time>", "Pause until this time").argParser(parseTime).conflicts("for"),
+      )
+      .option("--reason <text>", "Reason to show in the cluster status", parseReason)
+      .addOption(outputOption()),
+  async run(context, { for: span = hour, until = span, reason = "" }) {
+    const cluster = await openCluster(context);
+    const forMs = durationUntil(until, context.env.date());
+    const seen = await gatherForChange(cluster, changeDeadlineMs(context));
+    const pause = {
+      forMs,
+      reason,
+      date: context.env.date(),
+      deadlineMs: changeDeadlineMs(context),
+    };
+    return outputOf(await startPause(cluster, seen, pause));
+  },
+});
 
-export async function pauseFailovers(
-  cluster: Cluster,
-  { until, reason, form, common }: PauseRequest & { readonly common: CommonOptions },
-  { world }: CommandContext,
-): Promise<Outcome> {
-  const forMs = durationUntil(until, world.date());
-  const seen = await gatherForChange(cluster, changeDeadlineMs(common));
-  const pause = { forMs, reason, date: world.date(), deadlineMs: changeDeadlineMs(common) };
-  return printFacts(factsOf(await startPause(cluster, seen, pause)), { form, world });
-}
-
-export async function resumeFailovers(
-  cluster: Cluster,
-  { form, common }: ResumeRequest & { readonly common: CommonOptions },
-  { world }: CommandContext,
-): Promise<Outcome> {
-  const seen = await gatherForChange(cluster, changeDeadlineMs(common));
-  const options = { date: world.date(), deadlineMs: changeDeadlineMs(common) };
-  return printFacts(factsOf(await endPause(cluster, seen, options)), { form, world });
-}
+export const resumeCommand = command({
+  name: "resume",
+  description: "Resume automatic failover, ending a pause or cooldown",
+  examples: ["xenon cluster resume"],
+  options: withOutput,
+  async run(context) {
+    const cluster = await openCluster(context);
+    const seen = await gatherForChange(cluster, changeDeadlineMs(context));
+    const options = { date: context.env.date(), deadlineMs: changeDeadlineMs(context) };
+    return outputOf(await endPause(cluster, seen, options));
+  },
+});
 
 function durationUntil(until: When, now: number): number {
   const forMs = resolveAhead(until, now) - now;
@@ -60,7 +72,7 @@ function durationUntil(until: When, now: number): number {
   );
 }
 
-function factsOf(value: PauseResult): Facts {
+function outputOf(value: PauseResult): Output {
   const { sentence, paused, until } = value;
   const hint = paused ? ['End it with "xenon cluster resume"'] : [];
   return {

@@ -6,9 +6,9 @@ import {
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Programs } from "../ports.ts";
-import { run } from "../run.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import type { Services } from "../ports.ts";
+import { run } from "../program.ts";
 
 const [, second = "", leader = ""] = guideNodes;
 const now = Date.parse("2026-12-23T01:00:00Z");
@@ -32,10 +32,10 @@ async function xenon(words: readonly string[], place: Place = {}) {
   };
   const nodes = guideNodes.filter((id) => !silent.includes(id)).map((id) => [id, up(id)]);
   const fake = createFakeCluster(Object.fromEntries(nodes));
-  const programs = { openCluster: () => Promise.resolve(fake) } as unknown as Programs;
+  const services = { openCluster: () => Promise.resolve(fake) } as unknown as Services;
   const readText = () => Promise.resolve("[server]");
-  const world = createFakeWorld({ readText, date: () => now });
-  const outcome = await run(words, { world, programs });
+  const env = createFakeEnvironment({ readText, date: () => now });
+  const outcome = await run(words, { env, services });
   const said = fake.calls.filter(({ method }) => method === "raft.pause");
   return { ...outcome, said };
 }

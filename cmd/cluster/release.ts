@@ -12,13 +12,15 @@ import type {
   StepParams,
 } from "../../agent/base/schemas/release.ts";
 import { askLocal } from "../calls/gather.ts";
-import { changeDeadlineMs } from "../calls/open.ts";
-import { callTyped, failuresIn, reportLines, valuesIn } from "../calls/typed_call.ts";
+import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
+import { failuresIn, reportLines, valuesIn } from "../calls/request.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import type { ReleaseCommand } from "./release_command.ts";
 import type { Input, MethodCall, MethodName } from "../../agent/base/schemas/methods.ts";
 import { quorumRefusal } from "../../raft/release.ts";
+import { callEach, type NodeResult } from "../../agent/base/schemas/calls.ts";
+import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
 
 type Seen = Inspection & { readonly id: string };
 
@@ -29,25 +31,34 @@ const pauseReason = 'a release has begun; repeat "xenon cluster release"';
 const userCharactersMax = 26;
 const again = "correct that and repeat xenon cluster release; the primary stays writable meanwhile";
 
-export function releaseCluster(
-  cluster: Cluster,
-  command: ReleaseCommand,
-  around: CommandContext,
-): Promise<Outcome> {
-  return new ReleaseRun(cluster, command, around).run();
+export const releaseCommand = command({
+  name: "release",
+  description: "Dissolve the cluster and leave plain replication with the same primary",
+  examples: ["xenon cluster release --dry-run", "xenon cluster release"],
+  options: releaseOptions,
+  run: async (context, options) =>
+    await new ReleaseRun(await openCluster(context), options, context).run(),
+});
+
+function releaseOptions(line: CommandLine) {
+  return line.option("--dry-run", "Show the planned changes; change nothing", false)
+    .option("--yes", "Do not ask for confirmation", false)
+    .option("--force", "Finish an interrupted release without unreachable members", false);
 }
+
+type ReleaseOptions = OptionsOf<typeof releaseOptions>;
 
 class ReleaseRun {
   readonly #cluster: Cluster;
-  readonly #command: ReleaseCommand;
-  readonly #around: CommandContext;
+  readonly #options: ReleaseOptions;
+  readonly #context: CommandContext;
   readonly #deadlineMs: number;
 
-  constructor(cluster: Cluster, command: ReleaseCommand, around: CommandContext) {
+  constructor(cluster: Cluster, options: ReleaseOptions, context: CommandContext) {
     this.#cluster = cluster;
-    this.#command = command;
-    this.#around = around;
-    this.#deadlineMs = changeDeadlineMs(command.common);
+    this.#options = options;
+    this.#context = context;
+    this.#deadlineMs = changeDeadlineMs(context);
   }
 
   async run(): Promise<Outcome> {
@@ -59,7 +70,7 @@ class ReleaseRun {
     const replies = await this.#inspect(members);
     const seen = valuesIn(replies);
     const begun = begunPlan(seen, own?.member?.cluster ?? own?.released?.plan.cluster);
-    if (begun === null || !this.#command.force) {
+    if (begun === null || !this.#options.force) {
       const lost = begun === null ? "xenon cluster remove" : "--force";
       required(replies, `start or upgrade that agent; if its host is lost, use ${lost}`);
     }
@@ -69,7 +80,7 @@ class ReleaseRun {
     const plan = begun ?? await this.#plan(seen);
     const skipped = failuresIn(replies);
     if (skipped.length > 0) refuseMinority(seen, plan);
-    if (this.#command.dryRun) {
+    if (this.#options.dryRun) {
       const head = `Dry run, nothing was changed. The release would leave ${resultOf(plan)}.`;
       return printed([head, "", ...reportLines(await this.#steps(seen, plan))]);
     }
@@ -101,7 +112,7 @@ class ReleaseRun {
     const question = { method: "release.probe", params: { primary, source } } as const;
     const servers = seen.filter(({ witness }) => !witness);
     const probes = required(
-      await Promise.all(servers.map(({ id }) => this.#call(id, question))),
+      await this.#callAll(servers.map(({ id }) => id), question),
       "start that server, or remove the node with xenon cluster remove",
     );
     refuseAny(probes.flatMap(({ id, blocker }) => blocker === null ? [] : `${id}: ${blocker}`));
@@ -120,12 +131,13 @@ class ReleaseRun {
   }
 
   async #confirm({ cluster, primary }: ReleasePlan): Promise<void> {
-    if (this.#command.yes) return;
-    const { interactive, ask } = await this.#around.programs.openSetup();
-    const question = `Dissolve cluster ${cluster}? ${primary} stays the primary, without ` +
-      "automatic failover (yes/no)";
-    if (!interactive || /^y(es)?$/i.test(await ask(question))) return;
-    throw new CommandError("Nothing was changed", { next: "see the changes with --dry-run" });
+    if (this.#options.yes) return;
+    await requireConfirmation(this.#context, {
+      question:
+        `Dissolve cluster ${cluster}? ${primary} stays the primary, without automatic failover`,
+      withoutTerminal: "continue",
+      next: "see the changes with --dry-run",
+    });
   }
 
   /** Pauses failovers and detaches the primary's agent. If that fails, the former pause is restored. */
@@ -133,7 +145,7 @@ class ReleaseRun {
     plan: ReleasePlan,
     before: { readonly number: number; readonly leftMs: number; readonly reason: string } | null,
   ): Promise<void> {
-    const number = Math.max((before?.number ?? 0) + 1, Math.floor(this.#around.world.date()));
+    const number = Math.max((before?.number ?? 0) + 1, Math.floor(this.#context.env.date()));
     const setPause = (params: Input<"raft.pause">) =>
       this.#callAll(plan.members, { method: "raft.pause", params });
     try {
@@ -167,30 +179,22 @@ class ReleaseRun {
         ...replicas.map((id) => [id, "replica"] as const),
         [plan.primary, "cleanup"],
       ];
-    const { dryRun } = this.#command;
+    const { dryRun } = this.#options;
 
     const reports: (ChangeReport & { readonly id: string })[] = [];
     for (const [id, step] of steps) {
       const call = { method: "release.step", params: { plan, step, dryRun } } as const;
-      reports.push(...required([await this.#call(id, call)], again));
+      reports.push(...required(await this.#callAll([id], call), again));
     }
     return reports;
   }
 
   #inspect(ids: readonly string[]) {
-    return Promise.all(ids.map((id) => this.#call(id, { method: "release.inspect", params: {} })));
+    return this.#callAll(ids, { method: "release.inspect", params: {} });
   }
 
-  /** The results are not needed. */
   #callAll<M extends MethodName>(ids: readonly string[], call: MethodCall<M>) {
-    return Promise.all(ids.map(async (id) => {
-      const reply = await this.#call(id, call);
-      return reply.failure === undefined ? { id, value: {} } : reply;
-    }));
-  }
-
-  #call<M extends MethodName>(id: string, call: MethodCall<M>) {
-    return callTyped(this.#cluster, id, { ...call, deadlineMs: this.#deadlineMs });
+    return callEach(this.#cluster, ids, { ...call, deadlineMs: this.#deadlineMs });
   }
 }
 
@@ -232,7 +236,7 @@ function refuseMinority(seen: readonly Seen[], plan: ReleasePlan): void {
   });
 }
 
-function required<T>(replies: Parameters<typeof valuesIn<T>>[0], next: string) {
+function required<T>(replies: readonly NodeResult<T>[], next: string) {
   const failures = failuresIn(replies);
   if (failures.length === 0) return valuesIn(replies);
   throw new CommandError(`Cannot release the cluster: ${failures.join("; ")}`, { next });

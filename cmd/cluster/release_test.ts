@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import type { ReleasePlan } from "../../agent/base/schemas/release.ts";
 import { guideNodes, type RecordedCall, statusOf } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Cluster, Programs } from "../ports.ts";
-import { releaseCluster } from "./release.ts";
+import type { Cluster } from "../ports.ts";
 import { quorumRefusal } from "../../raft/release.ts";
+import { contextOf, runLine } from "../../tests/fakes/commands.ts";
 
 const [primary = "", , last = ""] = guideNodes;
 
@@ -21,7 +20,7 @@ class Agents {
   lost = "";
   calls = 0;
 
-  release(local: string, options = {}) {
+  async release(local: string, ...options: string[]) {
     const cluster: Cluster = {
       local,
       call: (id, question) =>
@@ -31,10 +30,12 @@ class Agents {
             : { ok: this.#answer(id, question as RecordedCall) },
         ),
     };
-    const common = { config: undefined, timeoutMs: undefined };
-    const command = { kind: "release", dryRun: false, yes: true, force: false, common } as const;
-    const around = { world: createFakeWorld(), programs: {} as Programs };
-    return releaseCluster(cluster, { ...command, ...options }, around);
+    const outcome = await runLine(
+      ["cluster release --yes", ...options].join(" "),
+      contextOf(cluster),
+    );
+    if (outcome.code !== 0) throw new Error(outcome.stderr);
+    return outcome;
   }
 
   #answer(id: string, { method, params }: RecordedCall): unknown {
@@ -88,9 +89,9 @@ Deno.test("a release that is interrupted at any call is finished from any member
 
 Deno.test("a dry run and an unreachable member change nothing, also with --force", async () => {
   const agents = new Agents();
-  await agents.release(last, { dryRun: true });
+  await agents.release(last, "--dry-run");
   agents.lost = last;
-  await assert.rejects(agents.release(primary, { force: true }), new RegExp(last));
+  await assert.rejects(agents.release(primary, "--force"), new RegExp(last));
   assert.deepEqual([agents.paused.size, agents.left.size, agents.steps.size], [0, 0, 0]);
 });
 
@@ -103,7 +104,7 @@ Deno.test("--force finishes an interrupted release without a lost member, and na
   agents.silentFrom = Infinity;
   agents.lost = last;
   await assert.rejects(agents.release(primary), /no answer/);
-  const { stdout } = await agents.release(primary, { force: true });
+  const { stdout } = await agents.release(primary, "--force");
   assert.ok(stdout.includes(`Not released, keep its agent stopped: ${last}`));
   assert.deepEqual([agents.violations, agents.finished.size], [[], 2]);
 });

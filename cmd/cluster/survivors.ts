@@ -3,17 +3,18 @@
  * fenced, usually by killing mysqld, and is restarted only once a new leader is known. If there
  * will be no such leader, the server must be started so that its GTID set can be read.
  */
-import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
-import { roundDeadlineMs } from "../calls/open.ts";
-import { CommandError } from "../exit.ts";
-import type { Cluster, World } from "../ports.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
+import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
+import { askStatus } from "../../agent/features/cluster/gather.ts";
+import { roundDeadlineMs } from "../calls/connect.ts";
+import { CommandError } from "../exit.ts";
+import type { Cluster, Environment } from "../ports.ts";
 
 export interface StartOptions {
   readonly ask: () => Promise<FailoverSurvey>;
   /** Total limit for all servers. */
   readonly limitMs: number;
-  readonly world: Pick<World, "now" | "sleep" | "report">;
+  readonly env: Pick<Environment, "now" | "sleep" | "report">;
 }
 
 const pauseMs = 250;
@@ -21,29 +22,29 @@ const pauseMs = 250;
 /** Starts the servers of reachable members one at a time, and returns a new survey. */
 export async function startServers(
   cluster: Cluster,
-  { ask, limitMs, world }: StartOptions,
+  { ask, limitMs, env }: StartOptions,
 ): Promise<FailoverSurvey> {
-  const endsAt = world.now() + limitMs;
+  const endsAt = env.now() + limitMs;
   const started = new Set<string>();
   while (true) {
     const survey = await ask();
     const node = stoppedIn(survey);
     if (node === null || started.has(node)) return survey;
     started.add(node);
-    world.report(`Starting MySQL on ${node} to read its GTID set`);
+    env.report(`Starting MySQL on ${node} to read its GTID set`);
     await callPeer(cluster, node, {
       method: "mysql.start",
       params: {},
       deadlineMs: roundDeadlineMs,
     });
     while (!await isAlive(cluster, node)) {
-      if (world.now() >= endsAt) {
+      if (env.now() >= endsAt) {
         throw new CommandError(`Nothing was changed: MySQL on ${node} has not started yet`, {
           next: `run xenon mysql start on ${node} to see why, or stop its agent if its ` +
             "data is permanently lost; then retry",
         });
       }
-      await world.sleep(pauseMs);
+      await env.sleep(pauseMs);
     }
   }
 }
@@ -56,10 +57,6 @@ function stoppedIn({ refused }: FailoverSurvey): string | null {
 }
 
 async function isAlive(cluster: Cluster, node: string): Promise<boolean> {
-  const answer = await callPeer(cluster, node, {
-    method: "node.status",
-    params: {},
-    deadlineMs: roundDeadlineMs,
-  });
+  const answer = await askStatus(cluster, node, roundDeadlineMs);
   return "ok" in answer && answer.ok.mysql.state === "ALIVE";
 }

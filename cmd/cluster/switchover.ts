@@ -1,4 +1,6 @@
 /** `xenon cluster switchover`: confirmation and output. The procedure is in agent/features/cluster/switchover.ts. */
+import { Option } from "@commander-js/extra-typings";
+import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
 import {
   askCandidates,
   describePlan,
@@ -6,76 +8,89 @@ import {
   runSwitchover,
   type SwitchoverPlan,
 } from "../../agent/features/cluster/switchover.ts";
+import { oneLine, timeOf } from "../../agent/features/cluster/text.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
+import { outputOption, parseNode, parseTime } from "../arguments.ts";
+import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { gatherWithLeader } from "../calls/gather.ts";
-import { changeDeadlineMs } from "../calls/open.ts";
-import { CommandError, type Outcome } from "../exit.ts";
-import type { CommonOptions, FactsForm } from "../options.ts";
-import { type Facts, printFacts } from "../output/facts.ts";
+import { callOrThrow } from "../calls/request.ts";
+import { command } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import { renderSections } from "../output/blocks.ts";
+import type { Output } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import type { When } from "../when.ts";
-import { renderSections } from "../why/sections.ts";
-import { cancelSwitchover, scheduleSwitchover } from "./scheduled_switchover.ts";
+import { resolveAhead, type When } from "../when.ts";
 
-export interface SwitchoverRequest {
-  readonly kind: "switchover";
-  /** Undefined leaves the choice to the leader. */
-  readonly to: string | undefined;
-  readonly dryRun: boolean;
-  /** Undefined means now. */
-  readonly at: When | undefined;
-  /** Cancels a scheduled switchover. */
-  readonly cancel: boolean;
-  readonly yes: boolean;
-  readonly form: FactsForm;
-}
-
-export async function switchOver(
-  cluster: Cluster,
-  request: SwitchoverRequest & { readonly common: CommonOptions },
-  { world, programs }: CommandContext,
-): Promise<Outcome> {
-  const { at, form } = request;
-  const seen = await gatherWithLeader(cluster, changeDeadlineMs(request.common));
-  if (request.cancel) {
-    const { leader } = await askCandidates(cluster, seen);
-    return await cancelSwitchover(cluster, leader, { ...request, world });
-  }
-  if (at !== undefined) {
-    const candidates = await askCandidates(cluster, seen);
-    const to = request.to ?? null;
-    return await scheduleSwitchover(cluster, { ...request, ...candidates, to, at, world });
-  }
-  const plan = await planSwitchover(cluster, seen, request.to);
-  if (request.dryRun) return printFacts(dryRunFacts(plan, world.columns), { form, world });
-  if (!request.yes) await confirm(programs, plan);
-  const deadlineMs = changeDeadlineMs(request.common);
-  const { sentence, downtimeMs } = await runSwitchover(cluster, plan, {
-    deadlineMs,
-    timing: world,
-  });
-  const { leader, to, successors, doubts } = plan;
-  return printFacts({
-    text: `${sentence}\n`,
-    table: { header: ["Leader", "Before", "Sentence"], rows: [[to, leader, sentence]] },
-    value: { leader, to, done: true, writesAwayMs: downtimeMs, successors, doubts },
-  }, { form, world });
-}
+export const switchoverCommand = command({
+  name: "switchover",
+  description: "Make a replica the primary, without data loss",
+  examples: [
+    "xenon cluster switchover --dry-run",
+    "xenon cluster switchover --to 10.0.0.2",
+    "xenon cluster switchover --at 02:00",
+  ],
+  options: (line) =>
+    line.option("--to <node>", "The new primary (default: the best candidate)", parseNode)
+      .option("--dry-run", "Run the checks and show the plan; change nothing", false)
+      .addOption(
+        new Option("--at <time>", "Schedule the switchover for this time")
+          .argParser(parseTime).conflicts(["dryRun", "cancel"]),
+      )
+      .addOption(
+        new Option("--cancel", "Cancel a scheduled switchover").default(false)
+          .conflicts(["to", "dryRun"]),
+      )
+      .option("--yes", "Do not ask for confirmation", false)
+      .addOption(outputOption()),
+  async run(context, { at, ...options }) {
+    const { env } = context;
+    const cluster = await openCluster(context);
+    const seen = await gatherWithLeader(cluster, changeDeadlineMs(context));
+    if (options.cancel) {
+      const { leader } = await askCandidates(cluster, seen);
+      return await cancelSwitchover(cluster, leader, context);
+    }
+    if (at !== undefined) {
+      const candidates = await askCandidates(cluster, seen);
+      return await scheduleSwitchover(
+        cluster,
+        { ...candidates, to: options.to ?? null, at },
+        context,
+      );
+    }
+    const plan = await planSwitchover(cluster, seen, options.to);
+    if (options.dryRun) return dryRunOutput(plan, env.columns);
+    if (!options.yes) await confirmPlan(context, plan);
+    const deadlineMs = changeDeadlineMs(context);
+    const { sentence, downtimeMs } = await runSwitchover(cluster, plan, {
+      deadlineMs,
+      timing: env,
+    });
+    const { leader, to, successors, doubts } = plan;
+    return {
+      text: `${sentence}\n`,
+      table: { header: ["Leader", "Before", "Sentence"], rows: [[to, leader, sentence]] },
+      value: { leader, to, done: true, writesAwayMs: downtimeMs, successors, doubts },
+    };
+  },
+});
 
 /** Asks only at a terminal. */
-async function confirm(
-  programs: CommandContext["programs"],
+async function confirmPlan(
+  context: CommandContext,
   { leader, to, doubts }: SwitchoverPlan,
 ): Promise<void> {
-  const { interactive, ask } = await programs.openSetup();
   const warnings = doubts.map(({ sentence }) => `${to}: ${sentence}\n`).join("");
-  const question =
-    `${warnings}${leader} becomes read-only and ${to} becomes the primary. Continue? (yes/no)`;
-  if (!interactive || /^y(es)?$/i.test(await ask(question))) return;
-  const next = "preview it with --dry-run";
-  throw new CommandError(`Nothing was changed: ${leader} remains the primary`, { next });
+  await requireConfirmation(context, {
+    question: `${warnings}${leader} becomes read-only and ${to} becomes the primary. Continue?`,
+    withoutTerminal: "continue",
+    declined: `${leader} remains the primary`,
+    next: "preview it with --dry-run",
+  });
 }
 
-function dryRunFacts(plan: SwitchoverPlan, columns: number | null): Facts {
+function dryRunOutput(plan: SwitchoverPlan, columns: number | null): Output {
   const { leader, to, successors, doubts } = plan;
   const { sentence, lines } = describePlan(plan);
   return {
@@ -91,5 +106,97 @@ function dryRunFacts(plan: SwitchoverPlan, columns: number | null): Facts {
       ) => [line.node, successors[at]?.refused === null ? "yes" : "no", line.sentence]),
     },
     value: { leader, to, done: false, writesAwayMs: null, successors, doubts },
+  };
+}
+
+interface Schedule {
+  readonly leader: string;
+  /** If null, the leader chooses at the scheduled time. */
+  readonly to: string | null;
+  readonly at: When;
+  readonly successors: SuccessorsAnswer["successors"];
+}
+
+/** A smaller clock difference is not worth reporting. */
+const clockToleranceMs = 5_000;
+
+async function scheduleSwitchover(
+  cluster: Cluster,
+  schedule: Schedule,
+  context: CommandContext,
+): Promise<Output> {
+  const { leader, to, at, successors } = schedule;
+  const { env } = context;
+  const now = env.date();
+  const atMs = resolveAhead(at, now);
+  const time = timeOf(new Date(atMs).toISOString());
+  if (atMs <= now) {
+    throw new CommandError(`Cannot schedule a switchover for ${time}: that time is in the past`, {
+      code: exitCodes.usage,
+      next: `specify a future time; it is now ${timeOf(new Date(now).toISOString())}`,
+    });
+  }
+  const { date } = await callOrThrow(cluster, {
+    ...scheduleCall(leader, context),
+    method: "raft.orderSwitchover",
+    params: { at: atMs, to },
+  });
+  const target = to === null ? "the best candidate" : to;
+  const aheadMs = date - env.date();
+  const differs = Math.abs(aheadMs) > clockToleranceMs
+    ? `, which is ${formatDuration(Math.abs(aheadMs))} ${
+      aheadMs > 0 ? "ahead of" : "behind"
+    } this one`
+    : "";
+  const sentence = `Switchover from ${leader} to ${target} scheduled for ${time}, in ${
+    formatDuration(atMs - date)
+  }`;
+  const refused = successors.find(({ id }) => id === to)?.refused ?? null;
+  const lines = [
+    sentence,
+    `The schedule uses the clock of ${leader}${differs}`,
+    ...refused === null ? [] : [`Warning: ${to} is not eligible now: ${oneLine(refused.sentence)}`],
+    "To cancel: xenon cluster switchover --cancel. An earlier change of primary also cancels it",
+  ];
+  return {
+    text: lines.map((line) => `${line}\n`).join(""),
+    table: {
+      header: ["Leader", "To", "At", "Sentence"],
+      rows: [[leader, to ?? "", time, sentence]],
+    },
+    value: { leader, to, at: new Date(atMs).toISOString(), done: false },
+  };
+}
+
+/** Succeeds even if no switchover is scheduled. */
+export async function cancelSwitchover(
+  cluster: Cluster,
+  leader: string,
+  context: CommandContext,
+): Promise<Output> {
+  const { cancelled } = await callOrThrow(cluster, {
+    ...scheduleCall(leader, context),
+    method: "raft.cancelSwitchover",
+    params: {},
+  });
+  const sentence = cancelled === null
+    ? "No switchover is scheduled"
+    : `Canceled the switchover scheduled for ${
+      timeOf(cancelled.at)
+    }; ${leader} remains the primary`;
+  return {
+    text: `${sentence}\n`,
+    table: { header: ["Leader", "Sentence"], rows: [[leader, sentence]] },
+    value: { leader, cancelled },
+  };
+}
+
+/** The leader's agent keeps the schedule. */
+function scheduleCall(leader: string, context: CommandContext) {
+  return {
+    node: leader,
+    deadlineMs: changeDeadlineMs(context),
+    action: `change the switchover schedule on ${leader}`,
+    next: "fix the reported problem, or upgrade that agent if it runs an older version",
   };
 }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
+import { errorResult } from "../../agent/base/schemas/calls.ts";
 import {
   createFakeCluster,
   type FakeNode,
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Cluster, Programs } from "../ports.ts";
-import { run } from "../run.ts";
-import { errorResult } from "../../agent/base/schemas/calls.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import type { Cluster, Services } from "../ports.ts";
+import { run } from "../program.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const able = (id: string) => ({ id, unapplied: 0, refused: null });
@@ -53,14 +53,14 @@ async function switchover(words: string, place: Place = {}) {
         ? Promise.resolve(errorResult("refused", refusal))
         : fake.call(endpoint, question, deadline),
   };
-  const programs = {
+  const services = {
     openCluster: () => Promise.resolve(cluster),
     openSetup: () =>
       Promise.resolve({ interactive: typed !== null, ask: () => Promise.resolve(typed) }),
-  } as unknown as Programs;
-  const world = createFakeWorld({ readText: () => Promise.resolve("[server]") });
+  } as unknown as Services;
+  const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]") });
   const typedWords = ["cluster", "switchover", ...words.split(" ").filter((word) => word !== "")];
-  const outcome = await run(typedWords, { world, programs });
+  const outcome = await run(typedWords, { env, services });
   const asked = fake.calls.filter(({ method }) => /tryTo|orderS/.test(method));
   return { ...outcome, asked: asked.map(({ endpoint }) => endpoint) };
 }

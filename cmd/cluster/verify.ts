@@ -1,4 +1,8 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
+import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { callEach } from "../../agent/base/schemas/calls.ts";
+import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
+import { createCluster } from "../../agent/features/cluster/agents.ts";
 import type { Gathered } from "../../agent/features/cluster/gather.ts";
 import { primaryOf } from "../../agent/features/cluster/verify_members.ts";
 import {
@@ -6,40 +10,71 @@ import {
   differenceLabels,
   summarize,
 } from "../../agent/features/cluster/verify_report.ts";
-import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
+import { outputOption, parseNodes, parseTimeout } from "../arguments.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
-import { factsDeadlineMs } from "../calls/open.ts";
-import { callTyped, valuesIn } from "../calls/typed_call.ts";
+import { valuesIn } from "../calls/request.ts";
+import { command, type CommandLine, type OptionsOf } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
-import { askJobs, cancelJob, followJob } from "../jobs/run.ts";
-import { type Facts, printFacts } from "../output/facts.ts";
+import { askJobs, cancelJob, followJob } from "../jobs.ts";
+import { type Output, render } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import type { VerifyCommand } from "./verify_command.ts";
-import { createCluster } from "../../agent/features/cluster/agents.ts";
 
 const deadlineMs = 10_000;
 const codes = { equal: exitCodes.ok, different: exitCodes.failed, incomplete: exitCodes.partial };
 
-export async function verifyCluster(
-  cluster: Cluster,
-  command: VerifyCommand,
+export const verifyCommand = command({
+  name: "verify",
+  description: "Compare table definitions and rows on all members, online",
+  examples: [
+    "xenon cluster verify",
+    "xenon cluster verify --tables shop.orders,crm",
+    "xenon cluster verify --last -o json",
+  ],
+  options: verifyOptions,
+  defaultFormat: "table",
+  run: verifyCluster,
+});
+
+function verifyOptions(line: CommandLine) {
+  const selection = ["tables", "nodes"];
+  return line.option("--tables <list>", "Only these, as SCHEMA or SCHEMA.TABLE", parseTables)
+    .option("--nodes <list>", "Compare only these replicas with the primary", parseNodes)
+    .option("--max-lag <seconds>", "Wait while a replica is further behind", parseTimeout)
+    .addOption(new Option("--resume", "Continue a canceled or failed run").conflicts(selection))
+    .addOption(new Option("--last", "Show the last run, or follow it")
+      .conflicts([...selection, "maxLag", "resume"]))
+    .addOption(new Option("--cancel", "Stop the current run")
+      .conflicts([...selection, "maxLag", "resume", "last"]))
+    .addOption(outputOption());
+}
+
+type VerifyOptions = OptionsOf<typeof verifyOptions>;
+
+function parseTables(text: string): readonly string[] {
+  const names = text.split(",").map((name) => name.trim());
+  if (names.includes("")) {
+    throw new InvalidArgumentError('Expected a list such as "crm,shop.orders".');
+  }
+  return names;
+}
+
+async function verifyCluster(
   context: CommandContext,
+  options: VerifyOptions,
 ): Promise<Outcome> {
-  const { action, form, common } = command;
-  const { node, number } = await chooseJob(
-    cluster,
-    command,
-    await gather(cluster, factsDeadlineMs(common)),
-  );
+  const cluster = await openCluster(context);
+  const seen = await gather(cluster, readDeadlineMs(context));
+  const { node, number } = await chooseJob(cluster, options, seen);
   const agent = createCluster(cluster, node);
-  if (action === "cancel") {
+  if (options.cancel) {
     await cancelJob(agent, number, deadlineMs);
     return success(
       `Canceling job ${number} on ${node}. To continue: xenon cluster verify --resume\n`,
     );
   }
-  const quiet = ["json", "yaml", "tsv"].includes(form);
-  const followed = await followJob(agent, { number, around: context, deadlineMs, quiet });
+  const quiet = ["json", "yaml", "tsv"].some((format) => format === context.format);
+  const followed = await followJob(agent, { number, context, deadlineMs, quiet });
   const { job } = await askJobs(agent, {
     method: "jobs.read",
     params: { number, from: 0 },
@@ -58,13 +93,14 @@ export async function verifyCluster(
   });
   const finished = job.state === "done";
   const summary = summarize(report, { node, job: number, endedAt: report.savedAt, finished });
-  const { stdout } = printFacts(reportFacts(report, summary), { form, world: context.world });
+  const { stdout } = render(reportOutput(report, summary), context);
   return finished ? success(stdout, codes[summary.result]) : { ...followed, stdout };
 }
 
 /** The job that the command refers to, which it submits if necessary. */
-async function chooseJob(cluster: Cluster, command: VerifyCommand, seen: Gathered) {
-  const { action, tables, nodes, maxLagMs } = command;
+async function chooseJob(cluster: Cluster, options: VerifyOptions, seen: Gathered) {
+  const { tables = [], nodes = [], maxLag: maxLagMs = null } = options;
+  const action = (["resume", "last", "cancel"] as const).find((one) => options[one]) ?? "start";
   const last = await lastJob(cluster, seen);
   const submit = async (node: string, resume: number | null) => {
     const params = { kind: "verify", wish: { tables, nodes, maxLagMs, resume } };
@@ -98,16 +134,14 @@ async function chooseJob(cluster: Cluster, command: VerifyCommand, seen: Gathere
 async function lastJob(cluster: Cluster, { nodes }: Gathered) {
   const call = { method: "jobs.list", params: {}, deadlineMs } as const;
   const answering = nodes.filter((node) => "ok" in node);
-  const lists = valuesIn(
-    await Promise.all(answering.map(({ id }) => callTyped(cluster, id, call))),
-  );
+  const lists = valuesIn(await callEach(cluster, answering.map(({ id }) => id), call));
   const jobs = lists.flatMap(({ id, jobs }) => jobs.map((job) => ({ ...job, node: id })))
     .filter(({ kind }) => kind === "verify")
     .sort((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt));
   return jobs.find(({ state }) => state === "running") ?? jobs.find(({ step }) => step !== "");
 }
 
-function reportFacts(report: VerifyReport, summary: VerifySummary): Facts {
+function reportOutput(report: VerifyReport, summary: VerifySummary): Output {
   const { primary, differences, members } = report;
   const lines = differences.flatMap(({ node, table, kind, ranges }) => [
     `${table} on ${node}: ${differenceLabels[kind]}`,

@@ -3,7 +3,7 @@
  * are only compared, never executed or expanded.
  */
 import type { Argument, Option } from "@commander-js/extra-typings";
-import { findSubcommand, type Tree } from "../arguments.ts";
+import { findSubcommand, type Tree } from "../command.ts";
 
 export interface Candidate {
   readonly value: string;
@@ -47,7 +47,7 @@ export function complete(tree: Tree, words: readonly string[]): Completion {
   return argument === undefined ? nothing : valuesOf(argument, begun);
 }
 
-interface Place {
+interface Cursor {
   readonly command: Tree;
   /** Number of positional arguments before the cursor. */
   readonly position: number;
@@ -55,13 +55,13 @@ interface Place {
   readonly awaited: Option | null;
 }
 
-function follow(tree: Tree, words: readonly string[]): Place {
-  let place: Place = { command: tree, position: 0, awaited: null };
-  for (const word of words) place = step(place, word);
-  return place;
+function follow(tree: Tree, words: readonly string[]): Cursor {
+  let cursor: Cursor = { command: tree, position: 0, awaited: null };
+  for (const word of words) cursor = step(cursor, word);
+  return cursor;
 }
 
-function step({ command, position, awaited }: Place, word: string): Place {
+function step({ command, position, awaited }: Cursor, word: string): Cursor {
   if (awaited !== null) return { command, position, awaited: null };
   if (word.startsWith("-")) {
     const option = findOption(command, word);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { complete } from "./complete.ts";
-import { completeArguments } from "./run.ts";
 import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Programs } from "../ports.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import type { Services } from "../ports.ts";
 import { buildTree } from "../program.ts";
+import { completeArguments } from "./command.ts";
+import { complete } from "./complete.ts";
 
-const tree = buildTree(() => {});
+const tree = buildTree();
 const [first = "", second = "", leader = ""] = guideNodes;
 
 /** The completions of the last word. "|" marks the space before an empty last word. */
@@ -64,13 +64,13 @@ async function linesOf(words: readonly string[], config = "[server]"): Promise<s
   const cluster = createFakeCluster(
     Object.fromEntries(guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }] as const)),
   );
-  const world = createFakeWorld({
+  const env = createFakeEnvironment({
     readText: (path) =>
       Promise.resolve(path.endsWith(".toml") && config !== "" ? config : undefined),
   });
-  const programs = { openCluster: () => Promise.resolve(cluster) } as unknown as Programs;
+  const services = { openCluster: () => Promise.resolve(cluster) } as unknown as Services;
   const { result } = await cluster.finish(
-    completeArguments(tree, ["__complete", "--", ...words], { world, programs }),
+    completeArguments(tree, ["__complete", "--", ...words], { env, services }),
   );
   assert.equal(result.stderr, "");
   return result.stdout;
@@ -86,11 +86,11 @@ Deno.test("completeArguments() offers the members that are not yet in the list",
 Deno.test("completeArguments() prints nothing without a config or an agent", async () => {
   assert.equal(await linesOf(["cluster", "remove", ""], ""), "");
   const hanging = createFakeCluster({ [first]: { kind: "hanging" } });
-  const programs = { openCluster: () => Promise.resolve(hanging) } as unknown as Programs;
-  const world = createFakeWorld({ readText: () => Promise.resolve("[server]") });
+  const services = { openCluster: () => Promise.resolve(hanging) } as unknown as Services;
+  const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]") });
   const words = ["__complete", "--", "cluster", "remove", ""];
   const { result, elapsedMs } = await hanging.finish(
-    completeArguments(tree, words, { world, programs }),
+    completeArguments(tree, words, { env, services }),
   );
   assert.deepEqual([result.code, result.stdout, elapsedMs], [0, "", 1000]);
 });

@@ -1,185 +1,220 @@
-/** Defines the arguments of `xenon config ...`. */
-import { InvalidArgumentError } from "commander";
-import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import type { HaproxyOptions } from "./haproxy.ts";
-import type { CommonOptions, FactsForm } from "../options.ts";
+/** `xenon config`, and its commands that only read: `check`, `show` and `convert`. */
 import {
-  commonOf,
-  examples,
-  type Found,
-  integerBetween,
-  outputOption,
-  parseNodes,
-  type Tree,
-} from "../arguments.ts";
+  countProblems,
+  describeConfigMessage,
+  describeFinding,
+  findingsOf,
+  readConfigText,
+} from "../../agent/base/config/config.ts";
+import { displayName } from "../../agent/base/config/config_schema.ts";
+import { hasReplacementCharacters } from "../../agent/base/config/file_text.ts";
+import {
+  type EffectiveSetting,
+  effectiveSettings,
+} from "../../agent/base/config/running_config.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { withOutput } from "../arguments.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { gather } from "../calls/gather.ts";
+import { failuresIn, valuesIn } from "../calls/request.ts";
+import { command, type CommandLine, group } from "../command.ts";
+import { CommandError, success, withFailure } from "../exit.ts";
+import { findConfig, invalidConfigError } from "../lookup.ts";
+import { type Output, render } from "../output/output.ts";
+import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
+import { convertConfig } from "./convert.ts";
+import { haproxyCommand } from "./haproxy.ts";
+import { parseLenientJson } from "./lenient_json.ts";
+import { reloadCommand } from "./reload.ts";
+import { setCommand } from "./set.ts";
 
-export type ConfigCommand =
-  & { readonly group: "config"; readonly common: CommonOptions }
-  & (
-    | {
-      readonly kind: "check" | "show";
-      /** For `show`: compare all nodes. */
-      readonly all: boolean;
-      readonly form: FactsForm;
-    }
-    | {
-      readonly kind: "reload";
-      /** Undefined for the local agent. */
-      readonly nodes: readonly string[] | "all" | undefined;
-      readonly form: FactsForm;
-    }
-    | {
-      readonly kind: "set";
-      /** `section.key` */
-      readonly key: string;
-      readonly value: string;
-      /** On every node of the cluster. */
-      readonly all: boolean;
-      /** Do not ask for confirmation. */
-      readonly yes: boolean;
-      readonly dryRun: boolean;
-    }
-    | { readonly kind: "haproxy"; readonly options: HaproxyOptions }
-    | {
-      readonly kind: "convert";
-      /** The radondb/xenon file. */
-      readonly from: string;
-      /** Where to write the result; undefined for standard output. */
-      readonly to: string | undefined;
-      /** Overwrite an existing file. */
-      readonly force: boolean;
-    }
+const check = command({
+  name: "check",
+  description: "Validate the configuration and the files it refers to; xenon doctor also checks " +
+    "MySQL and this host",
+  examples: ["xenon config check", "xenon config check xenon.toml"],
+  options: withFile,
+  async run(context, _options, [file = context.config]) {
+    const { output, failed } = await checkConfig(
+      await findConfig(context.env, file),
+      context.services,
+    );
+    return withFailure(render(output, context), failed);
+  },
+});
+
+const show = command({
+  name: "show",
+  description: "Show every setting and the origin of its value",
+  examples: ["xenon config show", "xenon config show xenon.toml", "xenon config show --all"],
+  options: (line) =>
+    withFile(line).option("--all", "Show the settings that differ between the running agents"),
+  async run(context, { all }, [config = context.config]) {
+    if (!all) return showConfig(await findConfig(context.env, config));
+    return await differences(await openCluster({ ...context, config }), readDeadlineMs(context));
+  },
+});
+
+const convert = command({
+  name: "convert",
+  description: "Convert a radondb/xenon JSON configuration to TOML",
+  examples: [
+    "xenon config convert xenon.json",
+    "xenon config convert xenon.json --to /etc/xenon/xenon.toml",
+  ],
+  options: (line) =>
+    line.argument("<file>", "The radondb/xenon configuration, usually xenon.json")
+      .option("--to <file>", "Write to this file with mode 0600 instead of standard output")
+      .option("--force", "Overwrite the file", false),
+  async run({ env, services }, { to, force }, [from]) {
+    const text = await readJson(env, from);
+    const json = parseLenientJson(text);
+    if (json.kind === "wrong") throw noJson(from, text, json);
+    const { toml, notes, problems } = convertConfig(json.value, { withSecrets: to !== undefined });
+    if (to !== undefined && toml !== "") await services.writePrivate(to, toml, { replace: force });
+    const twice = json.twice.map((name) => `${name}: appears twice, the last value is used`);
+    const stderr = [...twice, ...notes, ...problems].map((note) => `xenon: ${note}\n`).join("");
+    const outcome = { ...success(to === undefined ? toml : `Wrote ${to}\n`), stderr };
+    if (problems.length === 0) return outcome;
+    const count = problems.length === 1 ? "1 error" : `${problems.length} errors`;
+    const message =
+      `Cannot convert all of "${from}": ${count} would prevent the agent from starting`;
+    return withFailure(outcome, new CommandError(message, { next: "correct the errors above" }));
+  },
+});
+
+export const configCommand = group({
+  name: "config",
+  description: "Check, show and change the agent's configuration",
+  examples: ["xenon config check", "xenon config convert xenon.json"],
+  commands: [check, show, reloadCommand, setCommand, haproxyCommand, convert],
+});
+
+function withFile(line: CommandLine) {
+  return withOutput(line).argument(
+    "[file]",
+    "The configuration file; by default the one that other commands use",
   );
-
-export function addConfig(tree: Tree, found: Found<ConfigCommand>): void {
-  const group = tree.command("config").description(
-    "Check, show and change the agent's configuration",
-  )
-    .addHelpText("after", examples("xenon config check", "xenon config convert xenon.json"));
-  addFacts(group, found, {
-    kind: "check",
-    description:
-      "Validate the configuration and the files it refers to; xenon doctor also checks " +
-      "MySQL and this host",
-  });
-  addFacts(group, found, {
-    kind: "show",
-    description: "Show every setting and the origin of its value",
-  });
-  addReload(group, found);
-  addSet(group, found);
-  addHaproxy(group, found);
-  group.command("convert")
-    .description("Convert a radondb/xenon JSON configuration to TOML")
-    .argument("<file>", "The radondb/xenon configuration, usually xenon.json")
-    .option("--to <file>", "Write to this file with mode 0600 instead of standard output")
-    .option("--force", "Overwrite the file", false)
-    .addHelpText(
-      "after",
-      examples(
-        "xenon config convert xenon.json",
-        "xenon config convert xenon.json --to /etc/xenon/xenon.toml",
-      ),
-    )
-    .action((from, { to, force }, self) =>
-      found({ group: "config", kind: "convert", from, to, force, common: commonOf(self) })
-    );
 }
 
-function addReload(group: Tree, found: Found<ConfigCommand>): void {
-  group.command("reload")
-    .description(
-      "Make the agent reread its configuration, and list the changes that need a restart",
-    )
-    .argument("[nodes]", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
-    .option("--all", "On every node of the cluster", false)
-    .addOption(outputOption())
-    .addHelpText("after", examples("xenon config reload", "xenon config reload --all"))
-    .action((nodes, { all, output }, self) =>
-      found({
-        group: "config",
-        kind: "reload",
-        nodes: all ? "all" : nodes,
-        form: output ?? "usual",
-        common: commonOf(self),
-      })
-    );
-}
-
-function addSet(group: Tree, found: Found<ConfigCommand>): void {
-  group.command("set")
-    .description(
-      "Write a cluster-wide setting into the configuration, after confirmation",
-    )
-    .argument("<key>", "The setting, such as raft.election-timeout")
-    .argument("<value>", "The value, without quotes")
-    .option("--cluster", "On every node of the cluster, or on none if one refuses", false)
-    .option("--dry-run", "Only show what would change", false)
-    .option("--yes", "Do not ask for confirmation", false)
-    .addHelpText(
-      "after",
-      examples(
-        "xenon config set log.level DEBUG",
-        "xenon config set raft.election-timeout 1500 --cluster",
-      ),
-    )
-    .action((...typed) => {
-      const [key, value, { cluster: all, yes, dryRun }, self] = typed;
-      found({ group: "config", kind: "set", key, value, all, yes, dryRun, common: commonOf(self) });
-    });
-}
-
-function addHaproxy(group: Tree, found: Found<ConfigCommand>): void {
-  group.command("haproxy")
-    .description("Print an HAProxy configuration for the current members")
-    .option("--write <address>", "Where HAProxy listens for writers", parseBind, "*:3306")
-    .option("--read <address>", "Where HAProxy listens for readers", parseBind, "*:3307")
-    .option("--max-lag <seconds>", "Use no replica that lags more", integerBetween(0, 86_400), 5)
-    .option("--user <name>", "The system account of HAProxy; empty for none", parseUser, "haproxy")
-    .addHelpText(
-      "after",
-      examples("xenon config haproxy", "xenon config haproxy --write 127.0.0.1:6446 --read 6447"),
-    )
-    .action(({ write, read, maxLag: lagSecondsMax, user }, self) => {
-      const options = { write, read, lagSecondsMax, user };
-      found({ group: "config", kind: "haproxy", options, common: commonOf(self) });
-    });
-}
-
-function parseBind(text: string): string {
-  const address = /^:?\d+$/.test(text) ? `*:${text.replace(":", "")}` : text;
-  if (parseEndpoint(address) !== null) return address;
-  throw new InvalidArgumentError("Expected a port, or an address such as 127.0.0.1:3306.");
-}
-
-function parseUser(text: string): string {
-  if (/^[\w.-]*$/.test(text)) return text;
-  throw new InvalidArgumentError("Expected the name of a system account.");
-}
-
-function addFacts(
-  group: Tree,
-  found: Found<ConfigCommand>,
-  { kind, description }: { readonly kind: "check" | "show"; readonly description: string },
-): void {
-  const lines = [`xenon config ${kind}`, `xenon config ${kind} xenon.toml`];
-  const command = group.command(kind)
-    .description(description)
-    .argument("[file]", "The configuration file; by default the one that other commands use")
-    .addOption(outputOption());
-  if (kind === "show") {
-    command.option("--all", "Show the settings that differ between the running agents");
-    lines.push("xenon config show --all");
+function showConfig(found: FoundConfig): Output {
+  const read = readConfigText(found.text);
+  if (read.kind === "wrong") {
+    const details = read.problems.map((message) => describeConfigMessage(found.path, message));
+    throw invalidConfigError(found.path, details.length, details);
   }
-  command.addHelpText("after", examples(...lines))
-    .action((file, { output }, self) => {
-      const common = commonOf(self);
-      found({
-        group: "config",
-        kind,
-        all: self.getOptionValue("all") === true,
-        form: output ?? "usual",
-        common: { ...common, config: file ?? common.config },
-      });
+  const settings = effectiveSettings(read);
+  const sections = new Set(settings.map(({ section }) => section));
+  const value = Object.fromEntries([...sections].map((name) => [
+    name,
+    Object.fromEntries(
+      settings.filter(({ section }) => section === name)
+        .map(({ key, value, origin }) => [key, { value, origin }]),
+    ),
+  ]));
+  const table = (name: (path: string) => string) => ({
+    header: ["Setting", "Value", "Origin"],
+    rows: settings.map((
+      one,
+    ) => [name(`${one.section}.${one.key}`), `${one.value ?? ""}`, one.origin]),
+  });
+  // TSV is read by scripts, so like JSON it keeps the released names.
+  const wide = table((path) => path);
+  return { table: table(displayName), wide, value: { path: found.path, settings: value } };
+}
+
+async function checkConfig(found: FoundConfig, services: Services) {
+  const { path, text } = found;
+  const read = readConfigText(text);
+  const files = read.kind === "config"
+    ? await services.checkFiles(found)
+    : { problems: [], warnings: [] };
+  const findings = findingsOf(read, files);
+  const problems = countProblems(findings);
+  const lines = findings.map((one) => `${describeFinding(path, one)}\n`);
+  const good = problems > 0 ? "" : `${path} is valid${warned(findings.length)}\n`;
+  const output: Output = {
+    text: lines.join("") + good,
+    table: {
+      header: ["Severity", "Line", "Column", "Key", "Sentence"],
+      rows: findings.map((
+        { severity, line, column, key, sentence },
+      ) => [severity, String(line), String(column), key, sentence]),
+    },
+    value: { path, good: problems === 0, findings },
+  };
+  return { output, failed: problems === 0 ? null : invalidConfigError(path, problems) };
+}
+
+function warned(warnings: number): string {
+  return warnings === 0 ? "" : `, with ${warnings === 1 ? "a warning" : `${warnings} warnings`}`;
+}
+
+function noJson(
+  from: string,
+  text: string,
+  { line, column }: { readonly line: number; readonly column: number },
+): CommandError {
+  const scratch = "or write a configuration from scratch with xenon init";
+  const [why, next] = text.trim() === ""
+    ? ["because it is empty", `restore it, ${scratch}`]
+    : /^\s*\[[\w-]+\]/m.test(text)
+    ? ["as JSON: it is already in TOML", "check it with xenon config check"]
+    : hasReplacementCharacters(text)
+    ? ["as JSON: it contains invalid characters", `save it as UTF-8, ${scratch}`]
+    : [`as JSON, see line ${line}, column ${column}`, `correct it there, ${scratch}`];
+  return new CommandError(`Cannot read "${from}" ${why}`, { next });
+}
+
+async function readJson(env: Environment, path: string): Promise<string> {
+  const text = await env.readText(path).catch((cause: unknown) => {
+    throw new CommandError(`Cannot read "${path}"`, {
+      next: "run as a user who can read it",
+      cause,
     });
+  });
+  if (text !== undefined) return text;
+  throw new CommandError(`Cannot read "${path}", which does not exist`, {
+    next: "give the path of the radondb/xenon configuration, usually xenon.json",
+  });
+}
+
+/** `show --all` compares the values in use, which may differ from those in the files. */
+export async function differences(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const { nodes } = await gather(cluster, deadlineMs);
+  const replies = await Promise.all(nodes.map(async (node) => {
+    const call = { method: "node.settings", params: {}, deadlineMs } as const;
+    return "failed" in node ? node : { id: node.id, ...await callPeer(cluster, node.id, call) };
+  }));
+  const known = valuesIn(replies).map(({ id, settings }) => ({
+    id,
+    settings: new Map(settings.map((one) => [`${one.section}.${one.key}`, one])),
+  }));
+  const keys = [...new Set(known.flatMap(({ settings }) => [...settings.keys()]))];
+  const rows = keys.map((key) => ({ key, own: known.map(({ settings }) => settings.get(key)) }))
+    .filter(({ key, own }) => key !== "server.endpoint" && differ(own));
+  const value = (one: EffectiveSetting | undefined) => one?.value ?? null;
+  const table = (name: (path: string) => string) => ({
+    header: ["Setting", ...known.map(({ id }) => id)],
+    rows: rows.map(({ key, own }) => [name(key), ...own.map((one) => String(value(one) ?? ""))]),
+  });
+  return {
+    ...rows.length === 0 ? { text: "All settings are the same on these nodes\n" } : {},
+    table: table(displayName),
+    wide: table((path) => path),
+    value: {
+      differences: rows.map(({ key, own }) => ({
+        setting: key,
+        values: Object.fromEntries(known.map(({ id }, index) => [id, value(own[index])])),
+      })),
+    },
+    notes: failuresIn(replies).map((failure) => `Cannot read the settings of ${failure}`),
+    complete: known.length === replies.length,
+  };
+}
+
+/** A value that is derived on every node differs only because another setting does. */
+function differ(own: readonly (EffectiveSetting | undefined)[]): boolean {
+  const values = new Set(own.map((one) => one?.value ?? null));
+  return values.size > 1 && own.some((one) => one?.origin !== "derived");
 }

@@ -79,7 +79,7 @@ Deno.test("convertConfig() lists what it could not convert, without passwords", 
 Deno.test("convertConfig() matches keys without regard to case, and numbers in quotes", () => {
   const { toml, notes, problems } = convert(`{
     "Server": { "ENDPOINT": "10.0.0.1:8801" },
-    "mysql": { "Port": "5001", "monitor-disabled": "true", "passwd": 17, "colour": "red" },
+    "mysql": { "Port": "5001", "monitor-disabled": "true", "passwd": 17, "color": "red" },
     "extra": {}, "log": []
   }`);
   const result = parseConfig(toml);
@@ -90,7 +90,7 @@ Deno.test("convertConfig() matches keys without regard to case, and numbers in q
   assert.deepEqual(problems, [
     "mysql.passwd: ignored, expected a quoted string, found another kind of value",
   ]);
-  assert.match(text, /^mysql\.colour: unknown key, ignored$/m);
+  assert.match(text, /^mysql\.color: unknown key, ignored$/m);
   assert.match(text, /^extra: unknown section, ignored$/m);
   assert.match(text, /^log: not an object, ignored$/m);
 });

@@ -1,7 +1,12 @@
 /** `xenon config haproxy`: a complete HAProxy configuration for the current members. */
+import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { createHash } from "node:crypto";
-import type { Gathered } from "../../agent/features/cluster/gather.ts";
 import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/base/config/endpoint.ts";
+import type { Gathered } from "../../agent/features/cluster/gather.ts";
+import { integerBetween } from "../arguments.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { gather } from "../calls/gather.ts";
+import { command } from "../command.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 
 export interface HaproxyOptions {
@@ -17,6 +22,37 @@ interface Server {
   readonly name: string;
   readonly mysql: string;
   readonly agent: { readonly host: string; readonly port: number };
+}
+
+export const haproxyCommand = command({
+  name: "haproxy",
+  description: "Print an HAProxy configuration for the current members",
+  examples: ["xenon config haproxy", "xenon config haproxy --write 127.0.0.1:6446 --read 6447"],
+  options: (line) =>
+    line.option("--write <address>", "Where HAProxy listens for writers", parseBind, "*:3306")
+      .option("--read <address>", "Where HAProxy listens for readers", parseBind, "*:3307")
+      .option("--max-lag <seconds>", "Use no replica that lags more", integerBetween(0, 86_400), 5)
+      .option(
+        "--user <name>",
+        "The system account of HAProxy; empty for none",
+        parseUser,
+        "haproxy",
+      ),
+  async run(context, { write, read, maxLag, user }) {
+    const seen = await gather(await openCluster(context), readDeadlineMs(context));
+    return printHaproxy(seen, { write, read, lagSecondsMax: maxLag, user });
+  },
+});
+
+function parseBind(text: string): string {
+  const address = /^:?\d+$/.test(text) ? `*:${text.replace(":", "")}` : text;
+  if (parseEndpoint(address) !== null) return address;
+  throw new InvalidArgumentError("Expected a port, or an address such as 127.0.0.1:3306.");
+}
+
+function parseUser(text: string): string {
+  if (/^[\w.-]*$/.test(text)) return text;
+  throw new InvalidArgumentError("Expected the name of a system account.");
 }
 
 export function printHaproxy({ nodes, view }: Gathered, options: HaproxyOptions): Outcome {

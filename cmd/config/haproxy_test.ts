@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { decodeNodeStatus, type NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 import { fakeStatus } from "../../tests/fakes/status.ts";
 import { printHaproxy } from "./haproxy.ts";
-import type { StatusResult } from "../../agent/features/cluster/gather.ts";
 
 const options = { write: "*:3306", read: "*:3307", lagSecondsMax: 5, user: "haproxy" };
 

@@ -1,5 +1,5 @@
-import assert from "node:assert/strict";
 import fc from "fast-check";
+import assert from "node:assert/strict";
 import { parseLenientJson } from "./lenient_json.ts";
 
 Deno.test("parseLenientJson() accepts comments of both kinds and trailing commas", () => {

@@ -1,49 +1,54 @@
 /** `config reload`: makes agents reread their files, and prints what changed. */
+import { countProblems, describeFinding } from "../../agent/base/config/config.ts";
 import {
   describeChange,
   describeEffect,
   describeWaiting,
 } from "../../agent/base/config/running_config.ts";
-import { countProblems, describeFinding } from "../../agent/base/config/config.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { Reloaded } from "../../agent/base/schemas/node.ts";
-import { nodesOf, unreachableAgent } from "../calls/gather.ts";
-import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
-import { withFailure } from "../calls/wait.ts";
-import { CommandError, type Outcome } from "../exit.ts";
+import { outputOption, parseNodes } from "../arguments.ts";
+import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { nodesOf } from "../calls/gather.ts";
+import { callError } from "../calls/request.ts";
+import { command } from "../command.ts";
+import { CommandError, withFailure } from "../exit.ts";
 import { invalidConfigError } from "../lookup.ts";
-import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
-import type { ConfigCommand } from "./command.ts";
-import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
+import { type Output, render } from "../output/output.ts";
+import type { Cluster } from "../ports.ts";
 
-interface Reply {
+interface NodeReload {
   readonly id: string;
   /** Null if the call failed. */
   readonly reloaded: Reloaded | null;
   readonly failed: CommandError | null;
 }
 
-export async function reloadConfigs(
-  { nodes, common, form }: ConfigCommand & { readonly kind: "reload" },
-  around: CommandContext,
-): Promise<Outcome> {
-  const cluster = await openCluster(common, around);
-  const ids = await nodesOf(cluster, nodes, factsDeadlineMs(common));
-  const deadlineMs = changeDeadlineMs(common);
-  const replies = await Promise.all(ids.map((id) => reloadOne(cluster, id, deadlineMs)));
-  const outcome = printFacts(factsOf(replies, nodes !== undefined), { form, world: around.world });
-  return withFailure(outcome, failureOf(replies));
-}
+export const reloadCommand = command({
+  name: "reload",
+  description: "Make the agent reread its configuration, and list the changes that need a restart",
+  examples: ["xenon config reload", "xenon config reload --all"],
+  options: (line) =>
+    line.argument("[nodes]", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
+      .option("--all", "On every node of the cluster", false)
+      .addOption(outputOption()),
+  async run(context, { all }, [named]) {
+    const nodes = all ? "all" : named;
+    const cluster = await openCluster(context);
+    const ids = await nodesOf(cluster, nodes, readDeadlineMs(context));
+    const deadlineMs = changeDeadlineMs(context);
+    const replies = await Promise.all(ids.map((id) => reloadOne(cluster, id, deadlineMs)));
+    const outcome = render(outputOf(replies, nodes !== undefined), context);
+    return withFailure(outcome, failureOf(replies));
+  },
+});
 
-async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Promise<Reply> {
+async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Promise<NodeReload> {
   const answer = await callPeer(cluster, id, { method: "node.reload", params: {}, deadlineMs });
-  if ("failed" in answer && isUnreachable(answer.failed)) {
-    return { id, reloaded: null, failed: unreachableAgent(id, answer.failed) };
-  }
   if ("failed" in answer) {
-    const message = `Cannot reload the configuration of "${id}": ${answer.failed.because}`;
+    const action = `reload the configuration of "${id}"`;
     const next = "if the agent is an older version, restart it with systemctl restart xenon";
-    return { id, reloaded: null, failed: new CommandError(message, { next }) };
+    return { id, reloaded: null, failed: callError(id, answer.failed, { action, next }) };
   }
   const reloaded = answer.ok;
   const problems = countProblems(reloaded.findings);
@@ -54,7 +59,7 @@ async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Prom
   };
 }
 
-function factsOf(replies: readonly Reply[], named: boolean): Facts {
+function outputOf(replies: readonly NodeReload[], named: boolean): Output {
   const lines = replies.flatMap(({ id, reloaded }) =>
     reloaded === null ? [] : linesOf(reloaded).map((line) => named ? `${id} ${line}` : line)
   );
@@ -94,7 +99,7 @@ function linesOf({ path, findings, changes }: Reloaded): readonly string[] {
   return [...found, ...changes.map(describeChange), ...[describeWaiting(changes) ?? []].flat()];
 }
 
-function failureOf(replies: readonly Reply[]): CommandError | null {
+function failureOf(replies: readonly NodeReload[]): CommandError | null {
   const failures = replies.flatMap(({ id, failed }) => failed === null ? [] : [{ id, failed }]);
   const [first] = failures;
   if (first === undefined || replies.length === 1) return first?.failed ?? null;

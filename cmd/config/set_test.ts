@@ -5,11 +5,11 @@ import {
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Programs } from "../ports.ts";
-import { run } from "../run.ts";
+import type { Services } from "../ports.ts";
+import { run } from "../program.ts";
 import { errorResult } from "../../agent/base/schemas/calls.ts";
 import { isRecord } from "../../lib/json.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 
 const change = {
   path: "/etc/xenon/xenon.toml",
@@ -38,16 +38,16 @@ async function xenon(
       ? Promise.resolve(errorResult("refused", "the disk is full"))
       : cluster.call(id, question, deadline);
   const asked: string[] = [];
-  const programs = {
+  const services = {
     openCluster: () => Promise.resolve({ ...cluster, call }),
     openSetup: () =>
       Promise.resolve({
         interactive: true,
         ask: (question: string) => Promise.resolve(asked.push(question) > 0 ? "no" : ""),
       }),
-  } as unknown as Programs;
-  const world = createFakeWorld({ readText: () => Promise.resolve("[server]\n") });
-  const { result } = await cluster.finish(run(line.split(" "), { world, programs }));
+  } as unknown as Services;
+  const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]\n") });
+  const { result } = await cluster.finish(run(line.split(" "), { env, services }));
   const writes = cluster.calls.filter(({ method, params }) =>
     method === "node.set" && params["write"] === true
   );

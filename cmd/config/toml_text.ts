@@ -7,15 +7,12 @@ export type TomlValue = string | number | boolean;
 export type Settings = ReadonlyMap<string, TomlValue>;
 
 /** Uses the order of config.example.toml, and omits unknown keys. */
-export function renderSettings(
-  settings: Settings,
-  { head, comments = {} }: {
-    /** Comment lines for the top of the file, without `#`. */
-    readonly head: readonly string[];
-    /** A comment for a `section.key` or a section. */
-    readonly comments?: Readonly<Record<string, string>>;
-  },
-): string {
+export function renderSettings(settings: Settings, { head, comments = {} }: {
+  /** Comment lines for the top of the file, without `#`. */
+  readonly head: readonly string[];
+  /** A comment for a `section.key` or a section. */
+  readonly comments?: Readonly<Record<string, string>>;
+}): string {
   const lines = head.map((line) => `# ${line}`.trimEnd());
   for (const section of sectionNames) {
     const present = declared.filter((one) => one.section === section && settings.has(one.path));

@@ -2,18 +2,18 @@
 import { homedir } from "node:os";
 import { versionOf } from "../../mysql/server/server.ts";
 import { CommandError } from "../exit.ts";
-import type { World } from "../ports.ts";
+import type { Environment } from "../ports.ts";
 import { messageOf } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
-import { selfCommand } from "../real/executable.ts";
+import { selfCommand } from "../real/environment.ts";
 
 const requirement = "MySQL 5.7 or later";
 
 /** Returns the mysqld that the user specified, or else the first usable one on this machine. */
-export async function findMysqld(named: string | undefined, world: World): Promise<string> {
-  const requested = named ?? (world.env("XENON_MYSQLD") || undefined);
+export async function findMysqld(named: string | undefined, env: Environment): Promise<string> {
+  const requested = named ?? (env.variable("XENON_MYSQLD") || undefined);
   if (requested !== undefined) {
-    const path = requested.startsWith("/") ? requested : `${world.workingDirectory}/${requested}`;
+    const path = requested.startsWith("/") ? requested : `${env.workingDirectory}/${requested}`;
     const reason = await whyUnusable(path);
     if (reason === null) return path;
     const source = named === undefined ? "XENON_MYSQLD" : "--mysqld";
@@ -21,7 +21,7 @@ export async function findMysqld(named: string | undefined, world: World): Promi
       next: `specify the mysqld of ${requirement}`,
     });
   }
-  const directories = (world.env("PATH") ?? "").split(":").filter((directory) =>
+  const directories = (env.variable("PATH") ?? "").split(":").filter((directory) =>
     directory.startsWith("/")
   );
   for (const directory of new Set([...directories, "/usr/sbin", "/usr/local/sbin"])) {
@@ -48,18 +48,18 @@ async function whyUnusable(path: string): Promise<string | null> {
 }
 
 /** Initializing a data directory takes seconds, so the result is kept in xenon's cache. */
-export function templateDirectory(world: World): string {
-  if (world.executable === "") return new URL("../../.cache/templates", import.meta.url).pathname;
-  const cache = world.env("XENON_HOME") ?? world.env("DENO_DIR")?.replace(/\/[^/]*$/, "");
+export function templateDirectory(env: Environment): string {
+  if (env.executable === "") return new URL("../../.cache/templates", import.meta.url).pathname;
+  const cache = env.variable("XENON_HOME") ?? env.variable("DENO_DIR")?.replace(/\/[^/]*$/, "");
   // A compiled executable has no launcher script to set DENO_DIR.
-  const userCache = world.env("XDG_CACHE_HOME") ?? `${homedir()}/.cache`;
+  const userCache = env.variable("XDG_CACHE_HOME") ?? `${homedir()}/.cache`;
   return `${cache ?? `${userCache}/xenon`}/templates`;
 }
 
 /** The command line that starts this xenon as a child process, without arguments. */
-export function programOf(world: World): readonly string[] {
-  const command = selfCommand(world.executable);
-  const home = world.env("XENON_HOME");
+export function programOf(env: Environment): readonly string[] {
+  const command = selfCommand(env.executable);
+  const home = env.variable("XENON_HOME");
   // Child processes get a clean environment, but need XENON_HOME to find the unpacked program.
   return home === undefined ? command : ["/usr/bin/env", `XENON_HOME=${home}`, ...command];
 }

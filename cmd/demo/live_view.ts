@@ -2,13 +2,13 @@
  * The demo's output. On a terminal, progress lines scroll above a status table that is refreshed in
  * place. Otherwise only lines are printed.
  */
-import type { Cluster } from "../../lab/cluster.ts";
-import { statusBrief } from "../cluster/brief.ts";
-import { probeMs } from "../../lab/agent_client.ts";
-import type { Ledger } from "../../lab/ledger.ts";
-import { writeOut } from "../real/terminal.ts";
-import { pause } from "../../lib/real_clock.ts";
 import type { StatusResult } from "../../agent/features/cluster/gather.ts";
+import { probeMs } from "../../lab/agent_client.ts";
+import type { Cluster } from "../../lab/cluster.ts";
+import type { Ledger } from "../../lab/ledger.ts";
+import { pause } from "../../lib/real_clock.ts";
+import { statusBrief } from "../cluster/brief.ts";
+import { writeOut } from "../real/terminal.ts";
 
 const redrawMs = 500;
 const columnsDefault = 160;

@@ -3,20 +3,20 @@
  * twice under write load, and checks that every acknowledged write is on every server. Then it drops
  * the table and restores it.
  */
+import { killOrphans } from "../../backup/orphan_processes.ts";
 import { type Cluster, loopbackCluster } from "../../lab/cluster.ts";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
 import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";
-import { findMysqld, programOf, templateDirectory } from "./find_mysqld.ts";
 import { Ledger } from "../../lab/ledger.ts";
-import { LiveView } from "./live_view.ts";
 import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
-import { killOrphans } from "../../backup/orphan_processes.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { versionOf } from "../../mysql/server/server.ts";
-import { dropAndRecover, untilFirstBackup, withRepository } from "./recovery_act.ts";
 import { exitCodes } from "../exit.ts";
-import type { DemoOptions, World } from "../ports.ts";
-import { pause } from "../../lib/real_clock.ts";
+import type { DemoOptions, Environment } from "../ports.ts";
+import { findMysqld, programOf, templateDirectory } from "./find_mysqld.ts";
+import { LiveView } from "./live_view.ts";
+import { dropAndRecover, untilFirstBackup, withRepository } from "./recovery_act.ts";
 
 /** Duration of undisturbed writing before and after each fault. */
 const steadyMs = 3_000;
@@ -26,15 +26,15 @@ const nodeDownMs = 2_000;
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Returns the exit code: 1 if a write was lost, a replica fell behind or a failover or the restore failed. */
-export async function runDemo(options: DemoOptions, world: World): Promise<number> {
-  const mysqld = await findMysqld(options.mysqld, world);
+export async function runDemo(options: DemoOptions, env: Environment): Promise<number> {
+  const mysqld = await findMysqld(options.mysqld, env);
   const view = new LiveView();
-  const program = programOf(world);
+  const program = programOf(env);
   // Older servers need XtraBackup and ssh for a backup.
   const recovers = has(await versionOf(mysqld), "the plugin clone");
   const cluster: Cluster = loopbackCluster({
     mysqld,
-    cacheDirectory: templateDirectory(world),
+    cacheDirectory: templateDirectory(env),
     program,
     edit: (config) => recovers ? withRepository(config, `${cluster.directory}/repository`) : config,
     report: (sentence) => view.report(sentence),
@@ -153,11 +153,7 @@ async function rejoin(cluster: Cluster, former: ClusterNode, view: LiveView): Pr
   await waitForRejoin(cluster, former, report);
 }
 
-function reportResult(
-  verdict: Verdict,
-  failovers: readonly Failover[],
-  view: LiveView,
-): number {
+function reportResult(verdict: Verdict, failovers: readonly Failover[], view: LiveView): number {
   const seen = failovers.filter(({ leader }) => leader !== null).length;
   view.report(
     `${verdict.unknown} writes had an unknown outcome, ${verdict.failed} were rejected; ` +

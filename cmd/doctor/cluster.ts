@@ -1,4 +1,5 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 import {
   backupCheckNames,
   type Checkup,
@@ -8,21 +9,17 @@ import {
   passed,
 } from "../../agent/base/schemas/checks.ts";
 import { compareCheckups, isTiming, type Member } from "../../agent/features/checks/members.ts";
-import { repositoryLines } from "../backup/status_line.ts";
-import { gatherAnywhere } from "../calls/gather.ts";
-import { factsDeadlineMs } from "../calls/open.ts";
-import type { CommonOptions } from "../options.ts";
-import type { Cluster, World } from "../ports.ts";
 import { adviceFor } from "../../agent/features/cluster/advice.ts";
-import type { NodeFinding } from "./show.ts";
 import type { StatusResult } from "../../agent/features/cluster/gather.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { repositoryLines } from "../backup/command.ts";
+import { readDeadlineMs } from "../calls/connect.ts";
+import { gatherAnywhere } from "../calls/gather.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
+import type { NodeFinding } from "./show.ts";
 
-interface LocalHost {
+interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */
   readonly checkup: Checkup | null;
-  readonly common: CommonOptions;
-  readonly world: Pick<World, "date">;
 }
 
 export interface ClusterFindings {
@@ -47,14 +44,14 @@ const coveredByPreflight = [
 
 /** @throws {CommandError} if no agent responds and no member list is stored. */
 export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<ClusterFindings> {
-  const { view, nodes } = await gatherAnywhere(cluster, factsDeadlineMs(local.common));
+  const { view, nodes } = await gatherAnywhere(cluster, readDeadlineMs(local));
   if (view?.cluster === null) return noCluster;
   // Several logins in a row may each wait ten seconds for DNS.
-  const deadlineMs = local.common.timeoutMs ?? 40_000;
+  const deadlineMs = local.timeoutMs ?? 40_000;
   const answering = nodes.filter((node) => "ok" in node).map(({ id }) => id);
   const remote = await Promise.all(
     answering.filter((id) => id !== cluster.local).map(async (id) => {
-      const sentAt = local.world.date();
+      const sentAt = local.env.date();
       const answer = await callPeer(cluster, id, {
         method: "node.checkup",
         params: {},
@@ -63,7 +60,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       if ("ok" in answer) {
         const { ok: checkup } = answer;
         // The member read its clock at some time during the call.
-        const readAt = Math.min(Math.max(checkup.date, sentAt), local.world.date());
+        const readAt = Math.min(Math.max(checkup.date, sentAt), local.env.date());
         const member = { id, checkup, aheadMs: checkup.date - readAt };
         return { id, member, findings: checkup.findings.map(fromJson) };
       }

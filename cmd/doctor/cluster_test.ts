@@ -1,23 +1,23 @@
 import assert from "node:assert/strict";
-import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
-import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
-import { checkupOf } from "../../agent/features/checks/host.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { checkupOf } from "../../agent/features/checks/host.ts";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
 import {
   createFakeCluster,
   type FakeNode,
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Programs } from "../ports.ts";
-import { run } from "../run.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
+import type { Services } from "../ports.ts";
+import { run } from "../program.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const config = '[server]\nendpoint = "192.168.0.109:8801"\n[rpc]\nsecret-file = "/s"\n' +
   '[replication]\npasswd = "p"\n';
 const proven = { unlike: [], unreached: [] };
-const now = createFakeWorld().date();
+const now = createFakeEnvironment().date();
 
 interface Answering {
   readonly sight?: HostFacts;
@@ -45,17 +45,17 @@ async function doctor(
 ) {
   const well = Object.fromEntries(guideNodes.map((id) => [id, up(id)]));
   const cluster = createFakeCluster({ ...well, ...changes });
-  const programs = {
+  const services = {
     openCluster: () => Promise.resolve(cluster),
     openDoctor: () => Promise.resolve({ see: () => Promise.resolve(hostWith()) }),
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
-  } as unknown as Programs;
-  const world = createFakeWorld({
+  } as unknown as Services;
+  const env = createFakeEnvironment({
     date: () => now + (cluster.calls.some(({ method }) => method === "node.checkup") ? callMs : 0),
     readText: (path) => Promise.resolve(path.endsWith(".toml") ? config : undefined),
   });
   const { result } = await cluster.finish(
-    run(["doctor", ...words.split(" ")], { world, programs }),
+    run(["doctor", ...words.split(" ")], { env, services }),
   );
   assert.equal(result.stderr, "");
   return { ...result, calls: cluster.calls };

@@ -1,47 +1,216 @@
-/** Defines the arguments of `xenon doctor`. */
-import type { CommonOptions, FactsForm } from "../options.ts";
-import { commonOf, examples, type Found, outputOption, type Tree } from "../arguments.ts";
+/**
+ * Runs `xenon doctor`: checks this host (with or without an agent), applies `--fix`, and checks the
+ * cluster.
+ */
+import {
+  describeConfigMessage,
+  findingsOf,
+  parseConfig,
+  readConfigText,
+} from "../../agent/base/config/config.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
+import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
+import { checkHost, checkupOf } from "../../agent/features/checks/host.ts";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
+import { lacksStopHook, stopHookPath } from "../../agent/features/checks/stop_hook.ts";
+import { ownFileText } from "../../mysql/server/option_files.ts";
+import { outputOption } from "../arguments.ts";
+import { readDeadlineMs } from "../calls/connect.ts";
+import { command } from "../command.ts";
+import { renderSettings, type TomlValue } from "../config/toml_text.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import { lookForConfig } from "../lookup.ts";
+import { render } from "../output/output.ts";
+import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
+import { checkCluster, type ClusterFindings, noCluster } from "./cluster.ts";
+import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts";
+import { needsWork, shownFindings } from "./show.ts";
 
-export interface DoctorCommand {
-  readonly group: "doctor";
-  /** Also list the checks that passed. */
-  readonly all: boolean;
-  /** Skip the other members. */
-  readonly here: boolean;
-  readonly fix: boolean;
-  /** Do not ask for confirmation. */
-  readonly yes: boolean;
-  readonly form: FactsForm;
-  readonly common: CommonOptions;
+export const doctorCommand = command({
+  name: "doctor",
+  description:
+    "Check this host, its MySQL, its configuration and all cluster members, and suggest a fix for each problem",
+  examples: ["xenon doctor", "xenon doctor --fix", "xenon doctor -v", "xenon doctor -o json"],
+  options: (line) =>
+    line.option("--here", "Check this host only", false)
+      .option(
+        "--fix",
+        "Apply the safe fixes to the local MySQL settings, after confirmation",
+        false,
+      )
+      .option("--yes", "Do not ask for confirmation", false)
+      .option("-v, --all-checks", "Also list the checks that passed", false)
+      .addOption(outputOption()),
+  async run(context, options) {
+    const { env, services } = context;
+    const lookup = await lookForConfig(env, context.config);
+    const { config, findings: ofConfig } = await readConfig(lookup.found, services);
+    const doctor = await services.openDoctor();
+    const check = async () => {
+      const facts = config === null ? null : await doctor.see(config);
+      const findings = facts === null ? [] : checkHost(facts);
+      const open = async () => lookup.found && await services.openCluster(lookup.found);
+      const observed = facts?.login?.kind === "in" && doctor.replication &&
+          await isOutsideCluster(open, readDeadlineMs(context))
+        ? await doctor.replication(facts.config)
+        : null;
+      if (observed === null) return { facts, findings, steps: [] };
+      return {
+        facts,
+        findings: observedFindings(findings, observed),
+        steps: observedSteps(observed),
+      };
+    };
+    let host = await check();
+    if (options.fix && host.facts !== null) {
+      const checked = { ...host, facts: host.facts, configPath: lookup.found?.path ?? null };
+      if (await applyFixes(checked, options, { ...context, doctor })) host = await check();
+    }
+    const node = config?.server.id ?? "";
+    const own = [...ofConfig, ...host.findings].map((one) => ({ ...one, node }));
+    const cluster = lookup.found === null || options.here
+      ? noCluster
+      : await checkMembers(host.facts, lookup.found, context);
+    const reported = [...own, ...cluster.findings];
+    const findings = [...cluster.unreachable, ...reported];
+    const steps = nextSteps(host.findings, host.facts, { fix: options.fix, leads: cluster.leads });
+    const next = [...host.steps, ...steps];
+    const shown = shownFindings({ findings, all: options.allChecks, columns: env.columns, next });
+    const outcome = render(shown, context);
+    if (needsWork(reported)) return { ...outcome, code: exitCodes.failed };
+    return cluster.unreachable.length > 0 ? { ...outcome, code: exitCodes.partial } : outcome;
+  },
+});
+
+async function checkMembers(
+  facts: HostFacts | null,
+  found: FoundConfig,
+  context: CommandContext,
+): Promise<ClusterFindings> {
+  try {
+    const cluster = await context.services.openCluster(found);
+    const checkup = facts === null ? null : checkupOf(facts, context.env.date());
+    return await checkCluster(cluster, { ...context, checkup });
+  } catch (error) {
+    // The host is in no cluster yet, or its own findings report a bad configuration or secret.
+    if (error instanceof CommandError) return noCluster;
+    throw error;
+  }
 }
 
-export function addDoctor(tree: Tree, found: Found<DoctorCommand>): void {
-  tree.command("doctor")
-    .description(
-      "Check this host, its MySQL, its configuration and all cluster members, and suggest a fix for each problem",
-    )
-    .option("--here", "Check this host only", false)
-    .option(
-      "--fix",
-      "Apply the safe fixes to the local MySQL settings, after confirmation",
-      false,
-    )
-    .option("--yes", "Do not ask for confirmation", false)
-    .option("-v, --all-checks", "Also list the checks that passed", false)
-    .addOption(outputOption())
-    .addHelpText(
-      "after",
-      examples("xenon doctor", "xenon doctor --fix", "xenon doctor -v", "xenon doctor -o json"),
-    )
-    .action(({ here, fix, yes, allChecks, output }, self) =>
-      found({
-        group: "doctor",
-        all: allChecks,
-        here,
-        fix,
-        yes,
-        form: output ?? "usual",
-        common: commonOf(self),
-      })
-    );
+/** `config` is null if the file is invalid. */
+async function readConfig(
+  found: FoundConfig | null,
+  services: Services,
+): Promise<{ readonly config: Config | null; readonly findings: readonly Finding[] }> {
+  if (found === null) {
+    const message = "the agent has no configuration yet, so the checks use detected settings";
+    const findings = [{ name: "config_missing", message, fix: "xenon init" }] as const;
+    return { config: await firstConfig(await services.openSetup()), findings };
+  }
+  const read = readConfigText(found.text);
+  const { problems = [], warnings = [] } = read.kind === "config"
+    ? await services.checkFiles(found)
+    : {};
+  const findings = findingsOf(read, { problems, warnings }).map((one): Finding => ({
+    name: one.severity === "problem" ? "config_wrong" : "config_doubtful",
+    about: one.key,
+    message: one.line === 0 ? one.sentence : describeConfigMessage(found.path, one),
+  }));
+  if (read.kind === "wrong") return { config: null, findings };
+  const valid = passed(`the agent would start with ${found.path}`, found.path);
+  if (problems.length === 0) findings.unshift({ name: "config_wrong", ...valid });
+  return { config: read.config, findings };
+}
+
+function nextSteps(
+  findings: readonly Finding[],
+  facts: HostFacts | null,
+  { fix, leads }: { readonly fix: boolean; readonly leads: boolean },
+): readonly string[] {
+  if (facts === null) return ["Correct the configuration first: the other checks depend on it"];
+  const steps: string[] = [];
+  if (!fix && findings.some(({ autoFix }) => autoFix)) {
+    steps.push("xenon doctor --fix applies the MySQL settings, after confirmation");
+  }
+  if (findings.some(({ restart }) => restart)) {
+    const how = facts.service === null ? "" : `: systemctl restart ${facts.service}`;
+    steps.push(`Changes to option files take effect after a MySQL restart${how}`);
+    if (leads) steps.push("This host is the primary: run xenon cluster switchover first");
+  }
+  return steps;
+}
+
+interface CheckedHost {
+  readonly facts: HostFacts;
+  readonly findings: readonly Finding[];
+  /** Null if there is no configuration file yet. */
+  readonly configPath: string | null;
+}
+
+/** `--fix`: lists the changes, and applies them after confirmation. Returns whether anything was changed. */
+async function applyFixes(
+  { facts, findings, configPath }: CheckedHost,
+  { yes }: { readonly yes: boolean },
+  context: CommandContext & { readonly doctor: Doctor },
+): Promise<boolean> {
+  const { env, doctor } = context;
+  const fixes = findings.flatMap((one) => one.autoFix ?? []);
+  const { login, config, stopHook } = facts;
+  const hook = stopHook !== null && configPath !== null && lacksStopHook(stopHook, configPath)
+    ? { unit: stopHook.unit, configPath }
+    : null;
+  if (fixes.length === 0 && hook === null) return false;
+  const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
+  const lines = fixes.filter((one) => one.kind === "line");
+  const statements = fixes.flatMap((one) => one.kind === "statement" ? [one.sql] : []);
+  if (lines.length > 0) env.report(`Write to ${ownFile}, for the next start of MySQL:`);
+  for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
+  if (statements.length > 0) env.report("Run in MySQL now:");
+  for (const sql of statements) env.report(`  ${sql}`);
+  if (hook !== null) {
+    env.report(`Write to ${stopHookPath(hook.unit)}, then run systemctl daemon-reload:`);
+    env.report("  an ExecStop that runs xenon mysql prestop");
+  }
+  if (!yes) {
+    const next = "pass --yes to confirm, or list the findings with xenon doctor";
+    await requireConfirmation(context, {
+      question: "Apply these changes?",
+      withoutTerminal: "refuse",
+      next,
+    });
+  }
+  if (ownFile !== null && lines.length > 0) {
+    await doctor.writeOptions(ownFile, ownFileText(ownLines, lines));
+  }
+  if (hook !== null) await doctor.installStopHook(hook.unit, hook.configPath);
+  await doctor.tell(config, statements);
+  return true;
+}
+
+const mysqlPort = 3306;
+
+/** The config that `xenon init` would write, with the detected MySQL and the first routable address. */
+async function firstConfig(setup: Setup): Promise<Config> {
+  const [server, addresses] = await Promise.all([
+    setup.findServer({ socket: null, port: mysqlPort }),
+    setup.addresses(),
+  ]);
+  const own = addresses.find(({ address }) => !isLoopback(address) && !address.startsWith("fe80:"));
+  const host = own?.address ?? "127.0.0.1";
+  const settings: Readonly<Record<string, TomlValue | null>> = {
+    "server.endpoint": formatEndpoint({ host, port: agentPort }),
+    "mysql.socket": server?.socket ?? null,
+    "mysql.service": server?.service ?? null,
+    "mysql.defaults-file": server?.defaultsFile ?? null,
+    "mysql.mysqld": server?.mysqld ?? null,
+  };
+  const known = Object.entries(settings).flatMap(([key, value]) =>
+    value === null ? [] : [[key, value] as const]
+  );
+  const result = parseConfig(renderSettings(new Map(known), { head: [] }));
+  if (result.kind === "config") return result.config;
+  throw new Error("Cannot check this host: the detected settings are invalid");
 }

@@ -1,20 +1,155 @@
-import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expect_commands.ts";
+import assert from "node:assert/strict";
+import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
+import { createFakeCluster } from "../../tests/fakes/cluster.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import {
+  hostWith,
+  loginWith,
+  ownFile,
+  placeWith,
+  serverWith,
+} from "../../tests/fakes/host_facts.ts";
+import type { Doctor, Services, Setup } from "../ports.ts";
+import { run } from "../program.ts";
 
-const usual = {
-  group: "doctor",
-  all: false,
-  here: false,
-  fix: false,
-  yes: false,
-  form: "usual",
-} as const;
+const config = '[server]\nendpoint = "10.0.0.1:8801"\n[rpc]\nsecret-file = "/s"\n' +
+  '[replication]\npasswd = "p"\n';
 
-Deno.test("xenon doctor parses its arguments", () => {
-  expectCommands({
-    "doctor": { ...usual, common: nothing },
-    "doctor -v -o json": { ...usual, all: true, form: "json", common: nothing },
-    "doctor --here": { ...usual, here: true, common: nothing },
-    "doctor --fix --yes": { ...usual, fix: true, yes: true, common: nothing },
+interface Host {
+  readonly sight?: HostFacts;
+  /** The answer to the confirmation; without it there is no terminal. */
+  readonly answer?: string;
+  /** Null for a host without a configuration. */
+  readonly config?: string | null;
+}
+
+/** Runs doctor on a fake host, and records its output and changes. */
+async function doctor(words: string, host: Host = {}) {
+  const { sight = hostWith(), answer, config: text = config } = host;
+  const written: Record<string, string> = {};
+  const told: string[] = [];
+  const said: string[] = [];
+  const seen: string[] = [];
+  const port: Doctor = {
+    see: ({ server }) => {
+      seen.push(server.id);
+      return Promise.resolve(sight);
+    },
+    writeOptions: (path, options) => {
+      written[path] = options;
+      return Promise.resolve();
+    },
+    installStopHook: (unit, configPath) => {
+      written[unit] = configPath;
+      return Promise.resolve();
+    },
+    tell: (_config, statements) => {
+      told.push(...statements);
+      return Promise.resolve();
+    },
+  };
+  const setup: Partial<Setup> = {
+    interactive: answer !== undefined,
+    ask: () => Promise.resolve(answer ?? ""),
+    findServer: () => Promise.resolve(null),
+    addresses: () => Promise.resolve(sight.addresses),
+  };
+  const services = {
+    openDoctor: () => Promise.resolve(port),
+    // Its agent does not run yet.
+    openCluster: () => Promise.resolve(createFakeCluster({})),
+    openSetup: () => Promise.resolve(setup),
+    checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
+  } as unknown as Services;
+  const env = createFakeEnvironment({
+    readText: (path) => Promise.resolve(path.endsWith(".toml") && text !== null ? text : undefined),
+    report: (line) => said.push(line),
   });
-  expectRefusals({ "doctor 10.0.0.2": /too many arguments|is unknown/ });
+  const typed = ["doctor", ...words.split(" ").filter((word) => word !== "")];
+  return { written, told, said, seen, ...await run(typed, { env, services }) };
+}
+
+const loose = {
+  syncBinlog: 1,
+  flushLogAtTrxCommit: 2,
+  relayLogRecovery: true,
+  syncRelayLog: 10_000,
+};
+const durability = { ...loose, skipReplicaStart: true };
+const wrong = hostWith({ login: loginWith(serverWith({ durability })) });
+
+Deno.test("xenon doctor prints one line if all checks pass", async () => {
+  const { code, stdout, stderr } = await doctor("");
+  assert.deepEqual([code, stderr], [0, ""]);
+  assert.match(stdout, /^No problems found: \d+ checks passed\n$/);
+  assert.match((await doctor("-v")).stdout, /\nGood\n(?:.*\n)* {2}gtid_mode is set correctly\n/);
+});
+
+Deno.test("xenon doctor exits with 1 for warnings, and with 0 for notes", async () => {
+  const { code, stdout } = await doctor("", { sight: wrong });
+  assert.equal(code, 1);
+  assert.match(stdout, /^2 warnings; \d+ checks passed\n\nWarnings\n/);
+  assert.match(stdout, /\n {4}run in MySQL: SET PERSIST innodb_flush_log_at_trx_commit = 1\n/);
+  assert.match(stdout, /after a MySQL restart: systemctl restart mysql\n$/);
+  const noted = await doctor("", { sight: hostWith({ clockSynchronized: false }) });
+  assert.deepEqual([noted.code, /^1 note; /.test(noted.stdout)], [0, true]);
+});
+
+Deno.test("xenon doctor -o json has stable names", async () => {
+  const { findings, good, checks } = JSON.parse(
+    (await doctor("-o json", { sight: wrong })).stdout,
+  );
+  assert.equal(good, false);
+  assert.ok(checks.length > 20);
+  assert.deepEqual(Object.keys(findings[0]), [
+    ...["node", "severity", "name", "about", "sentence", "fix", "restart"],
+  ]);
+  assert.deepEqual(findings.map(({ about }: { about: string }) => about), [
+    "innodb_flush_log_at_trx_commit",
+    "relay_log_recovery",
+  ]);
+});
+
+Deno.test("xenon doctor --fix lists its changes, and applies them only after confirmation", async () => {
+  const no = await doctor("--fix", { sight: wrong, answer: "no" });
+  assert.deepEqual([no.code, no.written, no.told], [1, {}, []]);
+  assert.match(no.stderr, /Nothing was changed/);
+  const nobody = await doctor("--fix", { sight: wrong });
+  assert.deepEqual([nobody.code, nobody.written], [1, {}]);
+  assert.match(nobody.stderr, /without a terminal; next: pass --yes/);
+  for (const [words, answer] of [["--fix", "yes"], ["--fix --yes", undefined]] as const) {
+    const host = answer === undefined ? { sight: wrong } : { sight: wrong, answer };
+    const { written, told, said } = await doctor(words, host);
+    assert.match(written[ownFile] ?? "", /\[mysqld\]\nrelay_log_recovery = OFF\n$/);
+    assert.deepEqual(told, ["SET PERSIST innodb_flush_log_at_trx_commit = 1"]);
+    assert.deepEqual(said, [
+      `Write to ${ownFile}, for the next start of MySQL:`,
+      "  relay_log_recovery = OFF",
+      "Run in MySQL now:",
+      "  SET PERSIST innodb_flush_log_at_trx_commit = 1",
+    ]);
+  }
+});
+
+Deno.test("xenon doctor --fix writes nothing if only a restart is left", async () => {
+  const written = new Map([["relay-log-recovery", "OFF"]]);
+  const server = serverWith({ durability: { ...durability, flushLogAtTrxCommit: 1 } });
+  const sight = hostWith({ login: loginWith(server, placeWith({ written })) });
+  const again = await doctor("--fix --yes", { sight });
+  assert.deepEqual([again.written, again.told, again.said], [{}, [], []]);
+  assert.match(again.stdout, /the option file is already correct: restart MySQL/);
+});
+
+Deno.test("xenon doctor checks a host that has no configuration yet", async () => {
+  const { code, stdout, seen } = await doctor("", { config: null });
+  assert.equal(code, 1);
+  assert.match(stdout, /the agent has no configuration yet.*\n {4}xenon init\n/);
+  assert.deepEqual(seen, ["10.0.0.1:8801"]);
+});
+
+Deno.test("xenon doctor names the line of a wrong configuration, and stops there", async () => {
+  const { code, stdout, seen } = await doctor("", { config: `${config}[raft]\nwitnes = true\n` });
+  assert.equal(code, 1);
+  assert.match(stdout, /xenon\.toml:8:1 raft\.witnes: Unknown key, did you mean witness/);
+  assert.deepEqual(seen, []);
 });

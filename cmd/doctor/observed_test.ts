@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { fakeReplication } from "../../tests/fakes/replication.ts";
 import { type Finding, toJson } from "../../agent/base/schemas/checks.ts";
+import { fakeReplication } from "../../tests/fakes/replication.ts";
 import { observedFindings } from "./observed.ts";
 import { needsWork } from "./show.ts";
 

@@ -2,7 +2,7 @@
 import { type Finding, fromJson, severities, toJson } from "../../agent/base/schemas/checks.ts";
 import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
-import type { Facts } from "../output/facts.ts";
+import type { Output } from "../output/output.ts";
 
 /** `node` is empty for a finding about the whole cluster. */
 export type NodeFinding = Finding<string> & { readonly node: string };
@@ -18,7 +18,7 @@ export interface Report {
 
 const titles = { error: "Errors", warning: "Warnings", note: "Notes", good: "Good" };
 
-export function shownFindings(report: Report): Facts {
+export function shownFindings(report: Report): Output {
   const rows = report.findings.map((one) => ({ node: one.node, ...toJson(one) }));
   const of = (severity: string) => rows.filter((one) => one.severity === severity);
   const failed = severities.filter((severity) => severity !== "good" && of(severity).length > 0);

@@ -1,4 +1,5 @@
 /** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
+import type * as wire from "../../agent/base/schemas/errant.ts";
 import { minus } from "../../agent/base/schemas/errant_record.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { remoteServer } from "../../agent/features/cluster/remote_server.ts";
@@ -8,13 +9,12 @@ import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, World } from "../ports.ts";
-import { ask, askReport } from "./ask.ts";
-import type * as wire from "../../agent/base/schemas/errant.ts";
+import type { Cluster, Environment } from "../ports.ts";
+import { ask, askReport } from "./report.ts";
 
 export interface Acceptance {
   readonly cluster: Cluster;
-  readonly world: World;
+  readonly env: Environment;
   readonly replica: NodeStatus;
   /** Null while the cluster has no primary. */
   readonly primary: NodeStatus | null;
@@ -49,7 +49,7 @@ export async function accept(request: Acceptance): Promise<Outcome> {
     );
   }
   const params = { gtids: report.unverified, forced: force };
-  const clear = { method: "errant.clear", params, what: "store the result" } as const;
+  const clear = { method: "errant.clear", params, action: "store the result" } as const;
   if (report.unverified !== "") await ask(cluster, id, clear);
   if ((await askReport(cluster, id)).diverged) {
     throw new CommandError(`${id} has new errant transactions`, {
@@ -60,26 +60,23 @@ export async function accept(request: Acceptance): Promise<Outcome> {
   return success([...lines, `${id} may become primary`].map((line) => `${line}\n`).join(""));
 }
 
-async function commitAll(
-  { cluster, world, replica, primary }: Pair,
-  all: string,
-): Promise<string[]> {
-  const what = "commit empty transactions";
-  let [gtids, movedAt, toldAt] = [all, world.now(), world.now()];
+async function commitAll({ cluster, env, replica, primary }: Pair, all: string): Promise<string[]> {
+  const action = "commit empty transactions";
+  let [gtids, movedAt, toldAt] = [all, env.now(), env.now()];
   while (gtids !== "") {
     const params = { gtids, node: replica.id, automatic: false };
-    const call = { method: "errant.commit", params, what } as const;
+    const call = { method: "errant.commit", params, action } as const;
     const left = minus(gtids, (await ask(cluster, primary.id, call)).executed);
-    if (left !== minus(gtids)) movedAt = world.now();
-    else if (world.now() - movedAt < stalledMs) await world.sleep(200);
+    if (left !== minus(gtids)) movedAt = env.now();
+    else if (env.now() - movedAt < stalledMs) await env.sleep(200);
     else {
-      throw new CommandError(`Cannot ${what} on ${primary.id}: its commits are waiting`, {
+      throw new CommandError(`Cannot ${action} on ${primary.id}: its commits are waiting`, {
         next: "run xenon why, then retry",
       });
     }
-    if (world.now() - toldAt > stalledMs) {
-      world.report(`${plural(count(parse(left)), "transaction")} left to commit`);
-      toldAt = world.now();
+    if (env.now() - toldAt > stalledMs) {
+      env.report(`${plural(count(parse(left)), "transaction")} left to commit`);
+      toldAt = env.now();
     }
     gtids = left;
   }
@@ -110,7 +107,7 @@ async function verify(pair: Pair, report: wire.Report, done: readonly string[]):
 /** Lists the tables of both servers, because a table may exist on only one. */
 async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly TableName[]> {
   const params = { names: report.tables, all: report.scope === "all" };
-  const call = { method: "errant.tables", params, what: "list tables" } as const;
+  const call = { method: "errant.tables", params, action: "list tables" } as const;
   const lists = await Promise.all(
     [pair.primary, pair.replica].map(({ id }) => ask(pair.cluster, id, call)),
   );
@@ -119,15 +116,15 @@ async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly Table
 
 /** One line for each table that differs or could not be compared. */
 async function compare(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
-  const { cluster, world } = pair;
-  const session = `${cluster.local} errant ${world.date()}`;
+  const { cluster, env } = pair;
+  const session = `${cluster.local} errant ${env.date()}`;
   await using primary = remoteServer(cluster, pair.primary.id, { session });
   await using replica = remoteServer(cluster, pair.replica.id, { session });
   const comparison: Comparison = {
     primary: primary.server,
     replicas: [replica],
     maxLagMs: catchUpMs,
-    now: () => world.now(),
+    now: () => env.now(),
     onLag(id) {
       throw new CommandError(`${id} did not catch up within ${catchUpMs / 1_000} s`, {
         next: "see its lag in xenon cluster status, then retry",
@@ -137,7 +134,7 @@ async function compare(pair: Pair, tables: readonly TableName[]): Promise<string
   const lines: string[] = [];
   for (const table of tables) {
     for await (const { first, cursor, differences: [found] } of compareTable(comparison, table)) {
-      if (first && cursor !== null) world.report(`Comparing ${tableLabel(table)}`);
+      if (first && cursor !== null) env.report(`Comparing ${tableLabel(table)}`);
       if (found === undefined) continue;
       lines.push(`${tableLabel(table)}: ${differenceLabels[found.kind]}`);
       break;
@@ -148,12 +145,12 @@ async function compare(pair: Pair, tables: readonly TableName[]): Promise<string
 
 /** During an upgrade. An older agent can only read whole tables, so a write counts as a difference. */
 async function compareWithOlder(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
-  const { cluster, world, primary, replica } = pair;
+  const { cluster, env, primary, replica } = pair;
   const checksum = async (node: string, table: TableName, after: string) => {
-    const params = { table, after, lock: false, id: JSON.stringify([table, world.date()]) };
-    const what = `read the checksum of ${tableLabel(table)}`;
+    const params = { table, after, lock: false, id: JSON.stringify([table, env.date()]) };
+    const action = `read the checksum of ${tableLabel(table)}`;
     for (;;) {
-      const result = await ask(cluster, node, { method: "errant.checksum", params, what });
+      const result = await ask(cluster, node, { method: "errant.checksum", params, action });
       if (result !== null) return result;
     }
   };

@@ -1,45 +1,37 @@
-/** Defines the arguments of `xenon init`. */
+/** Runs `xenon init`: writes the configuration for this host. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import type { CommonOptions } from "../options.ts";
-import { commonOf, examples, type Found, integerBetween, type Tree } from "../arguments.ts";
-
-/** Undefined values are prompted for, detected, or left at their defaults. */
-export interface InitRequest {
-  readonly address: string | undefined;
-  readonly port: number;
-  readonly vip: { readonly address: string; readonly prefix: number | undefined } | undefined;
-  readonly interface: string | undefined;
-  readonly replicationUser: string | undefined;
-  /** "-" for standard input. */
-  readonly replicationPassword: string | undefined;
-  readonly replicationPasswordFile: string | undefined;
-  readonly mysqlPort: number;
-  readonly mysqlSocket: string | undefined;
-  readonly mysqlAdmin: string;
-  readonly mysqlPasswordFile: string | undefined;
-  readonly mysqld: string | undefined;
-  readonly service: string | undefined;
-  readonly defaultsFile: string | undefined;
-  readonly secretFile: string;
-  readonly tls: boolean | undefined;
-  readonly timing: "standard" | "fast";
-  /** Overwrite an existing configuration. */
-  readonly force: boolean;
-}
-
-export interface InitCommand {
-  readonly group: "init";
-  readonly request: InitRequest;
-  readonly common: CommonOptions;
-}
+import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
+import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/config_shape.ts";
+import { formatEndpoint, isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
+import { type ListedAddress, sameAddress } from "../../agent/features/vip/vip_commands.ts";
+import { messageOf } from "../../lib/text.ts";
+import { integerBetween } from "../arguments.ts";
+import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { renderSettings, type TomlValue } from "../config/toml_text.ts";
+import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
+import { packagedConfig } from "../lookup.ts";
+import type { CommandContext, Environment, SecretSource, Setup } from "../ports.ts";
+import { planTls } from "../tls/certificates.ts";
+import { describeServer } from "./server.ts";
 
 const portMax = 65_535;
 
-export function addInit(tree: Tree, found: Found<InitCommand>): void {
-  tree.command("init")
-    .description("Write the configuration of this host, prompting for missing values")
-    .option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
+export const initCommand = command({
+  name: "init",
+  description: "Write the configuration of this host, prompting for missing values",
+  examples: [
+    "xenon init",
+    "xenon init --address 192.168.0.109 --vip 192.168.0.11/24 --repluser rep --replpwd -",
+    "xenon init --config /etc/xenon/xenon.toml --address 10.0.0.1 --repluser rep " +
+    "--replpwd-file /etc/xenon/replication.passwd",
+    "xenon init --address 10.0.0.1 --defaults-file /etc/my.cnf --mysqld /opt/mysql/bin/mysqld",
+  ],
+  options: initOptions,
+  run: runInit,
+});
+
+function initOptions(line: CommandLine) {
+  return line.option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
     .option("--port <port>", "Port of the agent", integerBetween(1, portMax), 8801)
     .option("--vip <ip>", "Virtual IP of the primary, as IP or IP/PREFIX", parseVip)
     .option("--interface <name>", "Interface for the virtual IP; by default that of --address")
@@ -63,60 +55,289 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
       )
         .choices(["standard", "fast"] as const).default("standard" as const),
     )
-    .option("--force", "Overwrite an existing configuration", false)
-    .addHelpText(
-      "after",
-      examples(
-        "xenon init",
-        "xenon init --address 192.168.0.109 --vip 192.168.0.11/24 --repluser rep --replpwd -",
-        "xenon init --config /etc/xenon/xenon.toml --address 10.0.0.1 --repluser rep " +
-          "--replpwd-file /etc/xenon/replication.passwd",
-        "xenon init --address 10.0.0.1 --defaults-file /etc/my.cnf --mysqld /opt/mysql/bin/mysqld",
-      ),
-    )
-    .action((options, self) =>
-      found({
-        group: "init",
-        request: {
-          address: options.address,
-          port: options.port,
-          vip: options.vip,
-          interface: options.interface,
-          replicationUser: options.repluser,
-          replicationPassword: options.replpwd,
-          replicationPasswordFile: options.replpwdFile,
-          mysqlPort: options.mysqlPort,
-          mysqlSocket: options.mysqlSocket,
-          mysqlAdmin: options.mysqlAdmin,
-          mysqlPasswordFile: options.mysqlPasswdFile,
-          mysqld: options.mysqld,
-          service: options.service,
-          defaultsFile: options.defaultsFile,
-          secretFile: options.secretFile,
-          tls: options.tls,
-          timing: options.timing,
-          force: options.force,
-        },
-        common: commonOf(self),
-      })
-    );
+    .option("--force", "Overwrite an existing configuration", false);
 }
 
-export function parseName(word: string): string {
-  if (word.trim() !== "") return word;
+/** Missing values are prompted for, detected, or left at their defaults. */
+export type InitRequest = OptionsOf<typeof initOptions>;
+
+async function runInit(context: CommandContext, options: InitRequest): Promise<Outcome> {
+  const { env, services } = context;
+  const path = context.config ?? (env.variable("XENON_CONFIG") || packagedConfig);
+  if (!options.force && await env.readText(path) !== undefined) {
+    throw new CommandError(`Cannot write "${path}": the file already exists`, {
+      next: "view it with xenon config show, or overwrite it with --force",
+    });
+  }
+  const setup = await services.openSetup();
+  const addresses = await setup.addresses();
+  const request = await complete(options, { setup, env, addresses });
+  const network = networkSettings(request, addresses);
+  const replication = await replicationOf(request, env);
+  const server = await describeServer(options, { setup, env });
+  const { address, vip, secretFile } = request;
+  const names = vip === undefined ? [address] : [address, vip.address];
+  const tls = await planTls({ wanted: request.tls, names, secretFile, setup }, context);
+  const settings = {
+    ...network,
+    ...timingSettings(request),
+    ...server.settings,
+    ...replication,
+    ...tls.settings,
+  };
+  const toml = renderSettings(new Map(Object.entries(settings)), {
+    head: ["Written by xenon init. config.example.toml lists all settings and their defaults."],
+  });
+  validateAll(toml);
+  const messages = [...server.messages, ...await tls.write()];
+  const secret = await env.readText(request.secretFile);
+  if (secret === undefined) {
+    await services.writePrivate(request.secretFile, `${setup.newSecret()}\n`, { replace: false });
+  }
+  await services.writePrivate(path, toml, { replace: request.force });
+  return success(
+    summary(request, { path, secretIsNew: secret === undefined, messages }),
+  );
+}
+
+type Complete = Omit<InitRequest, "vip"> & {
+  readonly vip?: InitRequest["vip"];
+  readonly address: string;
+  readonly repluser: string;
+};
+
+interface Prompting {
+  readonly setup: Setup;
+  readonly env: Environment;
+  readonly addresses: readonly ListedAddress[];
+}
+
+/** Prompts for missing values on a terminal, and fails otherwise. */
+async function complete(request: InitRequest, prompting: Prompting): Promise<Complete> {
+  const { address, repluser } = request;
+  const password = request.replpwd ?? request.replpwdFile;
+  if (!prompting.setup.interactive) {
+    const missing = [
+      ...(address === undefined ? ["--address IP"] : []),
+      ...(password === undefined ? ["--replpwd-file FILE"] : []),
+    ];
+    if (address === undefined || password === undefined) {
+      throw new CommandError(`Cannot ask for ${missing.join(" and ")} without a terminal`, {
+        code: exitCodes.usage,
+        next: `give ${missing.join(" and ")}, see xenon help init`,
+      });
+    }
+    return { ...request, address, repluser: repluser ?? "repl" };
+  }
+  const only = onlyAddress(prompting.addresses);
+  const own = address ?? await prompt(prompting, {
+    question: `Address of this host${only === null ? "" : ` (empty for ${only})`}`,
+    parse: (answer) =>
+      ownAddress(parseAddress(answer === "" ? only ?? "" : answer), prompting.addresses).address,
+    next: "answer with an IP address of this host, or give it with --address",
+  });
+  return {
+    ...request,
+    address: own,
+    vip: request.vip ?? await prompt(prompting, {
+      question: "Virtual IP of the primary (empty for none)",
+      parse: (answer) => answer === "" ? undefined : virtualAddress(answer, own),
+      next: "answer with IP or IP/PREFIX, or give it with --vip",
+    }),
+    repluser: repluser ?? await prompt(prompting, {
+      question: "Replication account (empty for repl)",
+      parse: (answer) => validated("replication.user", answer || "repl"),
+      next: "answer with another name, or give it with --repluser",
+    }),
+  };
+}
+
+interface Question<Value> {
+  readonly question: string;
+  /** Throws if the answer is invalid. */
+  readonly parse: (answer: string) => Value;
+  readonly next: string;
+}
+
+/** How often a question is asked before init gives up. */
+const answersMax = 5;
+
+async function prompt<Value>(
+  { setup, env }: Prompting,
+  { question, parse, next }: Question<Value>,
+): Promise<Value> {
+  for (let tries = 1;; tries++) {
+    try {
+      return parse(await setup.ask(question));
+    } catch (cause) {
+      // Standard input was closed.
+      if (cause instanceof CommandError) throw cause;
+      const because = messageOf(cause).replace(/\.$/, "");
+      if (tries === answersMax) {
+        throw new CommandError(`Too many invalid answers: ${because}`, { next });
+      }
+      env.report(`${because}: ${next}`);
+    }
+  }
+}
+
+function virtualAddress(answer: string, own: string): InitRequest["vip"] {
+  const vip = parseVip(answer);
+  if (vip !== undefined && sameAddress(vip.address, own)) {
+    throw new RangeError(`${vip.address} is this host's own address`);
+  }
+  return vip;
+}
+
+/** Validates one answer as the agent would. */
+function validated(key: string, value: string): string {
+  const result = parseConfig(renderSettings(new Map([[key, value]]), { head: [] }));
+  const problems = result.kind === "wrong" ? result.problems : [];
+  const problem = problems.find((one) => one.key === key);
+  if (problem !== undefined) throw new RangeError(problem.sentence);
+  return value;
+}
+
+type Settings = Readonly<Record<string, TomlValue>>;
+
+function ownAddress(address: string, addresses: readonly ListedAddress[]): ListedAddress {
+  const own = addresses.find((one) => sameAddress(one.address, address));
+  if (own !== undefined) return own;
+  const known = addresses.map((one) => `${one.address} (${one.interface})`).join(", ");
+  throw new RangeError(
+    `Cannot use ${address}: it is not an address of this host, which has ${known}`,
+  );
+}
+
+/** The host's routable address, if it has exactly one. */
+function onlyAddress(addresses: readonly ListedAddress[]): string | null {
+  const usable = addresses.filter(({ address }) => !/^(?:127\.|::1$|fe80:)/i.test(address));
+  return usable.length === 1 ? usable[0]?.address ?? null : null;
+}
+
+/** The network settings of this host. */
+function networkSettings(request: Complete, addresses: readonly ListedAddress[]): Settings {
+  let own: ListedAddress;
+  try {
+    own = ownAddress(request.address, addresses);
+  } catch (error) {
+    throw new CommandError(messageOf(error), {
+      next: "give an address of this host with --address",
+    });
+  }
+  const { vip } = request;
+  return {
+    "server.endpoint": formatEndpoint({ host: request.address, port: request.port }),
+    "replication.user": request.repluser,
+    ...(vip === undefined ? {} : {
+      "vip.address": vip.address,
+      // By default, the virtual IP is in the subnet of the host's address.
+      "vip.prefix": vip.prefix ?? own.prefix,
+      "vip.interface": request.interface ?? own.interface,
+    }),
+    "rpc.secret-file": request.secretFile,
+  };
+}
+
+function timingSettings({ timing, vip }: Complete): Settings {
+  if (timing === "fast") return vip ? { "raft.election-timeout": fastElectionMsWithVip } : {};
+  const { electionMs, vipLeaseMs } = standardTiming;
+  return { "raft.election-timeout": electionMs, ...vip && { "vip.lease": vipLeaseMs } };
+}
+
+/** A password file is referenced by path. Any other password is written into the configuration. */
+async function replicationOf(request: Complete, env: Environment): Promise<Settings> {
+  const { replpwd: argument, replpwdFile: path } = request;
+  const key = "replication.passwd";
+  if (path !== undefined) {
+    await env.readSecret({ kind: "file", path }, "--replpwd-file");
+    return { "replication.passwd-file": path };
+  }
+  for (let tries = 1;; tries++) {
+    if (argument === undefined) {
+      env.report(`Password of "${request.repluser}" (the same on all nodes):`);
+    }
+    const password = await env.readSecret(sourceOf(argument), "--replpwd-file");
+    try {
+      return { [key]: validated(key, password) };
+    } catch (error) {
+      // The check of the whole configuration reports this later, with any other errors.
+      if (argument !== undefined || tries === answersMax) return { [key]: password };
+      env.report(messageOf(error));
+    }
+  }
+}
+
+function sourceOf(argument: string | undefined): SecretSource {
+  if (argument === undefined) return { kind: "prompt" };
+  return argument === "-" ? { kind: "stdin" } : { kind: "given", text: argument };
+}
+
+/** A configuration that the agent would reject is not written. */
+function validateAll(toml: string): void {
+  const result = parseConfig(toml);
+  if (result.kind === "config") return;
+  const messages = result.problems.map((problem) =>
+    describeConfigMessage("", { ...problem, line: 0 }).trim()
+  );
+  throw new CommandError("Cannot write the configuration: it would be invalid", {
+    next: "correct the errors above, see xenon help init",
+    details: messages,
+  });
+}
+
+/** What was done and the next steps. Never contains a password. */
+function summary(request: Complete, { path, secretIsNew, messages }: {
+  readonly path: string;
+  readonly secretIsNew: boolean;
+  readonly messages: readonly string[];
+}): string {
+  const { secretFile, port, timing } = request;
+  const lines = [
+    `Wrote ${path} for ${formatEndpoint({ host: request.address, port })}`,
+    secretIsNew
+      ? `Created a new secret in ${secretFile}; if the cluster already has one, copy that over it`
+      : `Using the existing secret in ${secretFile}`,
+    timing === "standard"
+      ? "Standard timing: a disturbance of up to 2 s causes no failover"
+      : "Fast timing: a disturbance of 1 s can cause a failover",
+    ...messages,
+    "Next:",
+    ...nextSteps(request, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
+  ];
+  return lines.map((line) => `${line}\n`).join("");
+}
+
+/** A node that already had the secret is not the first one. */
+function nextSteps({ secretFile, port }: Complete, first: boolean): readonly string[] {
+  const ready = "run xenon doctor and fix what it finds, then systemctl enable --now xenon";
+  const form = `on one node: xenon cluster add HOST:${port},HOST:${port}`;
+  if (!first) return [`on every node: ${ready}`, `when all are ready, ${form}`];
+  return [
+    `copy the secret to every other node, with mode 0600: scp -p ${secretFile} HOST:${secretFile}`,
+    "run xenon init on each of them, with the same --vip, --timing and replication password",
+    `on each: ${ready}`,
+    form,
+  ];
+}
+
+export function parseName(argument: string): string {
+  if (argument.trim() !== "") return argument;
   throw new InvalidArgumentError("it is empty.");
 }
 
 /** An IPv4 or IPv6 address, without brackets. */
-export function parseAddress(word: string): string {
-  if (isIpv4(word) || isIpv6(word)) return word;
-  throw new InvalidArgumentError(`"${word}" is not an IP address.`);
+function parseAddress(argument: string): string {
+  if (isIpv4(argument) || isIpv6(argument)) return argument;
+  throw new InvalidArgumentError(`"${argument}" is not an IP address.`);
 }
 
 /** IP or IP/PREFIX. */
-export function parseVip(word: string): NonNullable<InitRequest["vip"]> {
-  const [address = "", prefix, ...rest] = word.split("/");
-  if (rest.length > 0) throw new InvalidArgumentError(`"${word}" is not IP/PREFIX.`);
+function parseVip(
+  argument: string,
+): { readonly address: string; readonly prefix: number | undefined } {
+  const [address = "", prefix, ...rest] = argument.split("/");
+  if (rest.length > 0) throw new InvalidArgumentError(`"${argument}" is not IP/PREFIX.`);
   const most = address.includes(":") ? 128 : 32;
   return {
     address: parseAddress(address),

@@ -1,7 +1,7 @@
 /** Detects the local MySQL for `xenon init`, and tests the login that the agent will use. */
-import { CommandError } from "../exit.ts";
-import type { LoginResult, MysqlLocation, Setup, World } from "../ports.ts";
 import type { TomlValue } from "../config/toml_text.ts";
+import { CommandError } from "../exit.ts";
+import type { Environment, LoginResult, MysqlLocation, Setup } from "../ports.ts";
 import type { InitRequest } from "./command.ts";
 
 /** Settings for [mysql], and messages for the operator. */
@@ -12,7 +12,7 @@ interface Detected {
 
 interface Ports {
   readonly setup: Setup;
-  readonly world: World;
+  readonly env: Environment;
 }
 
 const triesMax = 5;
@@ -48,20 +48,20 @@ async function confirmUnit(service: string | null, setup: Setup): Promise<string
 
 /** Tries an empty password first, because root often needs none on the socket. */
 async function tryLogin(
-  { mysqlAdmin: user, mysqlPasswordFile: path }: InitRequest,
-  place: MysqlLocation,
-  { setup, world }: Ports,
+  { mysqlAdmin: user, mysqlPasswdFile: path }: InitRequest,
+  location: MysqlLocation,
+  { setup, env }: Ports,
 ): Promise<Detected> {
   const option = "--mysql-passwd-file";
   const logIn = async (password: string) => {
-    const login = await setup.tryLogin(place, { user, password });
-    if (login.kind !== "foreign") return { kind: login.kind, messages: describe(login, place) };
+    const login = await setup.tryLogin(location, { user, password });
+    if (login.kind !== "foreign") return { kind: login.kind, messages: describe(login, location) };
     throw new CommandError(`Cannot use the server of this host: ${login.because}`, {
       next: "replace it with MySQL, then run xenon init again",
     });
   };
   if (path !== undefined) {
-    const { messages } = await logIn(await world.readSecret({ kind: "file", path }, option));
+    const { messages } = await logIn(await env.readSecret({ kind: "file", path }, option));
     return { settings: { "mysql.passwd-file": path }, messages };
   }
   const { kind, messages } = await logIn("");
@@ -75,15 +75,15 @@ async function tryLogin(
     return { settings: {}, messages: [...messages, next] };
   }
   // The operator should know that the password cannot be tested.
-  if (kind === "silent") world.report(messages.join());
+  if (kind === "silent") env.report(messages.join());
   for (let tries = 1;; tries++) {
-    world.report(`Password of "${user}", the agent's account on this MySQL:`);
-    const password = await world.readSecret({ kind: "prompt" }, option);
+    env.report(`Password of "${user}", the agent's account on this MySQL:`);
+    const password = await env.readSecret({ kind: "prompt" }, option);
     const { kind, messages } = await logIn(password);
     if (kind !== "refused") return { settings: { "mysql.passwd": password }, messages };
     const next = "run xenon init again with the correct password";
     if (tries === triesMax) throw new CommandError(messages.join(), { next });
-    world.report(messages.join());
+    env.report(messages.join());
   }
 }
 

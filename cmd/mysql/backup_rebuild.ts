@@ -1,30 +1,43 @@
-/** Runs `mysql backup`, `cancelbackup`, `restore` and `rebuildme` as jobs of the local agent. */
-import { CommandError, type Outcome } from "../exit.ts";
-import { askJobs, cancelJob, submitJob } from "../jobs/run.ts";
-import { factsDeadlineMs, openCluster } from "../calls/open.ts";
-import type { Cluster, CommandContext, Programs } from "../ports.ts";
-import type { BackupCommand, RebuildCommand } from "./backup_rebuild_command.ts";
+/** The commands of `xenon mysql` that copy data. They run as jobs of the agent, and survive a lost terminal. */
+import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { copyChoices } from "../../backup/copy_method.ts";
+import { parseNode } from "../arguments.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { askLocal } from "../calls/gather.ts";
+import { command } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import { askJobs, cancelJob, submitJob } from "../jobs.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 
-/** The job runs in the agent, so it survives a lost terminal. */
-export async function mysqlBackup(
-  cluster: Cluster,
-  command: BackupCommand,
-  around: CommandContext,
-): Promise<Outcome> {
-  const deadlineMs = factsDeadlineMs(command.common);
-  const absolute = (path: string) => absolutePath(path, around.world.workingDirectory);
-  switch (command.kind) {
-    case "backup": {
-      const { to, from, method } = command;
-      const wish = { to: absolute(to), from, method };
-      return await submitJob(cluster, { kind: "backup", wish }, { around, deadlineMs });
-    }
-    case "restore": {
-      const wish = { from: absolute(command.from), force: command.force };
-      return await submitJob(cluster, { kind: "restore", wish }, { around, deadlineMs });
-    }
-    case "cancelbackup": {
+export const copyCommands = [
+  command({
+    name: "backup",
+    summary: "Back up a replica to a directory on this host",
+    description:
+      "Back up the best replica to a new subdirectory of DIR on this host, and verify the backup. " +
+      "Nothing in DIR is overwritten. Runs in the agent: Ctrl-C detaches",
+    examples: ["xenon mysql backup --to=/backup/mysql", "xenon jobs follow", "xenon jobs cancel"],
+    options: (line) =>
+      line.requiredOption(
+        "--to <dir>",
+        "Backup directory; must be new, empty, or contain only backups",
+        parseDirectory,
+      )
+        .option("--from <node>", "Node to back up (default: the best replica)", parseNode)
+        .addOption(methodOption()),
+    async run(context, { to, from = null, method }) {
+      const request = { to: absolutePath(to, context.env.workingDirectory), from, method };
+      return await submitJob(await openCluster(context), { kind: "backup", request }, context);
+    },
+  }),
+  command({
+    name: "cancelbackup",
+    description: "Cancel the running backup and delete its files",
+    examples: ["xenon mysql cancelbackup"],
+    async run(context) {
+      const cluster = await openCluster(context);
+      const deadlineMs = readDeadlineMs(context);
       const { jobs } = await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs });
       const running = jobs.find(({ state }) => state === "running");
       if (running?.kind === "backup") return await cancelJob(cluster, running.number, deadlineMs);
@@ -32,9 +45,58 @@ export async function mysqlBackup(
       throw new CommandError(`No backup is running on this host${why}`, {
         next: "list this node's jobs with xenon jobs",
       });
-    }
-  }
-}
+    },
+  }),
+  command({
+    name: "restore",
+    summary: "Restore a backup to this host",
+    description:
+      "Restore a backup to this host, which must have no data and must not be a cluster member. " +
+      "All checksums are verified first",
+    examples: [
+      "xenon mysql restore --from=/backup/mysql",
+      "xenon mysql restore --from=/backup/mysql/2026-11-25T02-00-00Z",
+    ],
+    options: (line) =>
+      line.requiredOption(
+        "--from <dir>",
+        "A backup, or a directory of backups to restore the newest from",
+        parseDirectory,
+      )
+        .option("--force", "Restore even if the backup lacks the rows of some tables"),
+    async run(context, { from, force = false }) {
+      const request = { from: absolutePath(from, context.env.workingDirectory), force };
+      return await submitJob(await openCluster(context), { kind: "restore", request }, context);
+    },
+  }),
+  command({
+    name: "rebuildme",
+    summary: "Rebuild this node from another member",
+    description:
+      "Rebuild this node from another member. The old data directory is kept until the rebuilt " +
+      "replica has caught up. Runs in the agent: Ctrl-C detaches",
+    examples: [
+      "xenon mysql rebuildme --dry-run",
+      "xenon mysql rebuildme --from=192.168.0.154:8801",
+      "xenon jobs follow",
+    ],
+    options: (line) =>
+      line.option("--from <node>", "Donor to copy from (default: the best replica)", parseNode)
+        .addOption(methodOption())
+        .option(
+          "--force",
+          "Discard transactions that only this node has; they are saved to files if possible",
+        )
+        .option("--dry-run", "Run the checks and show the steps; change nothing")
+        .option("--yes", "Do not ask for confirmation before rebuilding a healthy node"),
+    async run(context, { from = null, method, force = false, dryRun = false, yes }) {
+      const cluster = await openCluster(context);
+      if (!force && !dryRun && !yes) await confirmHealthy(cluster, context);
+      const request = { from, method, force, dryRun };
+      return await submitJob(cluster, { kind: "rebuild", request }, context);
+    },
+  }),
+];
 
 /** The agent needs an absolute path, because it has a different working directory. */
 function absolutePath(path: string, workingDirectory: string): string {
@@ -46,35 +108,27 @@ function absolutePath(path: string, workingDirectory: string): string {
   return `/${parts.join("/")}`;
 }
 
-/** The job runs in the agent, so it survives a lost terminal. */
-export async function mysqlRebuild(
-  command: RebuildCommand,
-  around: CommandContext,
-): Promise<Outcome> {
-  const { from, method, force, dryRun, yes, common } = command;
-  const cluster = await openCluster(common, around);
-  const wish = { from, method, force, dryRun };
-  const deadlineMs = factsDeadlineMs(common);
-  if (!force && !dryRun && !yes) await confirmHealthy(cluster, around.programs, deadlineMs);
-  return await submitJob(cluster, { kind: "rebuild", wish }, { around, deadlineMs });
-}
-
 /** Guards against running the command on the wrong host. Scripts are not asked. */
-async function confirmHealthy(
-  cluster: Cluster,
-  programs: Programs,
-  deadlineMs: number,
-): Promise<void> {
-  const { interactive, ask } = await programs.openSetup();
-  if (!interactive) return;
-  const { id, role, leader, mysql, troubles } = await askLocal(cluster, deadlineMs);
+async function confirmHealthy(cluster: Cluster, context: CommandContext): Promise<void> {
+  if (!(await context.services.openSetup()).interactive) return;
+  const { id, role, leader, mysql, troubles } = await askLocal(cluster, readDeadlineMs(context));
   const replicates = mysql.state === "ALIVE" && mysql.receiverRunning && mysql.applierRunning;
   if (role !== "FOLLOWER" || !replicates || troubles.length > 0) return;
-  const question =
-    `${id} is healthy and replicates from ${leader}. Replace its data anyway? (yes/no)`;
-  const answer = await ask(question).catch(() => "no");
-  if (/^y(es)?$/i.test(answer)) return;
-  throw new CommandError(`Nothing was changed: the rebuild of ${id} was not confirmed`, {
+  await requireConfirmation(context, {
+    question: `${id} is healthy and replicates from ${leader}. Replace its data anyway?`,
+    withoutTerminal: "continue",
+    declined: `the rebuild of ${id} was not confirmed`,
     next: "check which node needs a rebuild with xenon cluster status, or confirm with --yes",
   });
+}
+
+function methodOption() {
+  return new Option("--method <method>", "Copy method").choices(copyChoices).default(
+    "auto" as const,
+  );
+}
+
+function parseDirectory(text: string): string {
+  if (text === "" || /\p{Cc}/u.test(text)) throw new InvalidArgumentError("Expected a directory.");
+  return text;
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { exitCodes } from "../exit.ts";
 import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { createFakeScreen } from "../../tests/fakes/screen.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { Programs } from "../ports.ts";
-import { run } from "../run.ts";
+import { exitCodes } from "../exit.ts";
+import type { Services } from "../ports.ts";
+import { run } from "../program.ts";
 
 const [follower = ""] = guideNodes;
 
@@ -20,13 +20,13 @@ async function xenon(line: string, answer?: string, changes: Partial<NodeStatus>
     questions.push(question);
     return answer === "" ? Promise.reject(new Error("Ctrl-D")) : Promise.resolve(answer ?? "");
   };
-  const programs = {
+  const services = {
     openCluster: () => Promise.resolve(cluster),
     openSetup: () => Promise.resolve({ interactive: answer !== undefined, ask }),
     openScreen: () => Promise.resolve({ ...createFakeScreen(), detached: true }),
-  } as unknown as Programs;
-  const world = createFakeWorld({ readText: () => Promise.resolve("[server]") });
-  const { result } = await cluster.finish(run(line.split(" "), { world, programs }));
+  } as unknown as Services;
+  const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]") });
+  const { result } = await cluster.finish(run(line.split(" "), { env, services }));
   const submitted = cluster.calls.filter(({ method }) => method === "jobs.submit");
   return { ...result, questions, wish: submitted[0]?.params["wish"] };
 }

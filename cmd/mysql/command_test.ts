@@ -1,150 +1,85 @@
-import { normalPrivileges } from "../../mysql/accounts/users.ts";
-import type { SecretSource } from "../ports.ts";
-import type { UserChange } from "./users_command.ts";
-import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expect_commands.ts";
+import assert from "node:assert/strict";
+import { type CallResult, errorResult } from "../../agent/base/schemas/calls.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
+import { render } from "../output/output.ts";
+import type { Cluster } from "../ports.ts";
+import { mysqlStatus, showRewound } from "./command.ts";
 
-const common = { group: "mysql", common: nothing } as const;
-const app = { user: "app", host: "%" } as const;
-const normal = { kind: "some", privileges: normalPrivileges, database: "*", table: "*" } as const;
-const prompt = { kind: "prompt" } as const;
+const [follower = "", , leader = ""] = guideNodes;
+const deadlineMs = 1500;
 
-Deno.test("xenon mysql parses its commands and options", () => {
-  const status = { ...common, kind: "status" } as const;
-  expectCommands({
-    "mysql status": { ...status, form: "exact" },
-    "mysql status -o table": { ...status, form: "table" },
-    "mysql start": { ...common, kind: "start" },
-    "mysql kill": { ...common, kind: "kill" },
-    "mysql startmonitor": { ...common, kind: "startmonitor" },
-    "mysql stopmonitor": { ...common, kind: "stopmonitor" },
-    "mysql shutdown": { ...common, kind: "shutdown", force: false },
-    "mysql shutdown --force": { ...common, kind: "shutdown", force: true },
-    "mysql sysvar SETGLOBALx=1": { ...common, kind: "sysvar", statement: "SETGLOBALx=1" },
-    "mysql getuser": { ...common, kind: "getuser", form: "exact" },
-    "mysql getuser -o table": { ...common, kind: "getuser", form: "table" },
-    "mysql dropuser app %": {
-      ...common,
-      kind: "changeUser",
-      change: { account: { kind: "drop", ...app } },
-    },
+async function jsonOf(id: string, changes: Parameters<typeof statusOf>[1]): Promise<unknown> {
+  const cluster = createFakeCluster({ [id]: { kind: "up", status: statusOf(id, changes) } });
+  return (await mysqlStatus(cluster, deadlineMs)).exact;
+}
+
+Deno.test("mysqlStatus() reports a primary as replicating without lag", async () => {
+  assert.deepEqual(await jsonOf(leader, {}), {
+    slave_io_running: true,
+    slave_sql_running: true,
+    mysqld_running: true,
+    mysql_working: true,
+    seconds_behind_master: "0",
+    last_error: "",
+    monitor: "ON",
   });
 });
 
-Deno.test("a password comes from an argument, a file, standard input or a prompt", () => {
-  const create = { kind: "create", ...app, requireX509: false, grants: normal } as const;
-  const change = (
-    password: SecretSource,
-    account: Extract<UserChange, { password: unknown }>["account"],
-  ) => ({ ...common, kind: "changeUser", change: { account, password } }) as const;
-  const made = (password: SecretSource) => change(password, create);
-  expectCommands({
-    "mysql createuser app % secret NO": made({ kind: "given", text: "secret" }),
-    "mysql createuser app % - no": made({ kind: "stdin" }),
-    "mysql createuser app % NO": made(prompt),
-    "mysql createuser app % NO --password-file /f": made({ kind: "file", path: "/f" }),
-    "mysql createuser app % yes": change(prompt, { ...create, requireX509: true }),
-    "mysql createsuperuser app % NO": change(prompt, {
-      ...create,
-      grants: { kind: "everything" },
-    }),
-    "mysql changepassword app %": change(prompt, { kind: "password", ...app }),
-    "mysql changepassword app % -": change({ kind: "stdin" }, { kind: "password", ...app }),
-    "mysql changepassword app % new": change(
-      { kind: "given", text: "new" },
-      { kind: "password", ...app },
-    ),
-  });
-});
-
-Deno.test("createuserwithgrants has radondb/xenon's options and defaults", () => {
-  const account = (grants: object, more = {}) => ({
-    ...common,
-    kind: "changeUser",
-    change: {
-      account: { kind: "create", ...app, requireX509: false, grants, ...more },
-      password: prompt,
-    },
-  } as Parameters<typeof expectCommands>[0][string]);
-  const some = { kind: "some", privileges: ["SELECT", "INSERT"] } as const;
-  const words = "mysql createuserwithgrants --user app --privs select,INSERT";
-  expectCommands({
-    [words]: account({ ...some, database: "*", table: "*" }),
-    [`${words} --database shop --table t --ssl YES`]: account(
-      { ...some, database: "shop", table: "t" },
-      { requireX509: true },
-    ),
-    [`${words} --host 10.0.0.%`]: account(
-      { ...some, database: "*", table: "*" },
-      { host: "10.0.0.%" },
-    ),
-  });
-});
-
-Deno.test("invalid arguments are rejected without echoing a possible password", () => {
-  expectRefusals({
-    "mysql createuser app": /missing required argument 'host'/,
-    "mysql createuser app % secret": /^(?!.*secret).*Expected YES or NO/,
-    "mysql createuser app % secret maybe": /^(?!.*secret).*Expected YES or NO/,
-    "mysql createuser app % secret NO --password-file /f": /^(?!.*secret).*given twice/,
-    "mysql createuserwithgrants --user x": /required option '--privs <list>' not specified/,
-    "mysql createuserwithgrants --user x --privs SUPER": /Cannot grant "SUPER": the privileges are/,
-    "mysql dropuser app": /missing required argument 'host'/,
-    "mysql sysvar": /missing required argument 'statement'/,
-    "mysql start now": /too many arguments/,
-  });
-});
-
-Deno.test("rebuildme parses the donor, the method and its flags", () => {
-  const rebuildme = {
-    group: "mysql",
-    kind: "rebuildme",
-    from: null,
-    method: "auto",
-    force: false,
-    dryRun: false,
-    yes: false,
-    common: nothing,
+Deno.test("mysqlStatus() of a dead server shows no thread as running", async () => {
+  const { mysql } = statusOf(leader);
+  const changes = {
+    mysqld: { running: "NOTRUNNING", monitor: "ON" },
+    mysql: { ...mysql, state: "DEAD", lastError: "connection refused" },
   } as const;
-  expectCommands({
-    "mysql rebuildme": rebuildme,
-    "mysql rebuildme --from=b:8801 --method clone --force --dry-run": {
-      ...rebuildme,
-      from: "b:8801",
-      method: "clone",
-      force: true,
-      dryRun: true,
-    },
-  });
-  expectRefusals({
-    "mysql rebuildme --from b:": /not host:port/,
-    "mysql rebuildme --from b:1,c:1": /one node/,
-    "mysql rebuildme --method tar": /auto, clone, xtrabackup/,
+  assert.deepEqual(await jsonOf(leader, changes), {
+    slave_io_running: false,
+    slave_sql_running: false,
+    mysqld_running: false,
+    mysql_working: false,
+    seconds_behind_master: "",
+    last_error: "connection refused",
+    monitor: "ON",
   });
 });
 
-Deno.test("the backup commands parse their options", () => {
-  const group = "mysql";
-  const backup = { group, kind: "backup", from: null, method: "auto", common: nothing } as const;
-  expectCommands({
-    "mysql backup --to /b": { ...backup, to: "/b" },
-    "mysql backup --to=b --from b:8801 --method xtrabackup": {
-      ...backup,
-      to: "b",
-      from: "b:8801",
-      method: "xtrabackup",
-    },
-    "mysql cancelbackup": { group, kind: "cancelbackup", common: nothing },
-    "mysql restore --from /b": {
-      group,
-      kind: "restore",
-      from: "/b",
-      force: false,
-      common: nothing,
-    },
-  });
-  expectRefusals({
-    "mysql backup": /--to/,
-    "mysql backup --to=": /Expected a directory/,
-    "mysql restore": /--from/,
-  });
+Deno.test("mysqlStatus() adds the status message, except to the compatible JSON", async () => {
+  const status = statusOf(follower, { sentence: "binary logs are kept: b does not answer" });
+  const cluster = createFakeCluster({ [follower]: { kind: "up", status } });
+  const { value, exact } = await mysqlStatus(cluster, deadlineMs);
+  assert.deepEqual(value, { ...exact as object, sentence: status.sentence });
+});
+
+Deno.test("mysqlStatus() reports a replica's two threads separately", async () => {
+  const { mysql } = statusOf(follower);
+  const changes = { mysql: { ...mysql, receiverRunning: false, secondsBehind: "12" } };
+  const json = await jsonOf(follower, changes) as Record<string, unknown>;
+  assert.equal(json.slave_io_running, false);
+  assert.equal(json.slave_sql_running, true);
+  assert.equal(json.seconds_behind_master, "12");
+});
+
+function clusterThat(answer: CallResult): Cluster {
+  return { local: "a:8801", call: () => Promise.resolve(answer) };
+}
+
+const one = { at: "2026-11-23 15:58:33", gtids: "u:7-8", transactions: 2, file: "/m/binlog.1" };
+
+Deno.test("mysql rewound lists the rewound transactions and how to read them", async () => {
+  const result = { taken: [one] };
+  const output = await showRewound(clusterThat({ ok: result }), 100);
+  const shown = render(output, { format: "table", env: createFakeEnvironment() }).stdout;
+  assert.match(shown, /2026-11-23 15:58:33 \| +2 \| u:7-8 \| \/m\/binlog\.1 \|/);
+  assert.match(shown, /mysqlbinlog --verbose FILE/);
+  assert.deepEqual(output.value, result);
+});
+
+Deno.test("mysql rewound reports why the list is unavailable", async () => {
+  const refused = clusterThat(errorResult("refused", "unknown method"));
+  await assert.rejects(
+    showRewound(refused, 100),
+    /Cannot list the rewound transactions: unknown method/,
+  );
+  const strange = clusterThat({ ok: [] });
+  await assert.rejects(showRewound(strange, 100), /Cannot read the result of node\.takenBack/);
 });

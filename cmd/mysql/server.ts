@@ -1,109 +1,199 @@
-/** Runs `mysql start`, `shutdown`, `kill`, `prestop` and `sysvar` on the local server. */
-import { requestChange, requestLocal } from "../calls/ask.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, World } from "../ports.ts";
-import type { Input, Result } from "../../agent/base/schemas/methods.ts";
+/** The commands of `xenon mysql` that start, stop and adjust the local server. */
+import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
-
-export interface ServerRequest {
-  readonly what: "start" | "shutdown";
-  readonly params: Input<"mysql.shutdown">;
-  /** Total time to wait. After that, the agent continues without the command. */
-  readonly deadlineMs: number;
-}
+import type { Input, Result } from "../../agent/base/schemas/methods.ts";
+import { integerBetween, parseReason, parseSpan } from "../arguments.ts";
+import { openCluster, workDeadlineMs } from "../calls/connect.ts";
+import { callError, callOrThrow, printReport, requestChange, setSwitch } from "../calls/request.ts";
+import { command } from "../command.ts";
+import { CommandError, type Outcome, success } from "../exit.ts";
+import { findConfig } from "../lookup.ts";
+import type { CommandContext } from "../ports.ts";
 
 const callMs = 3_000;
 const pollMs = 200;
 const next = "check xenon cluster status";
 
+const holdDaysMax = 7;
+
+const replicaNext = "run it on a replica; xenon cluster status lists them";
+
+export const serverCommands = [
+  command({
+    name: "start",
+    description: "Start mysqld and wait until it accepts connections",
+    examples: ["xenon mysql start"],
+    run: (context) => startOrStopServer(context, "start", {}),
+  }),
+  // SIGKILL is safe on a primary too, because a killed server acknowledges no more commits.
+  command({
+    name: "kill",
+    description: "Kill mysqld with SIGKILL; the agent restarts it",
+    examples: ["xenon mysql kill"],
+    run: (context) =>
+      requestChange(context, { method: "mysql.kill", params: {}, action: "kill mysqld", next }),
+  }),
+  command({
+    name: "startmonitor",
+    description: "Enable the automatic restart of mysqld",
+    examples: ["xenon mysql startmonitor"],
+    run: (context) => setSwitch(context, { name: "monitor", on: true }),
+  }),
+  command({
+    name: "stopmonitor",
+    description: "Disable the automatic restart of mysqld",
+    examples: ["xenon mysql stopmonitor"],
+    run: (context) => setSwitch(context, { name: "monitor", on: false }),
+  }),
+  command({
+    name: "shutdown",
+    description: "Stop mysqld until the next mysql start; a primary switches over first",
+    examples: ["xenon mysql shutdown", "xenon mysql shutdown --force"],
+    options: (line) =>
+      line.option(
+        "--force",
+        "Stop the primary even if no replica can take over; this stops all writes",
+        false,
+      ),
+    run: (context, { force }) => startOrStopServer(context, "shutdown", { force }),
+  }),
+  command({
+    name: "prestop",
+    description: "Switch over before systemd stops mysqld (for the unit's ExecStop)",
+    examples: ["xenon mysql prestop 1234"],
+    options: (line) =>
+      line.argument("<pid>", "The unit's main process ID", integerBetween(1, 2 ** 22)),
+    run: (context, _options, [pid]) => prepareStop(context, pid),
+  }),
+  // The agent parses the statement and builds its own SQL. The text is never executed as given.
+  command({
+    name: "sysvar",
+    description: "Set global variables on the local server until it restarts",
+    examples: ['xenon mysql sysvar "SET GLOBAL long_query_time=0.5"'],
+    options: (line) =>
+      line.argument(
+        "<statement>",
+        '"SET GLOBAL name=value"; separate several assignments with commas',
+      ),
+    run: (context, _options, [statement]) =>
+      requestChange(context, {
+        method: "mysql.setGlobal",
+        params: { statement },
+        action: "set global variables",
+        next:
+          'correct the statement, for example: xenon mysql sysvar "SET GLOBAL long_query_time=0.5"',
+      }),
+  }),
+  command({
+    name: "hold",
+    description: "Stop this replica's applier for a limited time",
+    examples: ['xenon mysql hold --for 2h --reason "nightly dump"'],
+    options: (line) =>
+      line.requiredOption(
+        "--for <duration>",
+        "How long, such as 30m, 2h or 1d (at most 7d)",
+        parseHoldMs,
+      )
+        .option("--reason <text>", "Reason to show in the cluster status", parseReason),
+    run: (context, { for: forMs, reason = "" }) =>
+      requestChange(context, {
+        method: "mysql.hold",
+        params: { forMs, reason },
+        action: "hold replication",
+        next: replicaNext,
+      }),
+  }),
+  command({
+    name: "release",
+    description: "Resume replication after a hold, a manual stop or an UNTIL",
+    examples: ["xenon mysql release", "xenon mysql release --clear-delay"],
+    options: (line) =>
+      line.option("--clear-delay", "Also remove the delay of a delayed replica", false),
+    run: (context, { clearDelay }) =>
+      requestChange(context, {
+        method: "mysql.release",
+        params: { clearDelay },
+        action: "release replication",
+        next: replicaNext,
+      }),
+  }),
+];
+
+function parseHoldMs(text: string): number {
+  const { ms } = parseSpan(text);
+  if (ms > holdDaysMax * 86_400_000) {
+    throw new InvalidArgumentError(`A hold lasts ${holdDaysMax} days at most.`);
+  }
+  return ms;
+}
+
 /** Starts or stops the server and prints each step. The last message is the result. */
 export async function startOrStopServer(
-  cluster: Cluster,
-  world: World,
-  request: ServerRequest,
+  context: CommandContext,
+  verb: "start" | "shutdown",
+  params: Input<"mysql.shutdown">,
 ): Promise<Outcome> {
-  const { what, params, deadlineMs } = request;
-  const endsAt = world.now() + deadlineMs;
-  const ask = (method: `mysql.${ServerRequest["what"] | "work"}`) =>
-    requestLocal(cluster, {
+  const { env } = context;
+  const cluster = await openCluster(context);
+  const endsAt = env.now() + workDeadlineMs(context);
+  const ask = (method: `mysql.${typeof verb | "work"}`) =>
+    callOrThrow(cluster, {
       method,
       params: method === "mysql.work" ? {} : params,
       deadlineMs: callMs,
-      what: `${what} mysqld`,
+      action: `${verb} mysqld`,
       next,
     });
-  const first = await ask(`mysql.${what}`);
+  const first = await ask(`mysql.${verb}`);
   let printed = 0;
   for (let page = first;; page = await ask("mysql.work")) {
     if (page.number !== first.number) {
       throw new CommandError(
-        `The result of the ${what} is unknown: the agent restarted or began another operation`,
+        `The result of the ${verb} is unknown: the agent restarted or began another operation`,
         { next },
       );
     }
     const { sentences } = page;
     const steps = page.state === "running" ? sentences.length : sentences.length - 1;
-    for (const sentence of sentences.slice(printed, steps)) world.report(sentence);
+    for (const sentence of sentences.slice(printed, steps)) env.report(sentence);
     printed = steps;
-    if (page.state !== "running") return outcomeOf(what, page);
-    if (world.now() >= endsAt) {
+    if (page.state !== "running") return outcomeOf(verb, page);
+    if (env.now() >= endsAt) {
       const message =
-        `Timed out waiting for the ${what} of mysqld, which continues in the background`;
+        `Timed out waiting for the ${verb} of mysqld, which continues in the background`;
       throw new CommandError(message, { next });
     }
-    await world.sleep(pollMs);
+    await env.sleep(pollMs);
   }
-}
-
-/** SIGKILL is safe on a primary too, because a killed server acknowledges no more commits. */
-export async function killServer(cluster: Cluster, deadlineMs: number): Promise<Outcome> {
-  const what = "kill mysqld";
-  return await requestChange(cluster, { method: "mysql.kill", params: {}, deadlineMs, what, next });
 }
 
 /** Below the 90 s that systemd allows a stop command by default. */
 const prestopMs = 80_000;
 
-/** `mysql prestop`. The stop cannot be refused, so `fence` takes the place of an agent that fails. */
-export async function prepareStop(
-  cluster: Cluster,
-  pid: number,
-  fence: () => Promise<string>,
-): Promise<Outcome> {
+/** The stop cannot be refused, so the command fences the server itself if the agent fails. */
+async function prepareStop(context: CommandContext, pid: number): Promise<Outcome> {
+  const { env, services, config } = context;
+  const cluster = await openCluster(context);
+  const fence = async () => await services.fenceWithoutAgent(await findConfig(env, config), pid);
   const ping = await callPeer(cluster, cluster.local, {
     method: "node.ping",
     params: {},
     deadlineMs: callMs,
   });
   if ("failed" in ping && isUnreachable(ping.failed)) return success(`${await fence()}\n`);
-  const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;
-  try {
-    return await requestChange(cluster, { ...question, what: "prepare the stop of mysqld", next });
-  } catch (error) {
-    await fence();
-    throw error;
-  }
+  const call = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;
+  const result = await callPeer(cluster, cluster.local, call);
+  if ("ok" in result) return printReport(result.ok);
+  await fence();
+  throw callError(cluster.local, result.failed, { action: "prepare the stop of mysqld", next });
 }
 
-/** The agent parses the statement and builds its own SQL. The text is never executed as given. */
-export async function setVariables(
-  cluster: Cluster,
-  request: { readonly statement: string; readonly deadlineMs: number },
-): Promise<Outcome> {
-  return await requestChange(cluster, {
-    method: "mysql.setGlobal",
-    params: { statement: request.statement },
-    deadlineMs: request.deadlineMs,
-    what: "set global variables",
-    next: 'correct the statement, for example: xenon mysql sysvar "SET GLOBAL long_query_time=0.5"',
-  });
-}
-
-function outcomeOf(what: string, { state, sentences }: Result<"mysql.work">): Outcome {
+function outcomeOf(verb: string, { state, sentences }: Result<"mysql.work">): Outcome {
   const last = sentences.at(-1) ?? "";
   if (state === "done") return success(`${last}\n`);
-  // Lines quoted from the error log are printed above the message.
+  // Lines quoted from the error log are printed above the message. Released agents end the
+  // message with "are:", so it is reworded; no decision depends on that.
   const [because = "", ...lines] = last.split("\n");
   const reason = because.replace(/ are:$/, " are shown above");
-  throw new CommandError(`Cannot ${what} mysqld: ${reason}`, { next, details: lines });
+  throw new CommandError(`Cannot ${verb} mysqld: ${reason}`, { next, details: lines });
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { CommandError, exitCodes } from "../exit.ts";
-import { createFakeWorld } from "../../tests/fakes/world.ts";
-import { killServer, setVariables, startOrStopServer } from "./server.ts";
-import type { Cluster } from "../ports.ts";
 import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
+import { contextOf, runLine } from "../../tests/fakes/commands.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import type { Cluster } from "../ports.ts";
+import { startOrStopServer } from "./server.ts";
 
 const local = "192.168.0.109:8801";
 
@@ -28,18 +28,16 @@ function page(state: string, ...sentences: readonly string[]) {
   return { number: 1, state, sentences };
 }
 
-const start = { what: "start", params: {}, deadlineMs: 10_000 } as const;
-
 Deno.test("each step is printed once, and the last one is the result", async () => {
   const said: string[] = [];
-  const world = createFakeWorld({ report: (line) => said.push(line) });
+  const report = (line: string) => said.push(line);
   const { cluster, calls } = agent(
     page("running"),
     page("running", "Starting mysqld"),
     page("running", "Starting mysqld", "mysqld has not answered for 5 s: unknown"),
     page("done", "Starting mysqld", "mysqld has not answered for 5 s: unknown", "mysqld runs"),
   );
-  const { code, stdout } = await startOrStopServer(cluster, world, start);
+  const { code, stdout } = await startOrStopServer(contextOf(cluster, { report }), "start", {});
   assert.deepEqual([code, stdout], [exitCodes.ok, "mysqld runs\n"]);
   assert.deepEqual(said, ["Starting mysqld", "mysqld has not answered for 5 s: unknown"]);
   assert.deepEqual(calls.map(({ method }) => method), [
@@ -54,7 +52,7 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
   const { cluster } = agent(
     page("failed", "mysqld ended; the last lines are:\n[ERROR] a\n[ERROR] b"),
   );
-  await assert.rejects(startOrStopServer(cluster, createFakeWorld(), start), (error) => {
+  await assert.rejects(startOrStopServer(contextOf(cluster), "start", {}), (error) => {
     assert.ok(error instanceof CommandError);
     assert.equal(
       error.message,
@@ -67,15 +65,15 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
 
 Deno.test("a start that exceeds the timeout continues in the agent", async () => {
   const { cluster, calls } = agent(page("running", "Stopping mysqld 7"));
-  const request = { what: "shutdown", params: { force: true }, deadlineMs: 1_000 } as const;
-  const waiting = startOrStopServer(cluster, createFakeWorld(), request);
+  const waiting = startOrStopServer({ ...contextOf(cluster), timeoutMs: 1_000 }, "shutdown", {
+    force: true,
+  });
   await assert.rejects(waiting, /Timed out waiting for the shutdown of mysqld, which continues/);
   assert.deepEqual(calls[0]?.params, { force: true });
   assert.deepEqual(calls[1]?.params, {});
 });
 
 Deno.test("a restarted agent, no response, a rejection and a malformed response are distinguished", async () => {
-  const world = createFakeWorld();
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ ...page("running"), number: 2 }, /The result of the start is unknown/],
     [{ failed: { kind: "unreachable", because: "connection refused" } }, /Cannot reach the agent/],
@@ -85,18 +83,17 @@ Deno.test("a restarted agent, no response, a rejection and a malformed response 
   ];
   for (const [answer, because] of cases) {
     const { cluster } = agent(page("running"), answer);
-    await assert.rejects(startOrStopServer(cluster, world, start), because);
+    await assert.rejects(startOrStopServer(contextOf(cluster), "start", {}), because);
   }
 });
 
 Deno.test("kill and sysvar print what the agent did, or why not", async () => {
   const did = agent({ sentences: ["mysqld 7 is killed; the monitor starts it again"] });
-  const killed = await killServer(did.cluster, 1_000);
+  const killed = await runLine("mysql kill", contextOf(did.cluster));
   assert.equal(killed.stdout, "mysqld 7 is killed; the monitor starts it again\n");
   const refusing = agent(errorResult("refused", "the agent alone decides read_only"));
-  const request = { statement: "SET GLOBAL read_only=0", deadlineMs: 1_000 };
-  await assert.rejects(
-    setVariables(refusing.cluster, request),
+  assert.match(
+    (await runLine("mysql sysvar read_only=0", contextOf(refusing.cluster))).stderr,
     /Cannot set global variables: the agent alone decides read_only/,
   );
 });

@@ -1,16 +1,16 @@
-import assert from "node:assert/strict";
 import fc from "fast-check";
+import assert from "node:assert/strict";
 import { renderYaml } from "./yaml.ts";
 
 Deno.test("renderYaml() lays lists and records out below their keys", () => {
-  const value = { status: [{ id: "a:1", answered: true, facts: { k: 1 } }, { id: "b:2" }], n: 3 };
+  const value = { status: [{ id: "a:1", answered: true, output: { k: 1 } }, { id: "b:2" }], n: 3 };
   assert.equal(
     renderYaml(value),
     [
       "status:",
       '  - id: "a:1"',
       "    answered: true",
-      "    facts:",
+      "    output:",
       "      k: 1",
       '  - id: "b:2"',
       '"n": 3',

@@ -1,4 +1,5 @@
-/** Connects a command to the cluster's agents, using the secret from the local config. */
+/** Connects a command to the agents with the local config, and reads the local agent's files. */
+import * as v from "valibot";
 import {
   describeConfigMessage,
   type DetailedConfig,
@@ -6,15 +7,20 @@ import {
 } from "../../agent/base/config/config.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
 import { type Endpoint, isWildcard } from "../../agent/base/config/endpoint.ts";
+import { sha256 } from "../../agent/base/credentials/hashes.ts";
+import type { SecretRing } from "../../agent/base/credentials/secret_ring.ts";
+import { readSecretRing } from "../../agent/base/credentials/secrets.ts";
+import { openEnvelope } from "../../agent/base/schemas/envelope.ts";
+import type { Part } from "../../agent/base/schemas/history.ts";
+import { membershipSchema } from "../../agent/base/schemas/membership.ts";
+import { createCluster } from "../../agent/features/cluster/agents.ts";
+import { partsIn } from "../../agent/features/history/history.ts";
 import { createPeers } from "../../agent/transport/rpc/peers.ts";
 import { loadTls } from "../../agent/transport/tls/files.ts";
-import { readSecretRing } from "../../agent/base/credentials/secrets.ts";
-import { readHistory, readMembers } from "./agent_files.ts";
-import type { SecretRing } from "../../agent/base/credentials/secret_ring.ts";
+import { canVote } from "../../raft/quorum.ts";
 import { CommandError } from "../exit.ts";
-import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 import { invalidConfigError } from "../lookup.ts";
-import { createCluster } from "../../agent/features/cluster/agents.ts";
+import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
 export async function openCluster(found: FoundConfig): Promise<Cluster> {
@@ -86,4 +92,32 @@ export function readWhole({ path, text }: FoundConfig): DetailedConfig {
   if (result.kind === "config") return result;
   const details = result.problems.map((problem) => describeConfigMessage(path, problem));
   throw invalidConfigError(path, details.length, details);
+}
+
+/** After this time the disk counts as hung, and the command continues without the files. */
+const diskMsMax = 10_000;
+
+/** The subset of the agent's state that commands need. */
+const stateSchema = v.object({ durable: v.object({ membership: membershipSchema }) });
+
+/** Safe while the agent runs, because it replaces the file atomically. */
+export async function readMembers(stateDirectory: string): Promise<KnownMembers | null> {
+  const opened = openEnvelope(await readOr(`${stateDirectory}/state.json`));
+  if (opened.kind !== "unchecked") return null;
+  const { payload, checksum, summed } = opened;
+  if (checksum !== sha256(summed)) return null;
+  const read = v.safeParse(stateSchema, payload);
+  if (!read.success) return null;
+  const { members } = read.output.durable.membership;
+  const idsOf = (some: typeof members) => some.map(({ id }) => id);
+  return { members: idsOf(members), voters: idsOf(members.filter(canVote)) };
+}
+
+async function readHistory(stateDirectory: string): Promise<readonly Part[]> {
+  return partsIn(await readOr(`${stateDirectory}/history.json`));
+}
+
+/** Null if the file is missing or not readable by this user. */
+function readOr(path: string): Promise<string | null> {
+  return Deno.readTextFile(path, { signal: AbortSignal.timeout(diskMsMax) }).catch(() => null);
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { exitCodes, explain } from "../exit.ts";
-import { openCluster, readConfig } from "./cluster.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { encodeState } from "../../agent/base/state/codec.ts";
+import { exitCodes, explain } from "../exit.ts";
+import { openCluster, readConfig, readMembers } from "./cluster.ts";
 
 Deno.test("readConfig() lists every mistake with its line, below them one line that sums up", () => {
   const text = '[server]\nendpoint = 5\n\n[raft]\nheartbeat-timeout = "often"\n';
@@ -38,4 +39,34 @@ Deno.test("on a machine without an agent the config names whom to ask", async ()
     '[raft]\nmeta-datadir = "/nonexistent"\n';
   const known = await (await openCluster({ path: "/x.toml", text })).members?.();
   assert.deepEqual(known?.members, ["a:8801", "b:8801", "c:1"]);
+});
+
+const members = [
+  { id: "a:1", member: "A", kind: "voter" },
+  { id: "b:1", member: "B", kind: "witness" },
+  { id: "c:1", member: "C", kind: "idle" },
+];
+const state = encodeState({ durable: { membership: { cluster: "one", epoch: 1, members } } });
+
+async function readFrom(text: string) {
+  const directory = await Deno.makeTempDir({ prefix: "xenon-files-" });
+  try {
+    await Deno.writeTextFile(`${directory}/state.json`, text);
+    return await readMembers(directory);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+Deno.test("the members and voters are read from the agent's state file", async () => {
+  assert.deepEqual(await readFrom(state), {
+    members: ["a:1", "b:1", "c:1"],
+    voters: ["a:1", "b:1"],
+  });
+});
+
+Deno.test("a state file with a wrong checksum yields no members", async () => {
+  assert.equal(await readFrom(state.replace("b:1", "x:1")), null);
+  assert.equal(await readFrom("{"), null);
+  assert.equal(await readMembers("/nonexistent"), null);
 });

@@ -2,35 +2,32 @@
  * Runs a command line in this process. Modules that bring in the MySQL client or the agent are
  * imported only by the commands that use them.
  */
-import { run } from "../run.ts";
+import { run } from "../program.ts";
 import { openCluster, readConfig } from "./cluster.ts";
-import { print } from "./print.ts";
-import { createWorld } from "./world.ts";
-import { openPages } from "./pages.ts";
-import { writePrivate } from "./private_file.ts";
-import { openScreen } from "./screen.ts";
+import { createEnvironment, writePrivate } from "./environment.ts";
 import { openRemote } from "./remote.ts";
+import { openPages, openScreen, print } from "./terminal.ts";
 
 /** Prints the outcome and returns the exit code. */
-export async function runCommandLine(words: readonly string[], version: string): Promise<number> {
+export async function runCommandLine(args: readonly string[], version: string): Promise<number> {
   // The agent starts its backup worker with this hidden command.
-  if (words[0] === "__backup-worker") {
+  if (args[0] === "__backup-worker") {
     return await (await import("../../agent/features/backup/worker_main.ts")).runWorker();
   }
-  const outcome = await run(words, {
-    world: createWorld(version),
-    programs: {
+  const outcome = await run(args, {
+    env: createEnvironment(version),
+    services: {
       openCluster,
       openRemote,
-      runAgent: async (found, world) =>
-        await (await import("../agent/run.ts")).runAgent(found, world),
+      runAgent: async (found, env) => await (await import("./agent.ts")).runAgent(found, env),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
       fenceWithoutAgent: async (found, pid) =>
         (await import("../../agent/features/server/fence_without_agent.ts")).fenceWithoutAgent(
           readConfig(found),
           pid,
         ),
-      openIdleState: async (found) => await (await import("./idle_state.ts")).openIdleState(found),
+      openStoppedState: async (found) =>
+        await (await import("./idle_state.ts")).openStoppedState(found),
       checkFiles: async (found) => (await import("./doctor.ts")).checkFiles(found),
       writePrivate,
       openScreen: () => Promise.resolve(openScreen()),
@@ -38,12 +35,9 @@ export async function runCommandLine(words: readonly string[], version: string):
       openSetup: async () => (await import("./setup.ts")).openSetup(),
       openAuthority: () => import("../../agent/transport/tls/authority.ts"),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
-      runRepositoryCommand: async (command, around) =>
-        command.group === "backup"
-          ? await (await import("../backup/run.ts")).runBackup(command, around)
-          : await (await import("../restore/run.ts")).runRestoreCommand(command, around),
-      runDemo: async (options, world) =>
-        await (await import("../demo/run.ts")).runDemo(options, world),
+      loadRepository: () => import("../backup/repository.ts"),
+      loadRestore: () => import("../restore/run.ts"),
+      runDemo: async (options, env) => await (await import("../demo/run.ts")).runDemo(options, env),
     },
   });
   print(outcome);

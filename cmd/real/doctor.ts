@@ -7,7 +7,7 @@ import { stopHookPath, stopHookText } from "../../agent/features/checks/stop_hoo
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
-import { executablePath, selfCommand } from "./executable.ts";
+import { executablePath, selfCommand } from "./environment.ts";
 import { writeAtomically } from "../../lib/files.ts";
 
 const statementMs = 10_000;

@@ -10,7 +10,7 @@ import type { FoundConfig, StoppedAgentState } from "../ports.ts";
 import { readConfig } from "./cluster.ts";
 
 /** Locks the state directory until disposed of. Fails if the agent is running. */
-export async function openIdleState(found: FoundConfig): Promise<StoppedAgentState> {
+export async function openStoppedState(found: FoundConfig): Promise<StoppedAgentState> {
   const { stateDirectory } = readConfig(found).raft;
   const lock = await lockDirectory(stateDirectory).catch((cause: unknown) => {
     throw new CommandError(

@@ -3,7 +3,7 @@ import { type ApiClient, ApiError, createApiClient } from "../../agent/features/
 import type { Cluster } from "../../agent/features/cluster/agents.ts";
 import { readSecretFile } from "../../agent/base/credentials/secrets.ts";
 import { messageOf } from "../../lib/text.ts";
-import type { RemoteAccess } from "../calls/remote.ts";
+import type { RemoteAccess } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
 import {
   type CallDeadline,

@@ -38,8 +38,8 @@ const usualSockets = ["/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/
 const packagedProgram = "/usr/sbin/mysqld";
 const loginProbeMs = 10_000;
 
-async function findServer(place: MysqlLocation): Promise<FoundServer | null> {
-  const running = chooseRunning(place);
+async function findServer(location: MysqlLocation): Promise<FoundServer | null> {
+  const running = chooseRunning(location);
   if (running === null) return null;
   const { pid, paths, defaultsFile, mysqld } = running;
   return {
@@ -52,12 +52,12 @@ async function findServer(place: MysqlLocation): Promise<FoundServer | null> {
 }
 
 async function welcome({ socket, port }: MysqlLocation, login: MysqlLogin): Promise<LoginResult> {
-  const place = socket === null ? { host: "localhost", port } : { socketPath: socket };
-  const visited = await probeLogin({ ...login, ...place, deadlineMs: loginProbeMs });
-  if (visited.kind === "in") return { kind: "in", lacks: await lacks({ ...login, ...place }) };
+  const location = socket === null ? { host: "localhost", port } : { socketPath: socket };
+  const visited = await probeLogin({ ...login, ...location, deadlineMs: loginProbeMs });
+  if (visited.kind === "in") return { kind: "in", lacks: await lacks({ ...login, ...location }) };
   const { because, errorNumber } = visited;
   if (errorNumber === unknownVariable) {
-    const version = await versionAt({ ...login, ...place });
+    const version = await versionAt({ ...login, ...location });
     if (!version.ok) return { kind: "foreign", because: version.reason };
   }
   return { kind: errorNumber > 0 ? "refused" : "silent", because };

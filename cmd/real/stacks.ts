@@ -1,10 +1,10 @@
 /** Captures the stack traces of the local mysqld with whichever tool is installed. */
+import { openServer, readServerLocation } from "../../agent/features/server/server.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
+import { type StackProgram, stackPrograms, type Stacks } from "../perf.ts";
 import type { FoundConfig } from "../ports.ts";
-import { type StackProgram, stackPrograms, type Stacks } from "../mysql/stacks.ts";
 import { readConfig } from "./cluster.ts";
-import { openServer, readServerLocation } from "../../agent/features/server/server.ts";
 
 /** The server may be frozen for this long. */
 const limitMs = 10_000;
@@ -23,10 +23,7 @@ export async function takeServerStacks(found: FoundConfig): Promise<Stacks> {
 }
 
 /** Tries each program in turn, within one shared time limit. */
-export async function takeStacks(
-  pid: number,
-  programs: readonly StackProgram[],
-): Promise<Stacks> {
+export async function takeStacks(pid: number, programs: readonly StackProgram[]): Promise<Stacks> {
   const endsAt = performance.now() + limitMs;
   const failures: string[] = [];
   for (const { name, command } of programs) {
@@ -46,13 +43,10 @@ export async function takeStacks(
   throw failureOf(pid, { failures, programs });
 }
 
-function failureOf(
-  pid: number,
-  { failures, programs }: {
-    readonly failures: readonly string[];
-    readonly programs: readonly StackProgram[];
-  },
-): CommandError {
+function failureOf(pid: number, { failures, programs }: {
+  readonly failures: readonly string[];
+  readonly programs: readonly StackProgram[];
+}): CommandError {
   if (failures.length > 0) {
     const because = failures.join("; ");
     return new CommandError(`Cannot capture the stack traces of process ${pid}: ${because}`, {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { StackProgram } from "../mysql/stacks.ts";
+import type { StackProgram } from "../perf.ts";
 import { takeStacks } from "./stacks.ts";
 
 function program(name: string, script: string): StackProgram {

@@ -1,4 +1,21 @@
-/** Helpers for long-running terminal output: complete writes and quit signals. */
+/** Terminal output: outcomes, streaming with a progress line, and full-screen pages. */
+import { pause } from "../../lib/real_clock.ts";
+import type { Outcome } from "../exit.ts";
+import { escapeControls, escapeOutput } from "../output/escape.ts";
+import type { Pages, Screen } from "../ports.ts";
+
+/** The outcome with its control characters escaped. */
+export function escaped({ stdout, stderr }: Pick<Outcome, "stdout" | "stderr">) {
+  const color = !Deno.noColor && Deno.stdout.isTerminal();
+  return { stdout: escapeOutput(stdout, color), stderr: escapeControls(stderr) };
+}
+
+/** Writes both texts completely. A closed pipe, as with `| head`, is not an error. */
+export function print(outcome: Pick<Outcome, "stdout" | "stderr">): void {
+  const { stdout, stderr } = escaped(outcome);
+  writeOut(stdout);
+  writeOut(stderr, Deno.stderr);
+}
 
 /** Returns false if the reader has closed the pipe. */
 export function writeOut(text: string, stream: typeof Deno.stdout = Deno.stdout): boolean {
@@ -39,5 +56,111 @@ export class QuitSignal implements Disposable {
 
   [Symbol.dispose](): void {
     for (const signal of this.#signals) Deno.removeSignalListener(signal, this.leave);
+  }
+}
+
+/** Interval between progress lines if the output is not a terminal. */
+const plainEveryMs = 10_000;
+const clearLine = "\r\x1b[K";
+
+/** Prints to standard output until it is disposed of; Ctrl-C only detaches. */
+export function openScreen(): Screen {
+  const terminal = Deno.stdout.isTerminal();
+  const leaving = new QuitSignal(["SIGINT"]);
+  let shown = "";
+  let plainAt = -Infinity;
+  const clear = () => {
+    if (shown !== "") writeOut(clearLine);
+    shown = "";
+  };
+  return {
+    line: (text) => {
+      clear();
+      writeOut(`${escapeControls(text)}\n`);
+    },
+    progress: (text) => {
+      if (terminal) {
+        clear();
+        shown = escapeControls(text ?? "");
+        writeOut(shown);
+      } else if (text !== null && performance.now() - plainAt >= plainEveryMs) {
+        plainAt = performance.now();
+        writeOut(`${escapeControls(text)}\n`);
+      }
+    },
+    get detached() {
+      return leaving.over;
+    },
+    wait: async (ms) => void await leaving.until(pause(ms)),
+    [Symbol.dispose]: () => {
+      clear();
+      leaving[Symbol.dispose]();
+    },
+  };
+}
+
+/** Switches to the alternate screen, hides the cursor and disables line wrapping. */
+const enter = "\x1b[?1049h\x1b[?25l\x1b[?7l";
+const leave = "\x1b[?7h\x1b[?25h\x1b[?1049l";
+const top = "\x1b[H";
+const clearToEnd = "\x1b[K";
+const clearBelow = "\x1b[J";
+
+/** In raw mode Ctrl-C arrives as a key. Without raw mode, q must be followed by Enter. */
+const leavingKeys = new Set(["q", "Q", "\x03"].map((key) => key.charCodeAt(0)));
+
+/**
+ * Redraws in place if the terminal supports it, and otherwise appends each page. The terminal is
+ * restored on every exit path.
+ */
+export function openPages(): Pages {
+  const terminal = Deno.stdout.isTerminal();
+  const drawn = terminal && !["", "dumb"].includes(Deno.env.get("TERM") ?? "");
+  const leaving = new QuitSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
+  const keys = terminal && Deno.stdin.isTerminal();
+  if (keys) void readKeys(leaving);
+  if (keys && drawn) Deno.stdin.setRaw(true);
+  if (drawn) writeOut(enter);
+  return {
+    show: (outcome) => {
+      const page = { ...outcome, ...escaped(outcome) };
+      if (!(drawn ? draw(page) : append(page, terminal))) leaving.leave();
+    },
+    until: (work) => leaving.until(work),
+    [Symbol.dispose]: () => {
+      if (drawn) writeOut(leave);
+      if (keys && drawn) Deno.stdin.setRaw(false);
+      leaving[Symbol.dispose]();
+    },
+  };
+}
+
+function append({ stdout, stderr }: Outcome, terminal: boolean): boolean {
+  writeOut(stderr, Deno.stderr);
+  // When piped, print only the content.
+  return writeOut(terminal ? `${stdout}\n` : stdout);
+}
+
+/** Overwrites the previous page line by line to avoid flicker. */
+function draw({ stdout, stderr }: Outcome): boolean {
+  const { rows } = Deno.consoleSize();
+  const lines = (stdout + stderr).trimEnd().split("\n");
+  const hidden = rows > 0 ? lines.length - rows : 0;
+  const shown = hidden > 0
+    ? [
+      ...lines.slice(0, rows - 1),
+      `... ${hidden + 1} more lines; enlarge the terminal to see them`,
+    ]
+    : lines;
+  return writeOut(top + shown.map((line) => line + clearToEnd).join("\n") + clearBelow);
+}
+
+async function readKeys(leaving: QuitSignal): Promise<void> {
+  const keys = new Uint8Array(16);
+  while (!leaving.over) {
+    const count = await Deno.stdin.read(keys);
+    if (count === null || keys.subarray(0, count).some((key) => leavingKeys.has(key))) {
+      leaving.leave();
+    }
   }
 }

@@ -4,7 +4,12 @@ import { type Config, workDirectoryOf } from "../../agent/base/config/config_sha
 import { temporaryServerMemoryBytes } from "../../agent/features/backup/worker_tasks.ts";
 import { advance, type Meter, shown } from "../../agent/features/jobs/job_meter.ts";
 import { readServerLocation } from "../../agent/features/server/server.ts";
-import { type PlanRequest, planRestore } from "../../backup/recovery/plan.ts";
+import {
+  type Plan,
+  type PlanRequest,
+  planRestore,
+  type ShownTransaction,
+} from "../../backup/recovery/plan.ts";
 import { ReplayFailure } from "../../backup/recovery/replay.ts";
 import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
 import {
@@ -14,50 +19,41 @@ import {
 } from "../../backup/recovery/run_restore.ts";
 import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
-import { messageOf } from "../../lib/text.ts";
-import { parse } from "../../mysql/gtid.ts";
+import { messageOf, plural, quoteShell } from "../../lib/text.ts";
+import { emptySet, formatLine, parse } from "../../mysql/gtid.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
-import { optionalConfig, settingsFor } from "../backup/open_repository.ts";
-import { factsDeadlineMs, openCluster } from "../calls/open.ts";
+import { optionalConfig, settingsFor } from "../backup/repository_options.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { progressLine } from "../jobs/lines.ts";
-import type { CommandContext, Screen, World } from "../ports.ts";
+import { formatBytes, progressLine } from "../jobs.ts";
+import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
-import type { RestoreCommand } from "./command.ts";
-import { datadirLines, planLines, serverLines } from "./show.ts";
+import type { RestoreOptions } from "./command.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { formatTime, type Target } from "../../backup/recovery/target.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
 /** The leader learns of a commit by polling. */
 const commitKnownMs = 3_000;
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-export async function runRestoreCommand(
-  command: RestoreCommand,
-  around: CommandContext,
-): Promise<Outcome> {
-  const { world, programs } = around;
-  const { datadir } = command;
-  const config = await optionalConfig(world, command.common);
+export async function restore(context: CommandContext, options: RestoreOptions): Promise<Outcome> {
+  const { env, services } = context;
+  const { datadir } = options;
+  const config = await optionalConfig(context);
   const usual = `${config === null ? defaultWorkDirectory : workDirectoryOf(config)}/restore`;
-  const directory = resolve(world.workingDirectory, datadir ?? command.directory ?? usual);
-  if (command.request === null) return await stop(directory);
-  const { target } = command.request;
-  const request: PlanRequest = {
-    ...command.request,
-    ..."ms" in target
-      ? await timeTarget(resolveWhen(target, world.date()), command, around)
-      : { target },
-  };
-  const settings = settingsFor(command.flags, config);
+  const directory = resolve(env.workingDirectory, datadir ?? options.dir ?? usual);
+  if (options.stop) return await stop(directory);
+  const request = await requestOf(options, context);
+  const settings = settingsFor(options, config);
   // An unreachable repository fails at once. Later requests are retried for two minutes.
   const checked = await Repository.open(settings);
-  if (command.dryRun) {
+  if (options.dryRun) {
     return success(`${planLines(await planRestore(checked, request)).join("\n")}\n`);
   }
-  const host = await hostFor(command, config, world);
-  using screen = await programs.openScreen();
+  const host = await hostFor(options, config, env);
+  using screen = await services.openScreen();
   using interrupt = abortOnSignals();
   const { signal } = interrupt;
   try {
@@ -67,9 +63,9 @@ export async function runRestoreCommand(
       result: datadir === undefined ? "server" : "datadir",
       directory,
       host,
-      memoryBytes: memoryFor(command),
+      memoryBytes: memoryFor(options),
       signal,
-      reporter: reporterOn(screen, world),
+      reporter: reporterOn(screen, env),
     });
     const lines = clientFile === null
       ? datadirLines(directory)
@@ -92,18 +88,28 @@ export async function runRestoreCommand(
   }
 }
 
+async function requestOf(options: RestoreOptions, context: CommandContext): Promise<PlanRequest> {
+  const { time, before, history = null, backup = null } = options;
+  const { skip = emptySet, only = [], exclude = [] } = options;
+  const target: Target = before === undefined
+    ? { kind: "latest" }
+    : { kind: "before", gtid: before };
+  const request = { target, history, backup, skip, tables: { only, exclude } };
+  if (time === undefined) return request;
+  return { ...request, ...await timeTarget(resolveWhen(time, context.env.date()), context) };
+}
+
 /** Only the primary can confirm that nothing was committed between the end of the archive and the target. */
 async function timeTarget(
   at: number,
-  { common }: RestoreCommand,
   context: CommandContext,
 ): Promise<Pick<PlanRequest, "target" | "committed">> {
   const target = { kind: "time", at } as const;
-  const ageMs = context.world.date() - at;
-  const cluster = ageMs < 0 ? null : await openCluster(common, context).catch(() => null);
+  const ageMs = context.env.date() - at;
+  const cluster = ageMs < 0 ? null : await openCluster(context).catch(() => null);
   if (cluster === null) return { target };
-  await context.world.sleep(Math.max(0, commitKnownMs - ageMs));
-  const call = { params: {}, deadlineMs: factsDeadlineMs(common) };
+  await context.env.sleep(Math.max(0, commitKnownMs - ageMs));
+  const call = { params: {}, deadlineMs: readDeadlineMs(context) };
   const local = await callPeer(cluster, cluster.local, { ...call, method: "node.status" });
   if ("failed" in local || local.ok.leader === "") return { target };
   const leader = await callPeer(cluster, local.ok.leader, {
@@ -122,25 +128,27 @@ async function stop(directory: string): Promise<Outcome> {
 }
 
 async function hostFor(
-  { mysqld }: RestoreCommand,
+  { mysqld }: RestoreOptions,
   config: Config | null,
-  world: World,
+  env: Environment,
 ): Promise<RestoreHost> {
   // Another installation than the configured one must not get that one's plugins and paths.
-  const place = config === null || mysqld !== undefined ? null : await readServerLocation(config);
-  const program = place?.mysqld ?? await findMysqld(mysqld, world);
-  const args = place === null ? [] : [`--defaults-file=${place.defaultsFile}`];
+  const location = config === null || mysqld !== undefined
+    ? null
+    : await readServerLocation(config);
+  const program = location?.mysqld ?? await findMysqld(mysqld, env);
+  const args = location === null ? [] : [`--defaults-file=${location.defaultsFile}`];
   return { mysqld: program, variables: await readVariables({ mysqld: program, args }) };
 }
 
 /** Beside production the server stays small. An empty host has memory to spare. */
-function memoryFor({ bufferPoolMegabytes, datadir }: RestoreCommand): number {
-  if (bufferPoolMegabytes !== undefined) return bufferPoolMegabytes * 2 ** 20;
+function memoryFor({ bufferPool, datadir }: RestoreOptions): number {
+  if (bufferPool !== undefined) return bufferPool * 2 ** 20;
   const spare = Math.min(Deno.systemMemoryInfo().available / 4, 8 * 2 ** 30);
   return Math.max(temporaryServerMemoryBytes, datadir === undefined ? 0 : Math.floor(spare));
 }
 
-function reporterOn(screen: Screen, world: World): RestoreReporter {
+function reporterOn(screen: Screen, env: Environment): RestoreReporter {
   let meter: Meter | null = null;
   return {
     planned: (plan) => planLines(plan).forEach((line) => screen.line(line)),
@@ -149,7 +157,7 @@ function reporterOn(screen: Screen, world: World): RestoreReporter {
       screen.line(line);
     },
     progress: (_step, bytesDone, bytesTotal) => {
-      meter = advance(meter, { bytesDone, bytesTotal }, world.now());
+      meter = advance(meter, { bytesDone, bytesTotal }, env.now());
       screen.progress(progressLine({ progress: shown(meter, Math.round(bytesDone)) }));
     },
   };
@@ -164,4 +172,46 @@ function abortOnSignals(): Disposable & { readonly signal: AbortSignal } {
     [Symbol.dispose]: () =>
       stopSignals.forEach((name) => Deno.removeSignalListener(name, listener)),
   };
+}
+
+function planLines(
+  { backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids, warnings }: Plan,
+): string[] {
+  const shown = ({ at, gtid, statement }: ShownTransaction) =>
+    `${formatTime(at)}  ${gtid}  ${statement}`;
+  return [
+    `Backup:          ${backup.name} (${formatBytes(backup.bytes)}, MySQL ${backup.serverVersion})`,
+    `Replay:          ${plural(transactions, "transaction")} (${
+      formatBytes(logBytes)
+    }) of history ${history}`,
+    `Last kept:       ${
+      lastKept === null ? "the last transaction of the backup" : shown(lastKept)
+    }`,
+    `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
+    `Resulting GTIDs: ${formatLine(gtids)}`,
+    ...warnings.map((warning) => `Warning: ${warning.replace(/\p{Cc}/gu, " ")}`),
+  ];
+}
+
+/** `directory` is null for the default one. */
+export function serverLines(clientFile: string, directory: string | null): string[] {
+  const client = `--defaults-file=${quoteShell(clientFile)}`;
+  return [
+    "The restored data is in a temporary, read-only server.",
+    `Connect:       mysql ${client}`,
+    `Copy a table:  mysqldump ${client} --set-gtid-purged=OFF DATABASE TABLE | mysql -h PRIMARY DATABASE`,
+    `Remove it:     xenon restore --stop${
+      directory === null ? "" : ` --dir ${quoteShell(directory)}`
+    }`,
+  ];
+}
+
+function datadirLines(directory: string): string[] {
+  return [
+    `The restored data is in ${directory}, with the accounts and passwords of the old cluster.`,
+    "To make a new cluster of it:",
+    "  1. On this host, start MySQL and the agent, and run: xenon cluster add THIS_HOST --alone",
+    "  2. On each other host, run: xenon mysql rebuildme --from THIS_HOST",
+    "  3. On this host, run: xenon cluster add OTHER_HOSTS",
+  ];
 }

@@ -1,34 +1,48 @@
-/** Writes the files of `xenon tls init` and `xenon tls issue`. `xenon init` uses this too. */
+/** Writes the CA and the certificates, for `xenon tls` and `xenon init`. */
 import { tlsFileNames } from "../../agent/base/schemas/tls.ts";
 import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
-import type { CommandContext } from "../ports.ts";
-import type { IssueRequest } from "./command.ts";
+import type { CommandContext, Setup } from "../ports.ts";
+
+export const AUTHORITY_DAYS = 3_650;
+
+/** The longest validity that all browsers accept from a private CA. */
+export const CERTIFICATE_DAYS = 825;
+
+export interface IssueRequest {
+  readonly names: readonly string[];
+  /** The directory of the CA. */
+  readonly dir: string;
+  /** Default: a subdirectory of `dir` with the first name. */
+  readonly out?: string | undefined;
+  readonly days: number;
+  readonly force: boolean;
+}
 
 /** Never replaces a CA, because that would invalidate every certificate of the cluster. */
 export async function writeAuthority(
   { dir, days }: { readonly dir: string; readonly days: number },
-  { world, programs }: CommandContext,
+  { env, services }: CommandContext,
 ): Promise<void> {
   const [certPath, keyPath] = [`${dir}/${tlsFileNames.ca}`, `${dir}/${tlsFileNames.caKey}`];
   for (const path of [certPath, keyPath]) {
-    if (await world.readText(path) === undefined) continue;
+    if (await env.readText(path) === undefined) continue;
     throw new CommandError(`Cannot create a CA because ${path} exists`, {
       next: "use that CA with xenon tls issue, or choose another directory with --dir",
     });
   }
-  const { cert, key } = await (await programs.openAuthority()).createAuthority(days);
-  await programs.writePrivate(keyPath, key, { replace: false });
-  await programs.writePrivate(certPath, cert, { replace: false });
+  const { cert, key } = await (await services.openAuthority()).createAuthority(days);
+  await services.writePrivate(keyPath, key, { replace: false });
+  await services.writePrivate(certPath, cert, { replace: false });
 }
 
 /** Returns the directory with the host's certificate, its key, and a copy of the CA certificate. */
 export async function writeCertificate(
   { names, dir, out = `${dir}/${names[0]}`, days, force }: IssueRequest,
-  { world, programs }: CommandContext,
+  { env, services }: CommandContext,
 ): Promise<string> {
-  const cert = await world.readText(`${dir}/${tlsFileNames.ca}`);
-  const key = await world.readText(`${dir}/${tlsFileNames.caKey}`);
+  const cert = await env.readText(`${dir}/${tlsFileNames.ca}`);
+  const key = await env.readText(`${dir}/${tlsFileNames.caKey}`);
   if (cert === undefined || key === undefined) {
     throw new CommandError(`There is no CA in ${dir}: it needs ca.pem and ca.key`, {
       next: "run this on the host with the CA, pass --dir, or create a CA with xenon tls init",
@@ -36,22 +50,90 @@ export async function writeCertificate(
   }
   const paths = { cert: `${out}/${tlsFileNames.cert}`, key: `${out}/${tlsFileNames.key}` };
   for (const path of force ? [] : Object.values(paths)) {
-    if (await world.readText(path) === undefined) continue;
+    if (await env.readText(path) === undefined) continue;
     throw new CommandError(`${path} exists`, { next: "pass --force to replace it" });
   }
-  const authority = await programs.openAuthority();
+  const authority = await services.openAuthority();
   const issued = await authority.issueCertificate({ cert, key }, { names, days }).catch((error) => {
     throw new CommandError(`Cannot use the CA in ${dir}: ${messageOf(error)}`, {
       next: "check ca.pem and ca.key there",
     });
   });
   // An existing file may list further CAs, which the host must keep trusting.
-  const trusted = await world.readText(`${out}/${tlsFileNames.ca}`);
+  const trusted = await env.readText(`${out}/${tlsFileNames.ca}`);
   if (trusted?.includes(cert) !== true) {
     const all = trusted === undefined ? cert : `${trusted.trimEnd()}\n${cert}`;
-    await programs.writePrivate(`${out}/${tlsFileNames.ca}`, all, { replace: true });
+    await services.writePrivate(`${out}/${tlsFileNames.ca}`, all, { replace: true });
   }
-  await programs.writePrivate(paths.key, issued.key, { replace: force });
-  await programs.writePrivate(paths.cert, issued.cert, { replace: force });
+  await services.writePrivate(paths.key, issued.key, { replace: force });
+  await services.writePrivate(paths.cert, issued.cert, { replace: force });
   return out;
+}
+
+export interface TlsSetupRequest {
+  /** From --tls or --no-tls. */
+  readonly wanted: boolean | undefined;
+  /** This host's address, then the virtual IP. */
+  readonly names: readonly string[];
+  /** The certificates go into a directory beside this file. */
+  readonly secretFile: string;
+  readonly setup: Setup;
+}
+
+export interface TlsSetup {
+  readonly settings: Readonly<Record<string, string>>;
+  /** Creates the missing files, and returns lines for the operator. */
+  write(): Promise<readonly string[]>;
+}
+
+const withoutTls: TlsSetup = {
+  settings: {},
+  write: () =>
+    Promise.resolve([
+      "TLS between the agents is off, and must be off on the other nodes too; see xenon help tls",
+    ]),
+};
+
+/**
+ * TLS is offered on the first host, and on any host that has a certificate or the CA. Without a
+ * terminal it needs --tls or a certificate, so that existing scripts do not create a CA on each host.
+ */
+export async function planTls(
+  request: TlsSetupRequest,
+  context: CommandContext,
+): Promise<TlsSetup> {
+  const { wanted, names, secretFile, setup } = request;
+  const dir = secretFile.replace(/[^/]*$/, "tls");
+  const path = (name: keyof typeof tlsFileNames) => `${dir}/${tlsFileNames[name]}`;
+  const exists = async (file: string) => await context.env.readText(file) !== undefined;
+  const [hasCertificate, hasCa] = [await exists(path("cert")), await exists(path("caKey"))];
+  const possible = hasCertificate || hasCa || !await exists(secretFile);
+  const offered = async () =>
+    !/^n/i.test(await setup.ask("Encrypt traffic between the agents with TLS? (empty for yes)"));
+  if (!(wanted ?? (setup.interactive ? possible && await offered() : hasCertificate))) {
+    return withoutTls;
+  }
+  if (!possible) {
+    throw new CommandError(`This host has the cluster secret but no certificate in ${dir}`, {
+      next: `run xenon tls issue ${names.join()} on the host with the CA and copy its files to ` +
+        `${dir}; if the cluster has no CA yet, run xenon tls init --dir ${dir} here`,
+    });
+  }
+  const files = { "tls.ca-file": path("ca"), "tls.cert-file": path("cert") };
+  return {
+    settings: { "tls.mode": "require", ...files, "tls.key-file": path("key") },
+    async write() {
+      if (hasCertificate) return [`Using the existing certificate in ${dir}`];
+      if (!hasCa) await writeAuthority({ dir, days: AUTHORITY_DAYS }, context);
+      await writeCertificate(
+        { names, dir, out: dir, days: CERTIFICATE_DAYS, force: false },
+        context,
+      );
+      return [
+        `Created ${hasCa ? "" : "a CA and "}this host's certificate in ${dir}`,
+        "Before xenon init on another node, issue its certificate here and copy it there:",
+        `  xenon tls issue HOST --dir ${dir} && scp -rp ${dir}/HOST HOST:${dir}`,
+      ];
+    },
+  };
 }

@@ -1,83 +1,88 @@
-/** The arguments of `xenon tls`. */
+/** `xenon tls`: sets up mutual TLS between the agents. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import { TLS_DIRECTORY } from "../../agent/base/schemas/tls.ts";
+import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
+import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/schemas/tls.ts";
+import { integerBetween, withOutput } from "../arguments.ts";
+import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { nodesOf } from "../calls/gather.ts";
+import { callEachMember } from "../calls/request.ts";
+import { command, group } from "../command.ts";
+import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
+import { render } from "../output/output.ts";
+import type { CommandContext } from "../ports.ts";
 import {
-  commonOf,
-  examples,
-  type Found,
-  integerBetween,
-  outputOption,
-  type Tree,
-} from "../arguments.ts";
-import type { CommonOptions, FactsForm } from "../options.ts";
+  AUTHORITY_DAYS,
+  CERTIFICATE_DAYS,
+  writeAuthority,
+  writeCertificate,
+} from "./certificates.ts";
 
-export const AUTHORITY_DAYS = 3_650;
-/** The longest validity that all browsers accept from a private CA. */
-export const CERTIFICATE_DAYS = 825;
+const days = integerBetween(1, 36_500);
 
-export interface IssueRequest {
-  readonly names: readonly string[];
-  /** The directory of the CA. */
-  readonly dir: string;
-  /** Default: a subdirectory of `dir` with the first name. */
-  readonly out?: string | undefined;
-  readonly days: number;
-  readonly force: boolean;
-}
-
-export type TlsCommand =
-  & { readonly group: "tls"; readonly common: CommonOptions }
-  & (
-    | { readonly kind: "init"; readonly dir: string; readonly days: number }
-    | { readonly kind: "issue" } & IssueRequest
-    | { readonly kind: "enable" | "disable" }
-    | { readonly kind: "status"; readonly form: FactsForm }
-  );
-
-export function addTls(tree: Tree, found: Found<TlsCommand>): void {
-  const tls = tree.command("tls").description("Set up mutual TLS between the agents")
-    .addHelpText(
-      "after",
-      examples("xenon tls init", "xenon tls issue 10.0.0.2", "xenon tls enable"),
-    );
-  const group = "tls";
-  const days = integerBetween(1, 36_500);
-  tls.command("init").description("Create a certificate authority (CA) for the cluster")
-    .option("--dir <directory>", "Where to write ca.pem and ca.key", TLS_DIRECTORY)
-    .option("--days <days>", "Validity", days, AUTHORITY_DAYS)
-    .addHelpText("after", examples("xenon tls init"))
-    .action((options, self) => found({ group, kind: "init", ...options, common: commonOf(self) }));
-  tls.command("issue").description("Issue a certificate for one host")
-    .argument(
-      "<names>",
-      "Its server.endpoint host, then other names, separated by commas",
-      parseNames,
-    )
-    .option("--dir <directory>", "Directory of the CA", TLS_DIRECTORY)
-    .option("--out <directory>", "Where to write the files (default: DIR/NAME)")
-    .option("--days <days>", "Validity", days, CERTIFICATE_DAYS)
-    .option("--force", "Replace an existing certificate", false)
-    .addHelpText(
-      "after",
-      examples("xenon tls issue 10.0.0.2,db2", `xenon tls issue 10.0.0.1 --out ${TLS_DIRECTORY}`),
-    )
-    .action((names, options, self) =>
-      found({ group, kind: "issue", names, ...options, common: commonOf(self) })
-    );
-  for (const kind of ["enable", "disable"] as const) {
-    const target = kind === "enable" ? "mutual TLS" : "plain HTTP";
-    tls.command(kind).description(`Move a running cluster to ${target}, without a failover`)
-      .addHelpText("after", examples(`xenon tls ${kind}`))
-      .action((_options, self) => found({ group, kind, common: commonOf(self) }));
-  }
-  tls.command("status").description("Show each node's TLS mode, expiry dates and problems")
-    .addOption(outputOption())
-    .addHelpText("after", examples("xenon tls status"))
-    .action(({ output }, self) =>
-      found({ group, kind: "status", form: output ?? "usual", common: commonOf(self) })
-    );
-}
+export const tlsCommand = group({
+  name: "tls",
+  description: "Set up mutual TLS between the agents",
+  examples: ["xenon tls init", "xenon tls issue 10.0.0.2", "xenon tls enable"],
+  commands: [
+    command({
+      name: "init",
+      description: "Create a certificate authority (CA) for the cluster",
+      examples: ["xenon tls init"],
+      options: (line) =>
+        line.option("--dir <directory>", "Where to write ca.pem and ca.key", TLS_DIRECTORY)
+          .option("--days <days>", "Validity", days, AUTHORITY_DAYS),
+      async run(context, options) {
+        await writeAuthority(options, context);
+        return success(
+          `Created a CA in ${options.dir}. Keep ca.key private: only xenon tls issue needs it.\n` +
+            "Next: run xenon tls issue HOST for each host, then xenon tls enable\n",
+        );
+      },
+    }),
+    command({
+      name: "issue",
+      description: "Issue a certificate for one host",
+      examples: ["xenon tls issue 10.0.0.2,db2", `xenon tls issue 10.0.0.1 --out ${TLS_DIRECTORY}`],
+      options: (line) =>
+        line.argument(
+          "<names>",
+          "Its server.endpoint host, then other names, separated by commas",
+          parseNames,
+        )
+          .option("--dir <directory>", "Directory of the CA", TLS_DIRECTORY)
+          .option("--out <directory>", "Where to write the files (default: DIR/NAME)")
+          .option("--days <days>", "Validity", days, CERTIFICATE_DAYS)
+          .option("--force", "Replace an existing certificate", false),
+      async run(context, options, [names]) {
+        const out = await writeCertificate({ ...options, names }, context);
+        return success(
+          `Wrote ca.pem, node.pem and node.key to ${out}, valid for ${options.days} days\n` +
+            `On ${names[0]} they belong in ${TLS_DIRECTORY}, readable only by the agent's user\n`,
+        );
+      },
+    }),
+    command({
+      name: "enable",
+      description: "Move a running cluster to mutual TLS, without a failover",
+      examples: ["xenon tls enable"],
+      run: (context) => changeMode("require", context),
+    }),
+    command({
+      name: "disable",
+      description: "Move a running cluster to plain HTTP, without a failover",
+      examples: ["xenon tls disable"],
+      run: (context) => changeMode("off", context),
+    }),
+    command({
+      name: "status",
+      description: "Show each node's TLS mode, expiry dates and problems",
+      examples: ["xenon tls status"],
+      options: withOutput,
+      run: showStatus,
+    }),
+  ],
+});
 
 function parseNames(list: string): readonly string[] {
   return list.split(",").map((name) => name.trim()).map((name) => {
@@ -87,4 +92,57 @@ function parseNames(list: string): readonly string[] {
       `"${name}" is not an IP address or a host name (omit the port).`,
     );
   });
+}
+
+/** Nodes in "prefer" mode can talk to nodes in either other mode, so all pass through it. */
+async function changeMode(target: TlsMode, context: CommandContext): Promise<Outcome> {
+  const cluster = await openCluster(context);
+  const ids = await nodesOf(cluster, "all", readDeadlineMs(context));
+  const action = target === "off" ? "disable" : "enable";
+  const steps = [["prefer", false], ["prefer", true], [target, false], [target, true]] as const;
+  const deadlineMs = changeDeadlineMs(context);
+  const modes = await callEach(cluster, ids, { method: "tls.status", params: {}, deadlineMs });
+  // Turning TLS off on one node needs all others in "prefer" or "off", which the skipped nodes are.
+  const pending = modes.filter((one) => "failed" in one || one.ok.mode !== target).map(({ id }) =>
+    id
+  );
+  for (const [mode, write] of steps) {
+    // Opened for each step, because this host's own configuration changes too.
+    await callEachMember(await openCluster(context), pending, {
+      call: { method: "tls.setMode", params: { mode, write }, deadlineMs },
+      failure: `Cannot set tls.mode to "${mode}"`,
+      retry: `xenon tls ${action}`,
+    });
+    if (write) {
+      context.env.report(`tls.mode is "${mode}" on ${pending.join(", ") || "no further node"}`);
+    }
+  }
+  const state = target === "off" ? "TLS is off" : "Mutual TLS is required";
+  return success(`${state} on ${ids.join(", ")}\n`);
+}
+
+async function showStatus(context: CommandContext): Promise<Outcome> {
+  const cluster = await openCluster(context);
+  const ids = await nodesOf(cluster, "all", readDeadlineMs(context));
+  const call = { method: "tls.status", params: {}, deadlineMs: changeDeadlineMs(context) } as const;
+  const date = (at: number | null) => at === null ? null : new Date(at).toISOString();
+  const nodes = await Promise.all(ids.map(async (id) => {
+    const answer = await callPeer(cluster, id, call);
+    if ("failed" in answer) {
+      return { id, mode: null, expires: null, caExpires: null, problems: [answer.failed.because] };
+    }
+    const { mode, expiresAt, caExpiresAt, problems } = answer.ok;
+    return { id, mode, expires: date(expiresAt), caExpires: date(caExpiresAt), problems };
+  }));
+  const problems = nodes.flatMap(({ id, problems }) => problems.map((one) => `${id}: ${one}`));
+  const day = (time: string | null) => time?.slice(0, "YYYY-MM-DD".length) ?? "";
+  const table = {
+    header: ["ID", "Mode", "Certificate expires", "CA expires"],
+    rows: nodes.map((node) => [node.id, node.mode ?? "", day(node.expires), day(node.caExpires)]),
+  };
+  const failure = problems.length === 0 ? null : new CommandError("Mutual TLS has problems", {
+    next: "correct what is listed above",
+    details: problems,
+  });
+  return withFailure(render({ table, value: { nodes } }, context), failure);
 }

@@ -4,7 +4,7 @@
  *     deno run -A tests/live/adoption/adoption_bench.ts [RUNS]
  */
 import { outputOf } from "../../../lab/cluster_node.ts";
-import { print } from "../../../cmd/real/print.ts";
+import { print } from "../../../cmd/real/terminal.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { add } from "./adoption_checks.ts";
 import { ExistingTopology, type TopologyOptions } from "../support/existing_topology.ts";

@@ -19,7 +19,7 @@ import {
   sysbenchLoad,
   type Target,
 } from "../../../bench/clients/loads.ts";
-import { print } from "../../../cmd/real/print.ts";
+import { print } from "../../../cmd/real/terminal.ts";
 import { median } from "../../../lab/ledger.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { haproxyOnClient, patienceMs, written } from "./client_steps.ts";

@@ -4,7 +4,7 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { stackPrograms } from "../../../cmd/mysql/stacks.ts";
+import { stackPrograms } from "../../../cmd/perf.ts";
 import { type ProcessResult, run as runProgram } from "../../../lib/process.ts";
 
 const program = new URL("../../../dist/xenon", import.meta.url).pathname;

@@ -1,0 +1,268 @@
+/** The `xenon backup` commands that open the repository themselves, so they work when the cluster is gone. */
+import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { contentsOf } from "../../agent/features/backup/overview.ts";
+import { describeReason } from "../../backup/archive/choose_history.ts";
+import { findTransactions, type Found } from "../../backup/archive/find.ts";
+import { formatTime } from "../../backup/recovery/target.ts";
+import {
+  type Catalog,
+  type Damage,
+  gapsOf,
+  lineageOf,
+  withDamage,
+} from "../../backup/repository/catalog.ts";
+import {
+  CatalogReader,
+  findDamage,
+  readCatalog,
+  verifyObjects,
+} from "../../backup/repository/catalog_reader.ts";
+import { claimFor } from "../../backup/repository/ownership.ts";
+import { keys } from "../../backup/repository/records.ts";
+import { Repository } from "../../backup/repository/repository.ts";
+import { messageOf, plural } from "../../lib/text.ts";
+import { formatLine } from "../../mysql/gtid.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { CommandError, type Outcome, success } from "../exit.ts";
+import { formatBytes } from "../jobs.ts";
+import type { Output } from "../output/output.ts";
+import type { CommandContext } from "../ports.ts";
+import { resolveWhen } from "../when.ts";
+import type { FindOptions } from "./command.ts";
+import { optionalConfig, type RepositoryFlags, settingsFor } from "./repository_options.ts";
+
+const progressEveryMs = 5_000;
+
+export async function list(context: CommandContext, flags: RepositoryFlags): Promise<Output> {
+  const config = await optionalConfig(context);
+  const repository = await Repository.open(settingsFor(flags, config), { catalogOnly: true });
+  const { catalog, damage } = await checkedCatalog(repository);
+  const { location } = repository;
+  const status = config === null ? null : await statusOfAgent(context);
+  return listOutput({
+    location,
+    catalog,
+    damage,
+    status: status?.location === location ? status : null,
+  });
+}
+
+export async function find(context: CommandContext, options: FindOptions): Promise<Output> {
+  const repository = await Repository.open(settingsFor(options, await optionalConfig(context)));
+  const { catalog } = await checkedCatalog(repository);
+  const segments = catalog.segments.toSorted((a, b) =>
+    a.history - b.history || (a.name < b.name ? -1 : 1)
+  );
+  const found = await findTransactions(repository, segments, searchOf(options, context));
+  return findOutput(found, options.limit);
+}
+
+async function checkedCatalog(repository: Repository) {
+  const listed = await readCatalog(repository);
+  const damage = await findDamage(repository, listed);
+  return { catalog: withDamage(listed, damage), damage };
+}
+
+function searchOf({ table, text, since, until, limit }: FindOptions, { env }: CommandContext) {
+  const now = env.date();
+  let reportedAt = now;
+  const progress = (bytesDone: number, bytesTotal: number) => {
+    if (env.date() - reportedAt < progressEveryMs) return;
+    reportedAt = env.date();
+    env.report(`Searched ${formatBytes(bytesDone)} of up to ${formatBytes(bytesTotal)}`);
+  };
+  return {
+    progress,
+    table: table ?? null,
+    text: text ?? null,
+    limit,
+    since: since === undefined ? 0 : resolveWhen(since, now),
+    until: until === undefined ? Infinity : resolveWhen(until, now),
+  };
+}
+
+async function statusOfAgent(context: CommandContext): Promise<RepositoryStatus | null> {
+  const cluster = await openCluster(context).catch(() => null);
+  if (cluster === null) return null;
+  const deadlineMs = readDeadlineMs(context);
+  const answer = await callPeer(cluster, cluster.local, {
+    method: "backup.status",
+    params: {},
+    deadlineMs,
+  });
+  return "ok" in answer ? answer.ok.repository : null;
+}
+
+export async function claim(
+  context: CommandContext,
+  flags: RepositoryFlags,
+  cluster: string,
+): Promise<Outcome> {
+  const settings = settingsFor(flags, await optionalConfig(context));
+  const repository = await Repository.open(settings, { catalogOnly: true });
+  const record = claimFor(await readCatalog(repository), cluster, context.env.date());
+  if ("problem" in record) {
+    throw new CommandError(`Cannot claim ${repository.location}: ${record.problem}`, {
+      next: record.fix,
+    });
+  }
+  await repository.write(keys.claim, record);
+  return success(
+    `The cluster ${cluster} owns ${repository.location}. Its retention now applies to all backups there\n`,
+  );
+}
+
+export async function verify(context: CommandContext, flags: RepositoryFlags): Promise<Outcome> {
+  const settings = settingsFor(flags, await optionalConfig(context));
+  using screen = await context.services.openScreen();
+  const repository = await Repository.open(settings).catch(async (error) => {
+    const opened = await Repository.open(settings, { catalogOnly: true });
+    screen.line(`The keys are not checked. ${messageOf(error)}`);
+    return opened;
+  });
+  const catalog = await new CatalogReader(repository).read({ useIndex: false });
+  const items = [...catalog.backups, ...catalog.segments];
+  const total = items.reduce(
+    (sum, one) => sum + one.storedBytes,
+    0,
+  );
+  let [objects, bytesDone, damaged] = [0, 0, 0];
+  for await (const { bytes, problem, warning } of verifyObjects(repository, catalog)) {
+    if (screen.detached) {
+      throw new CommandError("The verification was interrupted", { next: "run it again" });
+    }
+    objects++;
+    if (problem !== null) screen.line(problem);
+    if (problem !== null) damaged++;
+    if (warning !== null) screen.line(warning);
+    screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
+  }
+  if (damaged === 0) {
+    if (repository.keyFile !== null) repository.assertKeysFor(items);
+    return success(
+      `Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`,
+    );
+  }
+  throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
+    next: "take a new backup with xenon backup now",
+  });
+}
+
+export interface Listing {
+  readonly location: string;
+  readonly catalog: Catalog;
+  readonly damage: Damage;
+  /** Null if no agent answered. */
+  readonly status: RepositoryStatus | null;
+}
+
+export function listOutput({ location, catalog, damage, status }: Listing): Output {
+  const { backups, ranges, lastDrill } = contentsOf(catalog);
+  const histories = catalog.histories.map((history) => {
+    const { number, reason, createdAt } = history;
+    return { number, reason, createdAt, gaps: formatLine(gapsOf(lineageOf(catalog, history))) };
+  });
+  const lines = [
+    ...ranges.length === 0 ? ["Recoverable: nothing yet"] : [],
+    ...histories.flatMap(({ number, reason, createdAt, gaps }) => [
+      ...reason === "first"
+        ? []
+        : [`History ${number} started at ${formatTime(createdAt)} ${describeReason(reason)}`],
+      ...ranges.filter(({ history }) => history === number)
+        .flatMap(({ from, to, series, keys = [] }, index, all) => [
+          ...series === all[index - 1]?.series ? [] : [`With MySQL ${series}:`],
+          `Recoverable: ${formatTime(from)} to ${formatTime(to)} (history ${number})`,
+          ...keys.map((key) => `  needs the key ${key}`),
+        ]),
+      ...gaps === "" ? [] : [`Gap in history ${number}: ${gaps}`],
+    ]),
+    ...backups.flatMap(({ name, excluded = [] }) =>
+      excluded.length === 0 ? [] : [`The backup ${name} lacks the rows of ${excluded.join(", ")}`]
+    ),
+    ...damage.objects.map((key) => `Missing or damaged: ${key}`),
+    lastDrill === null
+      ? "Last drill: none"
+      : `Last drill: ${formatTime(lastDrill.endedAt)} on ${lastDrill.node}, ` +
+        `${
+          lastDrill.ok ? "passed in" : "FAILED after"
+        } ${lastDrill.seconds} s: ${lastDrill.message}`,
+    ...status === null ? [] : statusLines(status),
+  ];
+  return {
+    above: `Repository: ${location}\n`,
+    table: {
+      header: ["Backup", "Taken", "History", "Source", "Size", "Stored", "State"],
+      rows: backups.map((backup) => [
+        backup.name,
+        formatTime(backup.takenAt),
+        String(backup.history),
+        backup.source,
+        formatBytes(backup.bytes),
+        formatBytes(backup.storedBytes),
+        backup.damaged ? "DAMAGED" : backup.excluded?.length ? "PARTIAL" : "ok",
+      ]),
+    },
+    below: lines.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join(""),
+    value: {
+      location,
+      backups: backups.map((backup) => ({ ...backup, takenAt: formatTime(backup.takenAt) })),
+      ranges: ranges.map(({ from, to, ...range }) => ({
+        ...range,
+        from: formatTime(from),
+        to: formatTime(to),
+      })),
+      histories: histories.map((history) => ({
+        ...history,
+        createdAt: formatTime(history.createdAt),
+      })),
+      missingObjects: damage.objects,
+      lastDrill: lastDrill === null
+        ? null
+        : { ...lastDrill, endedAt: formatTime(lastDrill.endedAt) },
+      lagSeconds: status?.lagSeconds ?? null,
+    },
+  };
+}
+
+function statusLines(
+  { lagSeconds, error, running, lastBackupError, nextBackupAt }: RepositoryStatus,
+): string[] {
+  return [
+    lagSeconds !== null && `Archive lag: ${lagSeconds} s`,
+    error !== null && `Archiving fails: ${error}`,
+    lastBackupError !== null && `The last backup failed on ${lastBackupError}`,
+    running !== null && `Running: ${running.kind} on ${running.node} (job ${running.job})`,
+    nextBackupAt !== null && `Next backup: ${formatTime(nextBackupAt)}`,
+  ].filter((line) => line !== false);
+}
+
+function findOutput({ matches, damage }: Found, limit: number): Output {
+  const found = matches.map(({ at, gtid, history, statement }) => ({
+    time: formatTime(at),
+    gtid,
+    history,
+    statement,
+  }));
+  const last = found.at(-1);
+  return {
+    table: {
+      header: ["Time", "GTID", "History", "Statement"],
+      rows: found.map((
+        { time, gtid, history, statement },
+      ) => [time, gtid, String(history), statement]),
+    },
+    // A GTID must stay on one line so that it can be copied.
+    text: last === undefined
+      ? "No archived transaction matches. The last few seconds may not be archived yet.\n"
+      : found.map(({ time, gtid, statement }) => `${time.padEnd(27)}  ${gtid}  ${statement}\n`)
+        .join("") +
+        `To restore the state before the last one: xenon restore --before ${last.gtid}\n`,
+    notes: [
+      ...damage.map((message) => `part of the archive was not searched: ${message}`),
+      ...found.length < limit ? [] : ["there may be earlier matches: use --until or --limit"],
+    ],
+    complete: damage.length === 0,
+    value: { transactions: found },
+  };
+}

@@ -1,0 +1,243 @@
+/** The read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
+import { Option } from "@commander-js/extra-typings";
+import { healthyAndCaughtUp, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
+import type { Gathered, StatusResult } from "../../agent/features/cluster/gather.ts";
+import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
+import { pauseOf, verdictOf } from "../../agent/features/cluster/verdict.ts";
+import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
+import { zoneLines, zoneLosses } from "../../agent/features/cluster/zones.ts";
+import { jsonArgument, outputOption, watchOption, withOutput } from "../arguments.ts";
+import { repositoryLines } from "../backup/command.ts";
+import { openCluster, readDeadlineMs, roundDeadlineMs, waitMs } from "../calls/connect.ts";
+import { gather, waitUntil } from "../calls/gather.ts";
+import { command, type CommandLine } from "../command.ts";
+import { type Outcome, success, withFailure } from "../exit.ts";
+import { type Output, render, watch } from "../output/output.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
+import { statusBrief } from "./brief.ts";
+import {
+  extraKeys,
+  gtidColumns,
+  gtidJson,
+  mysqlColumns,
+  raftColumns,
+  readerLines,
+  statusColumns,
+  statusJson,
+  tableOf,
+  xenonColumns,
+} from "./node_tables.ts";
+import { askObserved, withObserved } from "./observed.ts";
+
+const defaultWatchMs = 1_000;
+
+export const statusCommands = [
+  command({
+    name: "status",
+    description: "Show the role, MySQL state and replication state of every node",
+    examples: [
+      "xenon cluster status",
+      "xenon cluster status json",
+      "xenon cluster status -o wide",
+      "xenon cluster status --wait --timeout 120",
+      "xenon cluster status --watch 5",
+    ],
+    options: (line) =>
+      line.addArgument(jsonArgument())
+        .addOption(outputOption())
+        .option("--wait", "Wait until the cluster is healthy (up to --timeout, default 60 s)")
+        .option(
+          "--wait-primary",
+          "Wait until there is a writable primary (up to --timeout, default 60 s)",
+        )
+        .addOption(
+          new Option("--wait-leader", "Former name of --wait-primary").hideHelp().implies({
+            waitPrimary: true,
+          }),
+        )
+        .addOption(watchOption().conflicts(["wait", "waitPrimary"])),
+    async run(context, { wait, waitPrimary, watch }) {
+      if (!wait && !waitPrimary) return await showView(context, clusterStatus, watch);
+      const { gathered, failed } = await waitUntil(await openCluster(context), {
+        condition: wait ? healthyAndCaughtUp() : primaryIsWritable,
+        wanted: wait ? "a healthy cluster" : "a writable primary",
+        limitMs: waitMs(context),
+        deadlineMs: roundDeadlineMs,
+      }, context.env);
+      const outcome = gathered === null ? success("") : render(statusOutput(gathered), context);
+      return withFailure(outcome, failed);
+    },
+  }),
+  command({
+    name: "gtid",
+    description: "Show the GTID sets of every node, the primary last",
+    examples: ["xenon cluster gtid", "xenon cluster gtid json", "xenon cluster gtid -o wide"],
+    options: (line) => withWatch(line).addArgument(jsonArgument()),
+    run: (context, { watch }) => showView(context, clusterGtid, watch),
+  }),
+  command({
+    name: "mysql",
+    description: "Show replication position, threads, lag and last error of every node",
+    examples: ["xenon cluster mysql", "xenon cluster mysql -o wide"],
+    options: withWatch,
+    run: (context, { watch }) => showView(context, clusterMysql, watch),
+  }),
+  command({
+    name: "raft",
+    description: "Show the election counters of every agent",
+    examples: ["xenon cluster raft", "xenon cluster raft -o wide"],
+    options: withWatch,
+    run: (context, { watch }) => showView(context, clusterRaft, watch),
+  }),
+  command({
+    name: "xenon",
+    description: "Show the settings and uptime of every agent",
+    examples: ["xenon cluster xenon", "xenon cluster xenon -o wide"],
+    options: withWatch,
+    run: (context, { watch }) => showView(context, clusterXenon, watch),
+  }),
+];
+
+function withWatch(line: CommandLine) {
+  return withOutput(line).addOption(watchOption());
+}
+
+/** `watchMs` is true for `--watch` without a value. */
+async function showView(
+  context: CommandContext,
+  view: (cluster: Cluster, deadlineMs: number) => Promise<Output>,
+  watchMs: number | true | undefined,
+): Promise<Outcome> {
+  const cluster = await openCluster(context);
+  const read = async () => render(await view(cluster, readDeadlineMs(context)), context);
+  if (watchMs === undefined) return await read();
+  return await watch(read, watchMs === true ? defaultWatchMs : watchMs, context);
+}
+
+/** `cluster status`: the table, the quorum, and one status message per node. */
+export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const gathered = await gather(cluster, deadlineMs);
+  const output = statusOutput(gathered);
+  if (gathered.view.cluster !== null) return output;
+  return withObserved(output, await askObserved(cluster, gathered.view, deadlineMs));
+}
+
+/** Builds the output of `cluster status` from responses already collected. */
+function statusOutput(gathered: Gathered): Output {
+  const { nodes, view: { cluster, quorum, margin, away } } = gathered;
+  const pause = pauseOf(nodes);
+  const zones = zoneLosses(gathered);
+  return {
+    ...tables(statusColumns, nodes),
+    above: pause === null ? "" : `${verdictOf(gathered)}\n`,
+    below: summary(gathered),
+    brief: (columns) => statusBrief(gathered, columns),
+    exact: { status: nodes.map(statusJson) },
+    value: {
+      status: nodes.map(withExtra(statusJson)),
+      cluster,
+      quorum,
+      margin,
+      ...zones.length > 0 && { zones },
+      away,
+      pause,
+      cooldown: gathered.view.cooldown ?? null,
+      switchover: gathered.view.switchover ?? null,
+      ...gathered.view.repository && { repository: gathered.view.repository },
+      verdict: verdictOf(gathered),
+    },
+  };
+}
+
+/** `cluster gtid`. The primary comes last, as in radondb/xenon. */
+export async function clusterGtid(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const gathered = await gather(cluster, deadlineMs);
+  const nodes = [...gathered.nodes].sort((left, right) => rank(left) - rank(right));
+  return {
+    ...tables(gtidColumns, nodes),
+    exact: { gtid: nodes.map(gtidJson) },
+    value: { gtid: nodes.map(withExtra(gtidJson)) },
+  };
+}
+
+/** `cluster mysql`: each server's replication state. */
+async function clusterMysql(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const { nodes } = await gather(cluster, deadlineMs);
+  return { ...tables(mysqlColumns, nodes), value: { mysql: nodes.map(withExtra(idOf)) } };
+}
+
+/** `cluster raft`: each agent's counters since it started. */
+async function clusterRaft(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const { nodes } = await gather(cluster, deadlineMs);
+  const raft = nodes.map((node) => ({
+    ...withExtra(idOf)(node),
+    ...("failed" in node ? {} : {
+      leader: node.ok.leader,
+      voters: node.ok.voters,
+      idle: node.ok.idle,
+      witness: node.ok.witness,
+      promotion: node.ok.promotion,
+      counters: node.ok.counters,
+    }),
+  }));
+  return { ...tables(raftColumns, nodes), value: { raft } };
+}
+
+/** `cluster xenon`: each agent's settings. */
+async function clusterXenon(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const { nodes } = await gather(cluster, deadlineMs);
+  const xenon = nodes.map((node) => ({
+    ...withExtra(idOf)(node),
+    ...("failed" in node ? {} : {
+      settings: Object.fromEntries(node.ok.settings.map(({ name, value }) => [name, value])),
+    }),
+  }));
+  return { ...tables(xenonColumns, nodes), value: { xenon } };
+}
+
+function tables(
+  columns: Parameters<typeof tableOf>[0],
+  nodes: readonly StatusResult[],
+): Pick<Output, "table" | "wide" | "complete"> {
+  return {
+    table: tableOf(columns, nodes, { wide: false }),
+    wide: tableOf(columns, nodes, { wide: true }),
+    complete: nodes.every((node) => "ok" in node),
+  };
+}
+
+/** The lines below the status table: quorum, failure tolerance, and each node's message. */
+function summary({ nodes, view }: Gathered): string {
+  const { n, q, k } = view.quorum;
+  const margin = view.margin.sentence === "" ? "" : `: ${oneLine(view.margin.sentence)}`;
+  // Only the leader's view of the quorum is current.
+  const seen = view.role === "LEADER" || nodes.length === 1 ? "" : ` according to ${view.id}`;
+  return [
+    ...(view.role === "LEADER" || view.cluster === null || pauseOf(nodes) !== null
+      ? []
+      : [verdictOf({ nodes, view })]),
+    `n=${n} q=${q} k=${k}${seen}${margin}`,
+    ...zoneLines({ nodes, view }),
+    ...(view.away === null
+      ? []
+      : [`Expected write downtime if ${view.id} fails now: ${oneLine(view.away.sentence)}`]),
+    ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],
+    ...nodes.map((node) => `${node.id}: ${sentenceOf(node)}`),
+    ...nodes.flatMap(readerLines),
+    ...repositoryLines(view),
+    ...verificationLines({ nodes, view }),
+  ]
+    .map((line) => `${line}\n`).join("");
+}
+
+function withExtra(json: (node: StatusResult) => Readonly<Record<string, unknown>>) {
+  return (node: StatusResult) => ({ ...json(node), ...extraKeys(node) });
+}
+
+function idOf({ id }: StatusResult): Readonly<Record<string, unknown>> {
+  return { id };
+}
+
+function rank(node: StatusResult): number {
+  return "ok" in node && node.ok.role === "LEADER" ? 1 : 0;
+}

@@ -1,0 +1,204 @@
+/** Runs `xenon history`. Works on any member, even if the local agent is down. */
+import {
+  type Disturbance,
+  type DisturbanceKind,
+  disturbanceKinds,
+} from "../agent/base/schemas/history.ts";
+import { askHistory, type ClusterHistory } from "../agent/features/cluster/history.ts";
+import {
+  describeChange,
+  downtimeOf,
+  oneLine,
+  type Section,
+  timeOf,
+} from "../agent/features/cluster/text.ts";
+import type { Change } from "../agent/features/history/changes.ts";
+import { plural } from "../lib/text.ts";
+import { count, parse, subtract } from "../mysql/gtid.ts";
+import { integerBetween, outputOption, withOutput } from "./arguments.ts";
+import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { gatherAnywhere } from "./calls/gather.ts";
+import { command, group } from "./command.ts";
+import { CommandError } from "./exit.ts";
+import { renderSections, wrap } from "./output/blocks.ts";
+import type { Output } from "./output/output.ts";
+import type { Table } from "./output/table.ts";
+import type { CommandContext } from "./ports.ts";
+
+const termMax = Number.MAX_SAFE_INTEGER;
+
+export const historyCommand = group({
+  name: "history",
+  description: "Show past failovers and switchovers, with cause and write downtime",
+  examples: ["xenon history", "xenon history show 12"],
+  commands: [
+    command({
+      name: "list",
+      isDefault: true,
+      description: "List all recorded changes of primary, newest first",
+      examples: ["xenon history list", "xenon history list -o json"],
+      options: withOutput,
+      run: (context) => showHistory(context, listOutput),
+    }),
+    command({
+      name: "disturbances",
+      description: "List interruptions that ended without a failover, with their lengths",
+      examples: ["xenon history disturbances"],
+      options: withOutput,
+      run: (context) => showHistory(context, disturbanceOutput),
+    }),
+    command({
+      name: "show",
+      description: "Show the votes and steps of one failover or switchover",
+      examples: ["xenon history show", "xenon history show 12"],
+      options: (line) =>
+        line.argument(
+          "[term]",
+          "Term from the list (default: the latest)",
+          integerBetween(1, termMax),
+        )
+          .addOption(outputOption()),
+      run: (context, _options, [term = null]) =>
+        showHistory(context, (history) => showOutput(history, term, context.env.columns)),
+    }),
+  ],
+});
+
+async function showHistory(
+  context: CommandContext,
+  view: (history: ClusterHistory) => Output,
+): Promise<Output> {
+  const cluster = await openCluster(context);
+  const deadlineMs = readDeadlineMs(context);
+  const seen = await gatherAnywhere(cluster, deadlineMs);
+  const history = await askHistory(cluster, seen, deadlineMs);
+  const output = view(history);
+  const missing = seen.nodes.filter((node) => "failed" in node);
+  const notes = [
+    ...missing.map(({ id }) => `${id} is unreachable, so its disturbances are not listed`),
+    ...history.silent.map((id) => `${id} returned no history: it runs an older version or is busy`),
+  ];
+  const complete = missing.length === 0;
+  // Scripts select TSV columns by the name that they had in version 0.2.0.
+  const header = output.table.header.map((name) =>
+    name === "Write_Downtime" ? "Writes_Away" : name
+  );
+  const table = context.format === "tsv" ? { ...output.table, header } : output.table;
+  return { ...output, table, notes, complete };
+}
+
+function listOutput({ changes, disturbances }: ClusterHistory): Output {
+  const below = disturbancesSummary(disturbances);
+  return {
+    table: changesTable(changes),
+    below,
+    brief: (columns) => changesBrief(changes, columns) + below,
+    value: { changes, disturbances },
+  };
+}
+
+function disturbanceOutput({ disturbances }: ClusterHistory): Output {
+  return { table: disturbancesTable(disturbances), value: { disturbances } };
+}
+
+function showOutput(
+  { changes }: ClusterHistory,
+  term: number | null,
+  columns: number | null,
+): Output {
+  const change = term === null ? changes[0] : changes.find((one) => one.term === term);
+  if (change === undefined) {
+    const which = term === null ? "" : ` in term ${term}`;
+    throw new CommandError(`No member has recorded a change of primary${which}`, {
+      next: "list the recorded terms with xenon history",
+    });
+  }
+  return {
+    text: renderSections(describeChange(change), changeSections(change), columns),
+    table: changesTable([change]),
+    value: change,
+  };
+}
+
+function changesTable(changes: readonly Change[]): Table {
+  return {
+    header: ["Term", "Time", "Leader", "Before", "Write_Downtime", "Cause"],
+    rows: changes.map((change) => [
+      String(change.term),
+      timeOf(change.at),
+      change.leader,
+      change.before ?? "",
+      downtimeOf(change),
+      oneLine(change.cause.sentence),
+    ]),
+  };
+}
+
+/** The list for a narrow terminal. */
+function changesBrief(changes: readonly Change[], columns: number): string {
+  return changes.flatMap((change) => {
+    const away = downtimeOf(change);
+    const first = `${change.term}  ${timeOf(change.at)}  ${change.leader}`;
+    const rest = [
+      oneLine(change.cause.sentence),
+      ...away === "" ? [] : [`write downtime: ${away}`],
+    ];
+    return [first, ...wrap(rest.join("; "), columns, "    ")];
+  }).map((line) => `${line}\n`).join("");
+}
+
+/** The details that `history show` prints. */
+function changeSections(change: Change): readonly Section[] {
+  const { steps, votes, givenUp, ended, leader } = change;
+  const line = (sentence: string) => [{ node: "", sentence }];
+  return [
+    {
+      title: "Steps",
+      lines: steps.map(({ ms, sentence }) => ({ node: `+${ms} ms`, sentence: oneLine(sentence) })),
+    },
+    {
+      title: "Votes",
+      lines: votes.map((vote) => ({ node: vote.node, sentence: describeVote(vote, votes) })),
+    },
+    { title: "Rewound on the previous primary", lines: givenUp === "" ? [] : line(givenUp) },
+    {
+      title: `End of the term of ${leader}`,
+      lines: ended === null ? [] : line(`${timeOf(ended.at)}: ${oneLine(ended.sentence)}`),
+    },
+  ];
+}
+
+function describeVote({ granted, held }: Change["votes"][number], all: Change["votes"]): string {
+  const verdict = granted === "yes" ? "yes" : "conditional (needs all other voters)";
+  if (held === null) return verdict;
+  const most = all.map((vote) => parse(vote.held ?? "")).map((set) =>
+    count(subtract(set, parse(held)))
+  );
+  const lacking = most.reduce((left, right) => left > right ? left : right, 0n);
+  return lacking === 0n
+    ? `${verdict}; has ${held || "no transactions"}`
+    : `${verdict}; ${plural(lacking, "transaction")} behind another voter: ${held}`;
+}
+
+function disturbancesTable(disturbances: readonly Disturbance[]): Table {
+  return {
+    header: ["Time", "Node", "Length", "Disturbance"],
+    rows: disturbances.map((one) => [timeOf(one.at), one.node, lengthOf(one), describeKind(one)]),
+  };
+}
+
+/** Empty if there are none. */
+function disturbancesSummary(disturbances: readonly Disturbance[]): string {
+  const [longest] = disturbances.toSorted((left, right) => right.durationMs - left.durationMs);
+  if (longest === undefined) return "";
+  return `Disturbances without a failover: ${disturbances.length}, see xenon history disturbances\n` +
+    `Longest: ${lengthOf(longest)} at ${timeOf(longest.at)}, ${describeKind(longest)}\n`;
+}
+
+function lengthOf({ durationMs }: Disturbance): string {
+  return `${(durationMs / 1_000).toFixed(1)} s`;
+}
+
+function describeKind({ kind }: Disturbance): string {
+  return disturbanceKinds[kind as DisturbanceKind] ?? kind;
+}

@@ -1,0 +1,225 @@
+/** Runs `xenon jobs`, and follows the jobs that other commands submit. */
+import { type AgentCall, callPeer, isUnreachable } from "../agent/base/schemas/calls.ts";
+import type { JobPage, JobSummary } from "../agent/base/schemas/jobs.ts";
+import type { MethodName, Result } from "../agent/base/schemas/methods.ts";
+import { integerBetween, withOutput } from "./arguments.ts";
+import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { callError, callLocal, callOrThrow } from "./calls/request.ts";
+import { command, type CommandLine, group } from "./command.ts";
+import { exitCodes, failure, type Outcome, success } from "./exit.ts";
+import type { Table } from "./output/table.ts";
+import type { Cluster, CommandContext } from "./ports.ts";
+
+/** The agent writes the job's journal before it responds. */
+const submitMs = 10_000;
+const pollMs = 250;
+/** Long enough to ride out a restart of the agent. */
+const unreachableMsMax = 30_000;
+
+const numberMax = 1_000_000_000;
+
+const next = "list this node's jobs with xenon jobs";
+
+export const jobsCommand = group({
+  name: "jobs",
+  description: "List, follow and cancel rebuild and backup jobs",
+  examples: ["xenon jobs", "xenon jobs follow", "xenon jobs cancel 3"],
+  commands: [
+    command({
+      name: "list",
+      isDefault: true,
+      description: "List the local agent's jobs, newest first",
+      examples: ["xenon jobs list", "xenon jobs list -o json"],
+      options: withOutput,
+      async run(context) {
+        const deadlineMs = readDeadlineMs(context);
+        const { jobs } = await callLocal(context, {
+          method: "jobs.list",
+          params: {},
+          deadlineMs,
+          next,
+        });
+        return { table: jobsTable(jobs), value: { jobs } };
+      },
+    }),
+    command({
+      name: "follow",
+      description: "Print a job's progress until it ends; Ctrl-C leaves it running",
+      examples: ["xenon jobs follow", "xenon jobs follow 3"],
+      options: withNumber,
+      run: async (context, _options, [number = null]) =>
+        await followJob(await openCluster(context), { number, context }),
+    }),
+    command({
+      name: "cancel",
+      description: "Cancel the running job and roll back its changes if possible",
+      examples: ["xenon jobs cancel", "xenon jobs cancel 3"],
+      options: withNumber,
+      run: async (context, _options, [number = null]) =>
+        await cancelJob(await openCluster(context), number, readDeadlineMs(context)),
+    }),
+  ],
+});
+
+function withNumber(line: CommandLine) {
+  return line.argument("[number]", "Job number", integerBetween(1, numberMax));
+}
+
+/** Requests cancellation of a job (null: the running one). The job ends asynchronously. */
+export async function cancelJob(
+  cluster: Cluster,
+  number: number | null,
+  deadlineMs: number,
+): Promise<Outcome> {
+  const { number: canceled } = await askJobs(cluster, {
+    method: "jobs.cancel",
+    params: { number },
+    deadlineMs,
+  });
+  return success(`Canceling job ${canceled}. To watch it: xenon jobs follow ${canceled}\n`);
+}
+
+/** Submits a job to the local agent and follows it until it ends. */
+export async function submitJob(
+  cluster: Cluster,
+  { kind, request }: { readonly kind: string; readonly request: Readonly<Record<string, unknown>> },
+  context: CommandContext,
+): Promise<Outcome> {
+  const { number } = await askJobs(cluster, {
+    method: "jobs.submit",
+    params: { kind, wish: request },
+    deadlineMs: submitMs,
+  });
+  return await followJob(cluster, { number, context });
+}
+
+export interface FollowOptions {
+  /** Prints nothing, for a command whose output is read by a program. */
+  readonly quiet?: boolean;
+  /** Null means the latest job. */
+  readonly number: number | null;
+  readonly context: CommandContext;
+  /** Of each call; by default that of a status call. */
+  readonly deadlineMs?: number;
+}
+
+/** Streams a job's output and progress. The exit code reflects the job's result. */
+export async function followJob(cluster: Cluster, following: FollowOptions): Promise<Outcome> {
+  const { context, deadlineMs = readDeadlineMs(context), quiet = false } = following;
+  const { env, services } = context;
+  using screen = await services.openScreen();
+  let { number } = following;
+  let from = 0;
+  let lastResponseAt = env.now();
+  for (;;) {
+    const page = await readPage(cluster, { number, from, deadlineMs });
+    if (page !== null) {
+      lastResponseAt = env.now();
+      number = page.job.number;
+      if (page.from > from && !quiet) {
+        screen.line(`(${page.from - from} earlier lines are no longer available)`);
+      }
+      for (const line of quiet ? [] : linesToShow(page)) screen.line(line);
+      from = page.from + page.lines.length;
+      if (page.job.state !== "running") return outcomeOf(page.job);
+      if (!quiet) screen.progress(progressLine(page.job));
+    } else if (env.now() - lastResponseAt > unreachableMsMax) {
+      const because = `no response for ${unreachableMsMax / 1_000} s`;
+      throw callError(cluster.local, { kind: "unreachable", because });
+    }
+    if (screen.detached) return detachedFrom(number);
+    await screen.wait(pollMs);
+    if (screen.detached) return detachedFrom(number);
+  }
+}
+
+/** Drops the last line of a failed job, because the error message repeats it. */
+function linesToShow({ job, lines }: JobPage): readonly string[] {
+  const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.sentence;
+  return repeated ? lines.slice(0, -1) : lines;
+}
+
+/** Null while the agent is unreachable. After a restart, the agent resumes the job. */
+async function readPage(
+  cluster: Cluster,
+  at: { readonly number: number | null; readonly from: number; readonly deadlineMs: number },
+): Promise<JobPage | null> {
+  const { number, from, deadlineMs } = at;
+  const answer = await callPeer(cluster, cluster.local, {
+    method: "jobs.read",
+    params: { number, from },
+    deadlineMs,
+  });
+  if ("failed" in answer && !isUnreachable(answer.failed)) {
+    throw callError(cluster.local, answer.failed, { next });
+  }
+  return "failed" in answer ? null : answer.ok;
+}
+
+function outcomeOf(job: JobSummary): Outcome {
+  if (job.state === "done") return success("");
+  const how = job.state === "canceled" ? "was canceled" : "failed";
+  return failure(exitCodes.failed, `Job ${job.number} (${job.kind}) ${how}: ${job.sentence}`);
+}
+
+function detachedFrom(number: number | null): Outcome {
+  const which = number === null ? "" : ` ${number}`;
+  return success(`Detached; the job is still running. To reattach: xenon jobs follow${which}\n`);
+}
+
+/** Calls a `jobs.*` method on the local agent. */
+export async function askJobs<M extends MethodName>(
+  cluster: Cluster,
+  call: AgentCall<M>,
+): Promise<Result<M>> {
+  return await callOrThrow(cluster, { ...call, next });
+}
+
+/** The table of `xenon jobs`. */
+function jobsTable(jobs: readonly JobSummary[]): Table {
+  return {
+    header: ["Job", "Kind", "State", "Step", "Began", "Ended", "Sentence"],
+    rows: jobs.map((job) => [
+      String(job.number),
+      job.kind,
+      job.state,
+      job.step,
+      job.startedAt,
+      job.endedAt ?? "",
+      job.state === "running" ? progressLine(job) ?? job.sentence : job.sentence,
+    ]),
+  };
+}
+
+/** For example "1.2 GB of 2.3 GB (52%), 180 MB/s, 6 s left". Null if no data is being copied. */
+export function progressLine({ progress }: Pick<JobSummary, "progress">): string | null {
+  if (progress === null) return null;
+  const { bytesDone, bytesTotal, bytesPerSecond, etaSeconds } = progress;
+  const share = bytesTotal === null || bytesTotal === 0
+    ? ""
+    : ` of ${formatBytes(bytesTotal)} (${
+      Math.min(100, Math.floor(100 * bytesDone / bytesTotal))
+    }%)`;
+  const rate = bytesPerSecond > 0 ? `, ${formatBytes(bytesPerSecond)}/s` : "";
+  const estimating = bytesTotal === null ? "" : ", estimating the time left";
+  const left = etaSeconds === null ? estimating : `, ${formatSeconds(etaSeconds)} left`;
+  return `${formatBytes(bytesDone)}${share}${rate}${left}`;
+}
+
+export function formatBytes(bytes: number): string {
+  const units = ["B", "kB", "MB", "GB", "TB"];
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1_000 && unit < units.length - 1) {
+    value /= 1_000;
+    unit++;
+  }
+  return `${value >= 100 || unit === 0 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
+}
+
+function formatSeconds(seconds: number): string {
+  if (seconds < 60) return `${seconds} s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 60) return `${minutes} min ${seconds % 60} s`;
+  return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}

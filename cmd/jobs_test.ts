@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { type CallResult, errorResult, type RpcRequest } from "../agent/base/schemas/calls.ts";
+import type { JobSummary } from "../agent/base/schemas/jobs.ts";
+import { createFakeEnvironment } from "../tests/fakes/environment.ts";
+import { createFakeScreen } from "../tests/fakes/screen.ts";
+import { CommandError } from "./exit.ts";
+import { askJobs, followJob, progressLine, submitJob } from "./jobs.ts";
+import type { Cluster, Services } from "./ports.ts";
+
+const running: JobSummary = {
+  number: 7,
+  kind: "rebuild",
+  state: "running",
+  step: "S9",
+  word: "BACKUPING",
+  startedAt: "2026-07-31 15:58:00",
+  endedAt: null,
+  sentence: "copying",
+  progress: {
+    bytesDone: 500_000_000,
+    bytesTotal: 2_000_000_000,
+    bytesPerSecond: 100_000_000,
+    etaSeconds: 15,
+  },
+};
+
+/** An agent whose job returns a few more of these lines on each call, and then ends. */
+function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
+  let told = 0;
+  const asked: RpcRequest[] = [];
+  const cluster: Cluster = {
+    local: "a:1",
+    call: (_endpoint, question): Promise<CallResult> => {
+      asked.push(question);
+      if (question.method === "jobs.submit") {
+        return Promise.resolve({ ok: { number: 7 } });
+      }
+      // Simulates an agent restart: one call gets no response.
+      if (asked.length === 3) {
+        return Promise.resolve({ failed: { kind: "unreachable", because: "refused" } });
+      }
+      const { from } = question.params as { from: number };
+      told = Math.min(lines.length, told + 2);
+      const job = told < lines.length ? running : { ...running, ...end };
+      return Promise.resolve({
+        ok: { job, from, lines: lines.slice(from, told) },
+      });
+    },
+  };
+  return { cluster, asked };
+}
+
+function stage(waits?: number) {
+  const screen = createFakeScreen(waits);
+  const env = createFakeEnvironment();
+  const services = { openScreen: () => Promise.resolve(screen) } as unknown as Services;
+  return { screen, context: { env, services } };
+}
+
+const lines = ["a is the primary", "b is the donor", "Copying", "Caught up", "completed OK!"];
+
+Deno.test("submitJob() shows every line once, and the progress between them", async () => {
+  const { cluster, asked } = agentWith(lines, { state: "done", progress: null });
+  const { screen, context } = stage();
+  const job = { kind: "rebuild", request: { from: null } };
+  const outcome = await submitJob(cluster, job, context);
+  assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
+  assert.equal(screen.shown[2], "~500 MB of 2.0 GB (25%), 100 MB/s, 15 s left");
+  assert.deepEqual(outcome, { code: 0, stdout: "", stderr: "" });
+  assert.deepEqual(asked[0]?.params, { kind: "rebuild", wish: job.request });
+});
+
+Deno.test("followJob() prints a failed job's reason once", async () => {
+  const sentence = "Cannot copy b: it is gone";
+  const { cluster } = agentWith([...lines, sentence], { state: "failed", sentence });
+  const { screen, context } = stage();
+  const outcome = await followJob(cluster, { number: 7, context, deadlineMs: 1_000 });
+  assert.equal(outcome.code, 1);
+  assert.equal(outcome.stderr, "xenon: Job 7 (rebuild) failed: Cannot copy b: it is gone\n");
+  assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
+});
+
+Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () => {
+  const { cluster } = agentWith(lines, { state: "done" });
+  const { context } = stage(1);
+  const outcome = await followJob(cluster, { number: null, context, deadlineMs: 1_000 });
+  assert.match(outcome.stdout, /still running\. To reattach: xenon jobs follow 7/);
+});
+
+Deno.test("progressLine() omits unknown values", () => {
+  const progress = { bytesDone: 1_500, bytesTotal: null, bytesPerSecond: 0, etaSeconds: null };
+  assert.equal(progressLine({ ...running, progress }), "1.5 kB");
+  assert.equal(progressLine({ ...running, progress: null }), null);
+});
+
+Deno.test("progressLine() shows that the remaining time is still being estimated", () => {
+  const progress = { bytesDone: 1_500, bytesTotal: 3_000, bytesPerSecond: 9, etaSeconds: null };
+  const line = progressLine({ ...running, progress });
+  assert.equal(line, "1.5 kB of 3.0 kB (50%), 9 B/s, estimating the time left");
+});
+
+Deno.test("a wrong secret gets its own remedy, whatever the agent's message", async () => {
+  const saying = (answer: CallResult): Cluster => {
+    return { local: "a:1", call: () => Promise.resolve(answer) };
+  };
+  const question = { method: "jobs.list", params: {}, deadlineMs: 1_000 } as const;
+  const because = "no job has the signature 7";
+  for (
+    const [denied, next] of [[true, /^check that this command and the agent use the same/], [
+      false,
+      /^list this node's jobs/,
+    ]] as const
+  ) {
+    const asked = askJobs(
+      saying(denied ? { failed: { kind: "denied", because } } : errorResult("refused", because)),
+      question,
+    );
+    await assert.rejects(asked, (error) => error instanceof CommandError && next.test(error.next));
+  }
+});

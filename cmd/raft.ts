@@ -1,0 +1,118 @@
+/** `xenon raft`: shows and changes the local agent's role. */
+import { parseSpan, withOutput } from "./arguments.ts";
+import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { askLocal } from "./calls/gather.ts";
+import { requestChange, setSwitch } from "./calls/request.ts";
+import { membershipCommand } from "./cluster/change.ts";
+import { command, group } from "./command.ts";
+import type { Output } from "./output/output.ts";
+import type { Cluster } from "./ports.ts";
+
+const next = "check each node's message in xenon cluster status";
+
+/** Command name, description, the setting, and its new value. */
+const switches = [
+  ["enablepurgebinlog", "Purge binary logs that no member needs", "purgeBinlog", true],
+  ["disablepurgebinlog", "Stop purging binary logs on this node", "purgeBinlog", false],
+  ["enablechecksemisync", "Check and repair semi-sync while primary", "checkSemiSync", true],
+  ["disablechecksemisync", "Stop checking semi-sync (UNSAFE)", "checkSemiSync", false],
+] as const;
+
+export const raftCommand = group({
+  name: "raft",
+  description: "Inspect and change the local agent's Raft role",
+  examples: ["xenon raft status", "xenon raft trytoleader"],
+  commands: [
+    command({
+      name: "status",
+      description: "Print this agent's role, leader and member list as JSON",
+      examples: ["xenon raft status"],
+      options: withOutput,
+      defaultFormat: "compatible",
+      run: async (context) => await raftStatus(await openCluster(context), readDeadlineMs(context)),
+    }),
+    command({
+      name: "nodes",
+      description: "List the members that this agent knows",
+      examples: ["xenon raft nodes"],
+      options: withOutput,
+      run: async (context) => await raftNodes(await openCluster(context), readDeadlineMs(context)),
+    }),
+    command({
+      name: "trytoleader",
+      description: "Make this node the primary and wait until it is writable",
+      examples: ["xenon raft trytoleader", "xenon raft trytoleader --timeout 30"],
+      run: (context) =>
+        requestChange(context, {
+          method: "raft.tryToLeader",
+          params: {},
+          action: "make this node the primary",
+          next,
+        }),
+    }),
+    command({
+      name: "disable",
+      description: "Stop voting and acknowledging commits; a primary switches over first",
+      examples: ["xenon raft disable", "xenon raft disable --for 30m"],
+      options: (line) =>
+        line.option("--for <duration>", "Enable the node again after this time", parseSpan),
+      run: (context, { for: span }) =>
+        requestChange(context, {
+          method: "raft.disable",
+          params: span === undefined ? {} : { forMs: span.ms },
+          action: "disable this node",
+          next,
+        }),
+    }),
+    command({
+      name: "enable",
+      description: "Resume voting and acknowledging commits on this node",
+      examples: ["xenon raft enable", "xenon raft enable --timeout 30"],
+      run: (context) =>
+        requestChange(context, {
+          method: "raft.enable",
+          params: {},
+          action: "enable this node",
+          next,
+        }),
+    }),
+    membershipCommand("raft", "add", "Same as xenon cluster add"),
+    membershipCommand("raft", "remove", "Same as xenon cluster remove"),
+    ...switches.map(([name, description, setting, on]) =>
+      command({
+        name,
+        description,
+        examples: [`xenon raft ${name}`],
+        run: (context) => setSwitch(context, { name: setting, on }),
+      })
+    ),
+  ],
+});
+
+/** `raft status`: role, leader and members as this agent sees them. */
+export async function raftStatus(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const { role: state, leader, members: nodes, ...more } = await askLocal(cluster, deadlineMs);
+  const { term, epoch, margin, sentence } = more;
+  const row = [state, leader, nodes.join("\n")];
+  return {
+    table: { header: ["State", "Leader", "Nodes"], rows: [row] },
+    wide: {
+      header: ["State", "Leader", "Nodes", "View", "Epoch", "Margin", "Sentence"],
+      rows: [[...row, String(term), String(epoch), margin.sentence, sentence]],
+    },
+    exact: { state, leader, nodes },
+    value: { state, leader, nodes, term, epoch, margin, sentence },
+  };
+}
+
+/** `raft nodes`: the members this agent knows, in the stored order. */
+export async function raftNodes(cluster: Cluster, deadlineMs: number): Promise<Output> {
+  const { members, voters, witness } = await askLocal(cluster, deadlineMs);
+  const kindOf = (id: string) =>
+    id === witness ? "witness" : voters.includes(id) ? "voter" : "idle or learner";
+  return {
+    table: { header: ["Nodes"], rows: members.map((id) => [id]) },
+    wide: { header: ["Nodes", "Kind"], rows: members.map((id) => [id, kindOf(id)]) },
+    value: { nodes: members },
+  };
+}

@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { executablePath, selfCommand, writePrivate } from "./environment.ts";
+
+async function inDirectory(test: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await Deno.makeTempDir({ prefix: "xenon-private-" });
+  try {
+    await test(directory);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+function namesIn(directory: string): readonly string[] {
+  return [...Deno.readDirSync(directory)].map(({ name }) => name);
+}
+
+Deno.test("writePrivate() creates a private file and its directory", async () => {
+  await inDirectory(async (directory) => {
+    const path = `${directory}/etc/xenon.toml`;
+    await writePrivate(path, "text", { replace: false });
+    assert.equal(await Deno.readTextFile(path), "text");
+    assert.equal((await Deno.stat(path)).mode! & 0o777, 0o600);
+    assert.deepEqual(namesIn(`${directory}/etc`), ["xenon.toml"]);
+  });
+});
+
+Deno.test("writePrivate() overwrites only with replace, and leaves no temporary file", async () => {
+  await inDirectory(async (directory) => {
+    const path = `${directory}/xenon.toml`;
+    await Deno.writeTextFile(path, "old", { mode: 0o644 });
+    await assert.rejects(writePrivate(path, "new", { replace: false }), /already exists/);
+    assert.equal(await Deno.readTextFile(path), "old");
+    assert.deepEqual(namesIn(directory), ["xenon.toml"]);
+    await writePrivate(path, "new", { replace: true });
+    assert.equal(await Deno.readTextFile(path), "new");
+    assert.equal((await Deno.stat(path)).mode! & 0o777, 0o600, "the old mode is gone too");
+  });
+});
+
+Deno.test("writePrivate() names the file that it could not write", async () => {
+  await assert.rejects(
+    writePrivate("/proc/nothing/xenon.toml", "text", { replace: false }),
+    /Cannot write "\/proc\/nothing\/xenon\.toml"/,
+  );
+});
+
+Deno.test("a compiled xenon starts its own executable, without Deno's arguments", () => {
+  const compiled = { standalone: true, execPath: () => "/opt/xenon" };
+  assert.deepEqual(selfCommand(executablePath(compiled)), ["/opt/xenon"]);
+});
+
+Deno.test("xenon run from source starts main.ts", async () => {
+  const [program = "", ...args] = selfCommand("");
+  const { stdout } = await new Deno.Command(program, { args: [...args, "version"] }).output();
+  assert.match(new TextDecoder().decode(stdout), /^xenon \d/);
+});

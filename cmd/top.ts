@@ -1,0 +1,99 @@
+/** `xenon top`: live status and events. Works on any member, even if the local agent is down. */
+import type { Gathered, Unanswered } from "../agent/features/cluster/gather.ts";
+import { askHistory } from "../agent/features/cluster/history.ts";
+import { describeChange, oneLine, sentenceOf } from "../agent/features/cluster/text.ts";
+import { assessCluster } from "../agent/features/cluster/verdict.ts";
+import type { Change } from "../agent/features/history/changes.ts";
+import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { gatherAnywhere } from "./calls/gather.ts";
+import { nodeLines } from "./cluster/brief.ts";
+import { command } from "./command.ts";
+import { success } from "./exit.ts";
+import { wrap } from "./output/blocks.ts";
+import { watch } from "./output/output.ts";
+
+const refreshMs = 1_000;
+/** The history is larger than the status and rarely changes. */
+const historyRefreshMs = 5_000;
+const defaultColumns = 80;
+
+export const topCommand = command({
+  name: "top",
+  description: "Show live cluster status and events; press q to quit",
+  examples: ["xenon top", "xenon cluster status --watch"],
+  async run(context) {
+    const { env } = context;
+    const cluster = await openCluster(context);
+    const deadlineMs = readDeadlineMs(context);
+    const view = new TopView();
+    let last: Change | null = null;
+    let askedAt = -Infinity;
+    const refresh = async () => {
+      const seen = await gatherAnywhere(cluster, deadlineMs);
+      const changed = seen.view?.role === "LEADER" && seen.view.term !== last?.term;
+      if (changed || env.now() - askedAt >= historyRefreshMs) {
+        askedAt = env.now();
+        last = (await askHistory(cluster, seen, deadlineMs)).changes[0] ?? null;
+      }
+      const date = new Date(env.date());
+      return success(view.page(seen, { last, date, columns: env.columns ?? defaultColumns }));
+    };
+    return await watch(refresh, refreshMs, context);
+  },
+});
+
+/** With three nodes, the screen then fits 24 rows. */
+const eventsMax = 8;
+
+export interface RefreshState {
+  /** The latest failover or switchover. */
+  readonly last: Change | null;
+  readonly date: Date;
+  readonly columns: number;
+}
+
+/** Remembers each node's status message, and lists changes as events. */
+export class TopView {
+  /** The last status message of each node. */
+  readonly #messages = new Map<string, string>();
+  /** Newest first. */
+  #events: readonly string[] = [];
+
+  page(seen: Gathered | Unanswered, { last, date, columns }: RefreshState): string {
+    this.#recordEvents(seen, date);
+    const away = seen.view?.away ?? null;
+    const estimate = away === null ? [] : wrap(
+      `Expected write downtime if ${seen.view?.id} fails now: ${oneLine(away.sentence)}`,
+      columns,
+    );
+    const change = last === null ? [] : ["", ...wrap(describeChange(last), columns)];
+    const events = this.#events.map((line) => [...line].slice(0, columns).join(""));
+    return [
+      `${timeOf(date)}  press q to quit`,
+      "",
+      ...wrap(assessCluster(seen).sentence, columns),
+      ...estimate,
+      "",
+      ...nodeLines(seen, columns),
+      ...change,
+      ...events.length === 0 ? [] : ["", ...events],
+    ].map((line) => `${line}\n`).join("");
+  }
+
+  /** The first refresh only records the messages. */
+  #recordEvents({ nodes }: Gathered | Unanswered, date: Date): void {
+    const time = timeOf(date);
+    const events = nodes.flatMap((node) => {
+      const sentence = sentenceOf(node);
+      const before = this.#messages.get(node.id);
+      this.#messages.set(node.id, sentence);
+      return before === undefined || before === sentence ? [] : [`${time} ${node.id}: ${sentence}`];
+    });
+    this.#events = [...events, ...this.#events].slice(0, eventsMax);
+  }
+}
+
+/** "15:58:03Z". Events of all nodes are timed by the local clock. */
+function timeOf(date: Date): string {
+  return `${date.toISOString().slice(11, 19)}Z`;
+}

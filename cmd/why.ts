@@ -1,0 +1,108 @@
+/** Runs `xenon why`. It also works if the local agent is down or the quorum is lost. */
+import type { NodeReplication } from "../agent/base/schemas/replication.ts";
+import { explainCluster, type Explained } from "../agent/features/cluster/explain_cluster.ts";
+import { explainNode } from "../agent/features/cluster/explain_node.ts";
+import type { ClusterView } from "../agent/features/cluster/gather.ts";
+import { askHistory } from "../agent/features/cluster/history.ts";
+import { outputOption, parseNode } from "./arguments.ts";
+import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { askLocal, gatherAnywhere } from "./calls/gather.ts";
+import { adoptionHint, askObserved, observedLines, observedTitle } from "./cluster/observed.ts";
+import { command } from "./command.ts";
+import { CommandError, exitCodes } from "./exit.ts";
+import { renderSections } from "./output/blocks.ts";
+import type { Cluster } from "./ports.ts";
+
+export const whyCommand = command({
+  name: "why",
+  description: "Explain the cluster's state, the next failover, and what to do",
+  examples: ["xenon why", "xenon why 10.0.0.2", "xenon why -o json"],
+  options: (line) =>
+    line.argument("[node]", "Explain only this node", parseNode)
+      .addOption(outputOption()),
+  async run(context, _options, [named]) {
+    const { env } = context;
+    const cluster = await openCluster(context);
+    const deadlineMs = readDeadlineMs(context);
+    const seen = await withLocalNode(
+      cluster,
+      await gatherAnywhere(cluster, deadlineMs),
+      deadlineMs,
+    );
+    const { changes } = await askHistory(cluster, seen, deadlineMs);
+    const node = seen.nodes.find(({ id }) => id === named);
+    if (named !== undefined && node === undefined) {
+      throw new CommandError(`"${named}" is not a member of the cluster`, {
+        code: exitCodes.usage,
+        next: `name one of ${seen.nodes.map(({ id }) => id).join(", ")}`,
+      });
+    }
+    const explained = node === undefined
+      ? explainCluster(seen, changes[0] ?? null)
+      : explainNode(seen, node);
+    const observed = await askObserved(cluster, seen.view, deadlineMs);
+    const { verdict, sections, value } = observed === null
+      ? explained
+      : explainObserved(explainCluster(seen, null), observed);
+    const rows = sections.flatMap(({ title, lines }) =>
+      lines.map((line) => [title, line.node, line.sentence])
+    );
+    return {
+      text: renderSections(verdict.sentence, sections, env.columns),
+      table: {
+        header: ["About", "Node", "Sentence"],
+        rows: [["Verdict", "", verdict.sentence], ...rows],
+      },
+      value,
+      complete: seen.nodes.every((node) => "ok" in node),
+    };
+  },
+});
+
+/** On a host that is no longer a member, the operator wants to know about that host too. */
+async function withLocalNode(
+  cluster: Cluster,
+  seen: ClusterView,
+  deadlineMs: number,
+): Promise<ClusterView> {
+  const id = cluster.local;
+  if (seen.view === null || seen.nodes.some((node) => node.id === id)) return seen;
+  const status = await askLocal(cluster, deadlineMs).catch(() => null);
+  if (status === null) return seen;
+  return { ...seen, nodes: [...seen.nodes, { id, ok: status }] };
+}
+
+/** Outside a cluster. The usual advice is for members, and would ask for changes that an adoption makes online. */
+function explainObserved(
+  { verdict, sections: [statuses], value }: Explained,
+  node: NodeReplication,
+): Explained {
+  const { id, server } = node;
+  const broken = server?.channels.some(({ receiver, applier }) =>
+    receiver !== "running" || applier !== "running"
+  );
+  const advice = [
+    ...broken
+      ? [{
+        name: "replication_stopped",
+        sentence:
+          "Replication is not running, and the agent does not start it: see its state above",
+      }]
+      : [],
+    ...server?.gtidMode === "ON" ? [] : [{
+      name: "gtid_mode_off",
+      sentence: 'Enable GTIDs without a restart: "xenon cluster add NODES --enable-gtid"',
+    }],
+    { name: "no_cluster", sentence: adoptionHint },
+  ];
+  const lines = (texts: readonly string[]) => texts.map((sentence) => ({ node: "", sentence }));
+  return {
+    verdict,
+    sections: [
+      ...statuses === undefined ? [] : [statuses],
+      { title: observedTitle, lines: lines(observedLines(node)) },
+      { title: "What to do", lines: lines(advice.map(({ sentence }) => sentence)) },
+    ],
+    value: { ...value, advice: advice.map((one) => ({ node: id, ...one })), replication: node },
+  };
+}
