@@ -50,7 +50,7 @@ export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
     stage: "leading",
     votes: {},
     promoteOp: 0,
-    base: { position: position, origin },
+    base: { position, origin },
     // No voter starts its election timer before the first heartbeat, so the lease may run from now.
     acks: Object.fromEntries(otherVoters(durable.membership, config.id).map((id) => [id, at])),
   };

@@ -58,7 +58,7 @@ function reserve(state: Follower, asked: BootstrapRequest, bootstrap: Bootstrap)
     const { coordinator, members } = reservation;
     return refuse(state, asked, { name: "founding_promised", node: coordinator, nodes: members });
   }
-  return accept(state, asked, { ...durable, bootstrap: bootstrap });
+  return accept(state, asked, { ...durable, bootstrap });
 }
 
 /**

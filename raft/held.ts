@@ -69,6 +69,13 @@ export function isSpare(state: State): boolean {
   return state.role === "follower" && state.leader?.forHeld?.spare === true && isHeld(state.server);
 }
 
+/** The receiver may acknowledge as soon as it is asked to, which is before any poll can show it. */
+export function withoutStaleAcknowledged(state: State): State {
+  if (state.server.acknowledged === undefined || !state.following?.acknowledge) return state;
+  const { acknowledged: _, ...server } = state.server;
+  return { ...state, server };
+}
+
 /**
  * The part of `position` that a candidate must contain. Transactions that a held member received
  * without acknowledging must not block an election: it cannot lead, so no other member could get

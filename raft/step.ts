@@ -17,6 +17,7 @@ import { followerTick, onBallotReceiverStopped, onLeaderGone } from "./follower.
 import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./candidate.ts";
 import { checkState, unreachable } from "./invariant.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower } from "./common.ts";
+import { withoutStaleAcknowledged } from "./held.ts";
 import { onGtidReset } from "./gtid_reset.ts";
 import { leaveDemoted } from "./transfer.ts";
 import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
@@ -87,7 +88,7 @@ export function step(config: Config, state: State, event: Event): Step {
   const [timed, answers] = expirePause(config, state, event.at);
   const [before, fencing] = checkLease(config, timed, event.at);
   const [next, effects] = dispatch(config, before, event);
-  const [last, more] = expireRequest(config, next, event.at);
+  const [last, more] = expireRequest(config, withoutStaleAcknowledged(next), event.at);
   checkState(config, state, last);
   return [last, [...answers, ...fencing, ...effects, ...more]];
 }

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { twoFounders } from "./injected_faults.ts";
+import { profiles } from "./profiles.ts";
 import { threeVoters } from "./shape.ts";
 import { shortTrace } from "./trace.ts";
 import { restartedVoter } from "./injected_time_faults.ts";
@@ -103,3 +104,7 @@ for (const seed of [2063, 7663, 9820]) {
     assert.equal(run(seed, { backgroundWrites: false }).violation, null);
   });
 }
+
+Deno.test("seed 86: the vote of a held replica omitted what it acknowledged since its last poll", () => {
+  assert.equal(run(86, profiles.heldAcknowledges).violation, null);
+});

@@ -1,5 +1,6 @@
 /** Injected bugs in the rules that only the fault profiles reach. */
 import type { Effect } from "../../raft/effect.ts";
+import { isHeld } from "../../raft/held.ts";
 import { EMPTY_POSITION } from "../../raft/types.ts";
 import type { CheckerName } from "./checkers.ts";
 import { type Core, realCore } from "./core.ts";
@@ -88,10 +89,10 @@ const bugs: readonly ProfileBug[] = [
   {
     name: "the vote of a held replica omits what it acknowledged",
     profile: "heldAcknowledges",
-    core: withEvents((event, { server: { acknowledged } }) =>
-      event.kind === "server" && acknowledged
-        ? { ...event, view: { ...event.view, acknowledged } }
-        : event
+    core: withState((state) =>
+      isHeld(state.server)
+        ? { ...state, server: { ...state.server, acknowledged: EMPTY_POSITION } }
+        : state
     ),
     foundBy: [...lostWrite, "relayLogKept"],
   },
