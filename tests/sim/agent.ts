@@ -21,14 +21,14 @@ import {
   endLeft,
   fence,
   fillMarkers,
-  freeze,
   type Outcome,
   promote,
   setWaitCount,
   type Site,
   statement,
+  stopReceiver,
 } from "./procedures.ts";
-import type { Environment, UntimedEvent } from "./surroundings.ts";
+import type { Environment, UntimedEvent } from "./environment.ts";
 import { Rewinder } from "./rewind.ts";
 import { Watch } from "./watch.ts";
 import { AgentGone, Work } from "./work.ts";
@@ -332,7 +332,7 @@ export class SimAgent {
     switch (effect.kind) {
       case "stopReceiver":
         this.#following = null;
-        return work.add({ scope: "plain", op, begin: () => freeze(site, effect.until) });
+        return work.add({ scope: "plain", op, begin: () => stopReceiver(site, effect.until) });
       case "promote":
         this.#following = null;
         this.#leads = effect.promotion.term;
@@ -382,7 +382,7 @@ export class SimAgent {
     if (op === null || outcome === null) return;
     const laterMs = outcome.kind === "promoted" ? this.#keeper?.openAfterMs ?? 0 : 0;
     if (laterMs > 0) return this.#later(laterMs, () => this.#ended(op, outcome));
-    // The "fenced" and "closed" events also promise that the address is gone.
+    // The "fenced" and "demoted" events also promise that the address is gone.
     if (outcome.kind === "fenced" || outcome.kind === "demoted") this.#keeper?.drop();
     this.handle({ ...outcome, op } as UntimedEvent);
     if (outcome.kind === "receiverStopped") this.#environment.hook("receiverStopped", this.index);

@@ -3,7 +3,7 @@ import type { Envelope } from "../../raft/message.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { Durable } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
-import type { Observer } from "./surroundings.ts";
+import type { Observer } from "./environment.ts";
 import type { Clock } from "./clock.ts";
 import type { FakeServer, Session } from "./fake_mysql.ts";
 import type { Connection } from "./replication.ts";

@@ -2,7 +2,7 @@
  * The faults of one run. They are drawn in advance, so that a failing run can be shrunk fault by
  * fault. Each seed draws its own mix and intensity, and targeted faults wait for a trigger.
  */
-import type { HookPoint } from "./surroundings.ts";
+import type { HookPoint } from "./environment.ts";
 import type { Random } from "./random.ts";
 import { nameOf } from "./view.ts";
 

@@ -11,7 +11,7 @@ import type { Network } from "./network.ts";
 import type { LateAnswers } from "./late_answers.ts";
 import { Operators } from "./operators.ts";
 import type { Replication } from "./replication.ts";
-import type { HookPoint } from "./surroundings.ts";
+import type { HookPoint } from "./environment.ts";
 import { errantFault } from "./errant.ts";
 
 export interface Cluster {

@@ -4,25 +4,29 @@
  *     make sim SEEDS=100000          seeds 1 to 100000, then seeds per second and what was tried
  *     make sim SEEDS=1000 FROM=5000  others
  *     make sim SEED=7                one seed, with its whole trace
+ *     make sim FAULTS=holds          a profile of profiles.ts instead of the general mix
  *     make sim                       until interrupted
  */
+import { profileNamed } from "./profiles.ts";
 import { showSeed, showShort, showSum, type Sum, sumOf } from "./trace.ts";
 import type { Batch, BatchResult } from "./worker.ts";
 
+const profile = Deno.env.get("FAULTS") ?? "";
 const batchSeeds = 50;
 const tellEverySeeds = 5_000;
 
 if (import.meta.main) Deno.exit(await main(Deno.args));
 
 async function main(args: readonly string[]): Promise<number> {
+  const options = profileNamed(profile);
   const one = valueOf(args, "--seed");
-  if (one !== null) return showSeed(one) ? 0 : 1;
+  if (one !== null) return showSeed(one, options) ? 0 : 1;
   const from = valueOf(args, "--from") ?? 1;
   const seeds = valueOf(args, "--seeds") ?? Infinity;
   const { sum, failed } = await simulate(from, seeds);
   showSum(sum);
   if (failed === null) return 0;
-  showShort(failed);
+  showShort(failed, options);
   return 1;
 }
 
@@ -41,7 +45,7 @@ async function simulate(
     const count = Math.min(batchSeeds, from + seeds - next);
     if (failed !== null || count <= 0) return null;
     next += count;
-    return { from: next - count, count };
+    return { from: next - count, count, profile };
   };
   const note = (result: BatchResult) => {
     results.push(result);

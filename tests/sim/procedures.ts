@@ -1,6 +1,6 @@
 /**
- * An agent's operations on its server, one statement at a time: freeze, promote, close, fence,
- * arrange and follow. A procedure yields the milliseconds to wait. A crash or abort can end it at
+ * An agent's operations on its server, one statement at a time: stop the receiver, promote, demote, fence,
+ * set the wait count and follow. A procedure yields the milliseconds to wait. A crash or abort can end it at
  * any yield, but a statement that was sent still completes.
  */
 import type { Promotion } from "../../raft/effect.ts";
@@ -71,7 +71,7 @@ export function* endLeft(server: FakeServer): Generator<number, null, void> {
   return null;
 }
 
-export function* freeze(site: Site, until: Position): Procedure {
+export function* stopReceiver(site: Site, until: Position): Procedure {
   const { server, replication, flaws } = site;
   const received = () => compactPositions.contains(server.position.text(), until);
   yield* waitFor(site, received, 1000);

@@ -178,3 +178,10 @@ export const profiles = {
     ];
   }),
 } satisfies Record<string, RunOptions>;
+
+/** The profile of `make sim FAULTS=NAME`, or the general mix. */
+export function profileNamed(name: string): RunOptions {
+  if (name === "") return {};
+  if (Object.hasOwn(profiles, name)) return profiles[name as keyof typeof profiles];
+  throw new RangeError(`Cannot run FAULTS=${name}: use one of ${Object.keys(profiles).join(", ")}`);
+}

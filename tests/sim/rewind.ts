@@ -5,7 +5,7 @@ import type { KnownLeader, State } from "../../raft/state.ts";
 import type { Config, Position } from "../../raft/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
-import type { Environment } from "./surroundings.ts";
+import type { Environment } from "./environment.ts";
 import { MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 
 interface Sets {

@@ -1,6 +1,6 @@
 /** An agent's state file. Writes take time and complete in order; a crash loses the unfinished ones. */
 import type { Durable } from "../../raft/types.ts";
-import type { Environment } from "./surroundings.ts";
+import type { Environment } from "./environment.ts";
 
 export class StateFile {
   content: Durable;

@@ -44,15 +44,15 @@ export function showSum(sum: Sum): void {
 }
 
 /** Prints the full trace of one seed. True if it violated no property. */
-export function showSeed(seed: number): boolean {
-  const story = tell(seed);
+export function showSeed(seed: number, options: RunOptions): boolean {
+  const story = tell(seed, options);
   for (const line of [...story.head, ...story.trace]) print(line);
   return story.result.violation === null;
 }
 
 /** Prints a failing seed's minimal faults, its main events, and the full trace of its end. */
-export function showShort(seed: number): void {
-  for (const line of shortTrace(seed)) print(line);
+export function showShort(seed: number, options: RunOptions): void {
+  for (const line of shortTrace(seed, options)) print(line);
 }
 
 export function shortTrace(seed: number, options: RunOptions = {}): readonly string[] {
@@ -61,7 +61,7 @@ export function shortTrace(seed: number, options: RunOptions = {}): readonly str
   return [
     ...head,
     "",
-    "What happened (make sim SEED=" + seed + " prints the full trace):",
+    "What happened (make sim SEED=" + seed + ", with the same FAULTS, prints the full trace):",
     ...turns,
     "",
     "The last moment:",

@@ -6,7 +6,7 @@ import type { Following } from "../../raft/effect.ts";
 import type { Reason } from "../../raft/reason.ts";
 import { EMPTY_POSITION, type Position, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
 import { accountOf, follow, type Site, statement, type Wanted } from "./procedures.ts";
-import type { Environment } from "./surroundings.ts";
+import type { Environment } from "./environment.ts";
 import { factsOf, sameView, viewOf } from "./view.ts";
 import { isHeld } from "../../raft/held.ts";
 import { isManaged, type State } from "../../raft/state.ts";

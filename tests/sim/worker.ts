@@ -1,10 +1,12 @@
 /** A worker of `main.ts`: runs batches of seeds and reports the results. */
+import { profileNamed } from "./profiles.ts";
 import { run } from "./world.ts";
 
 /** Seeds from `from` on, `count` of them. */
 export interface Batch {
   readonly from: number;
   readonly count: number;
+  readonly profile: string;
 }
 
 /** The result of a batch, which ends at its first failing seed. */
@@ -16,10 +18,10 @@ export interface BatchResult {
   readonly failed: number | null;
 }
 
-export function runBatch({ from, count }: Batch): BatchResult {
+export function runBatch({ from, count, profile }: Batch): BatchResult {
   let [acknowledged, leaders, faults] = [0, 0, 0];
   for (let seed = from; seed < from + count; seed++) {
-    const result = run(seed);
+    const result = run(seed, profileNamed(profile));
     acknowledged += result.acknowledged;
     leaders += result.leaders;
     faults += result.faults.length;

@@ -43,7 +43,7 @@ import {
   type Shape,
 } from "./shape.ts";
 import { TimeChecks } from "./time_checks.ts";
-import type { Environment } from "./surroundings.ts";
+import type { Environment } from "./environment.ts";
 import { nameOf } from "./view.ts";
 
 export interface RunOptions {
