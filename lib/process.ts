@@ -25,7 +25,7 @@ export type ProcessEnd =
   | { readonly how: "signal"; readonly signal: Deno.Signal }
   | { readonly how: "timeout"; readonly afterMs: number; readonly forced: boolean }
   | { readonly how: "aborted"; readonly forced: boolean }
-  | { readonly how: "notStarted"; readonly because: string };
+  | { readonly how: "notStarted"; readonly reason: string };
 
 /** Completes a message that begins with the program's name. */
 export function describeEnd(result: ProcessResult): string {
@@ -40,7 +40,7 @@ export function describeEnd(result: ProcessResult): string {
     case "aborted":
       return `was canceled and ${howStopped(ended.forced)}`;
     case "notStarted":
-      return `could not be started: ${ended.because}`;
+      return `could not be started: ${ended.reason}`;
   }
 }
 
@@ -97,7 +97,7 @@ export async function run(
   try {
     child = startChild(command, options);
   } catch (error) {
-    return finish({ how: "notStarted", because: notStartedReason(error) });
+    return finish({ how: "notStarted", reason: notStartedReason(error) });
   }
   if (options.ownSession === true) resetPriority(child.pid);
   options.onStart?.(child.pid);

@@ -73,7 +73,7 @@ Deno.test("run() keeps the tail of long output and reports the truncation", asyn
 
 Deno.test("run() reports a program that cannot be started", async () => {
   const result = await run(["/nonexistent/program"], { deadlineMs: 30_000 });
-  assert.deepEqual(result.ended, { how: "notStarted", because: "it does not exist" });
+  assert.deepEqual(result.ended, { how: "notStarted", reason: "it does not exist" });
   assert.equal(
     describeResult(result),
     '"/nonexistent/program" could not be started: it does not exist',

@@ -106,7 +106,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/dashboard/service.ts",
   "agent/features/doctor/",
   "agent/features/hooks/",
-  "agent/features/jobs/local_backups.ts",
+  "agent/features/jobs/job_kinds.ts",
   "agent/features/jobs/rebuild_tools.ts",
   "backup/temporary/isolation.ts",
   "agent/features/jobs/service.ts",

@@ -9,7 +9,7 @@ import { createDatabase } from "../../mysql/database.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { openServer, readServerLocation, serverPort } from "../features/server/server.ts";
 import { openCertificates } from "../features/checks/certificates.ts";
-import { createSender } from "../features/jobs/local_backups.ts";
+import { createSender } from "../features/jobs/job_kinds.ts";
 import { type DatabaseOptions, databaseSettings } from "../features/server/database.ts";
 import { openHistory } from "./history.ts";
 import { donorMethods, openJobs } from "../features/jobs/service.ts";

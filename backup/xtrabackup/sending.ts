@@ -92,12 +92,12 @@ export class Sending {
   async send(
     order: SendOrder,
     control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
-  ): Promise<{ readonly because: string | null; readonly bytes: number }> {
+  ): Promise<{ readonly reason: string | null; readonly bytes: number }> {
     const { destination, target, parallel, throttle } = order;
     const { toolDirectory, identity, server, password, transport } = this.#settings;
     const { defaultsFile, parentDirectory } = this.#settings;
     const wrong = sshTargetProblem(destination);
-    if (wrong !== null) return { because: wrong, bytes: 0 };
+    if (wrong !== null) return { reason: wrong, bytes: 0 };
     const workDirectory = Deno.makeTempDirSync({ dir: parentDirectory, prefix: sendPrefix });
     try {
       await using applier = await this.#applierAtRisk();
@@ -122,7 +122,7 @@ export class Sending {
         workDirectory,
       }, { deadlineMs: sendMs, silenceMs, ...control });
     } catch (error) {
-      return { because: messageOf(error), bytes: 0 };
+      return { reason: messageOf(error), bytes: 0 };
     } finally {
       // Remove the password first. Anything left is removed at the next agent start.
       await removeSoon(`${workDirectory}/options.cnf`);
@@ -185,8 +185,8 @@ export class Sending {
       const account = text(row, "account");
       return missingGrants({ grants: lines.map(String), account, version: read.version });
     } catch (error) {
-      const because = messageOf(error);
-      return [`Cannot read the privileges of ${user}: ${because}`];
+      const reason = messageOf(error);
+      return [`Cannot read the privileges of ${user}: ${reason}`];
     }
   }
 

@@ -35,7 +35,7 @@ export interface SendLimits {
 
 export interface SendResult {
   /** Null when everything was sent and received. */
-  readonly because: string | null;
+  readonly reason: string | null;
   readonly bytes: number;
   readonly durationMs: number;
 }
@@ -62,9 +62,9 @@ const redirected: Readonly<Record<Side, readonly string[]>> = {
 export async function sendCopy(request: StreamRequest, limits: SendLimits): Promise<SendResult> {
   const startedAt = performance.now();
   const pipeline = new Pipeline(request, limits);
-  const because = await pipeline.run();
+  const reason = await pipeline.run();
   const durationMs = Math.round(performance.now() - startedAt);
-  return { because, bytes: pipeline.bytes, durationMs };
+  return { reason, bytes: pipeline.bytes, durationMs };
 }
 
 class Pipeline {
@@ -150,8 +150,8 @@ class Pipeline {
     }
   }
 
-  #end(because: string): void {
-    this.#stopped ??= because;
+  #end(reason: string): void {
+    this.#stopped ??= reason;
     this.#stop.abort();
   }
 

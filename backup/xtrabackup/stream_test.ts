@@ -26,12 +26,12 @@ async function send(source: string, sink = receiver) {
 
 Deno.test("sendCopy() lets the sender clean up after its last byte", async () => {
   const tidying = "echo all; exec >&-; sleep 1; echo 'completed OK!' >&2";
-  assert.equal((await send(tidying)).because, null);
+  assert.equal((await send(tidying)).reason, null);
 });
 
 Deno.test("sendCopy() stops the sender if the receiver fails, and reports the receiver's error", async () => {
   const result = await send("sleep 60", ["sh", "-c", "echo 'no space' >&2; exit 1"]);
-  assert.match(result.because ?? "", /xbstream on joiner exited with code 1.*no space/);
+  assert.match(result.reason ?? "", /xbstream on joiner exited with code 1.*no space/);
   assert.ok(result.durationMs < 30_000);
 });
 
@@ -71,8 +71,8 @@ Deno.test("whyNotSent() requires the marker regardless of the exit code", () => 
 
 Deno.test("whyNotSent() reports a killed xtrabackup, not the truncated stream", () => {
   const source = ended({ how: "signal", signal: "SIGKILL" }, "copying\n");
-  const because = why({ source, sink: ended(failed, "xb_stream_read_chunk(): wrong chunk\n") });
-  assert.match(because ?? "", /^xtrabackup was terminated by SIGKILL .*copying/);
+  const reason = why({ source, sink: ended(failed, "xb_stream_read_chunk(): wrong chunk\n") });
+  assert.match(reason ?? "", /^xtrabackup was terminated by SIGKILL .*copying/);
 });
 
 Deno.test("whyNotSent() reports an ssh error even if the pipe broke first", () => {
@@ -82,8 +82,8 @@ Deno.test("whyNotSent() reports an ssh error even if the pipe broke first", () =
 
 Deno.test("whyNotSent() reports a receiver that exited first, with its last error line", () => {
   const sink = ended(failed, "xbstream: something odd\n");
-  const because = why({ source: ended(brokenPipe), sink, first: "sink" });
-  assert.match(because ?? "", /^xbstream on joiner exited with code 1 .*something odd/);
+  const reason = why({ source: ended(brokenPipe), sink, first: "sink" });
+  assert.match(reason ?? "", /^xbstream on joiner exited with code 1 .*something odd/);
 });
 
 Deno.test("whyNotSent() lets the sender exit after the receiver", () => {

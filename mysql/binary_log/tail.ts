@@ -134,7 +134,7 @@ export type Cut =
   | { readonly kind: "nothing" }
   /** Truncate at `at`, which removes exactly `gtids`. */
   | { readonly kind: "cut"; readonly at: number; readonly gtids: GtidSet }
-  | { readonly kind: "refused"; readonly because: string };
+  | { readonly kind: "refused"; readonly reason: string };
 
 /**
  * Decides about `extra`, the transactions that the cluster lacks. They must all be at the end of
@@ -143,7 +143,7 @@ export type Cut =
  */
 export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cut {
   if (isEmpty(extra)) return { kind: "nothing" };
-  const refused = (because: string): Cut => ({ kind: "refused", because });
+  const refused = (reason: string): Cut => ({ kind: "refused", reason });
   if (end.closed) {
     return refused(
       "the server closed or recovered its binary log, so every transaction is committed",

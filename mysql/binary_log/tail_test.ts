@@ -40,7 +40,7 @@ Deno.test("cutOf() truncates only a contiguous tail of errant transactions", asy
   assert.deepEqual(await cut(marked, `${uuid}:6-7`), `${uuid}:6-7,${marker}:3 at 3`);
   assert.deepEqual(await cut(marked, `${uuid}:7`), `${uuid}:7 at 5`);
   for (
-    const [extra, transactions, because] of [
+    const [extra, transactions, reason] of [
       [`${uuid}:5`, all, /not at the end of its binary log/],
       [`${uuid}:2-6`, all, /not at the end of its binary log/],
       [`${uuid}:6,${other}:1`, all, /not at the end of its binary log/],
@@ -48,7 +48,7 @@ Deno.test("cutOf() truncates only a contiguous tail of errant transactions", asy
       [`${uuid}:6-7`, [...all, logged(7, "firmDdl")], /:7 cannot be undone/],
       [`${uuid}:6-8`, [...all, logged(7, "torn"), logged(8)], /:7 cannot be undone: .*complete/],
     ] as const
-  ) assert.match(await cut(transactions, extra), because);
+  ) assert.match(await cut(transactions, extra), reason);
 });
 
 Deno.test("cutOf() refuses a log that the server closed", async () => {
@@ -77,7 +77,7 @@ async function cut(transactions: readonly FakeTransaction[], extra: string): Pro
 }
 
 function shown(cut: Cut, places: readonly number[]): string {
-  if (cut.kind === "refused") return cut.because;
+  if (cut.kind === "refused") return cut.reason;
   if (cut.kind === "nothing") return "nothing";
   return `${formatLine(cut.gtids)} at ${places.indexOf(cut.at) + 1}`;
 }

@@ -62,7 +62,7 @@ export class FakeKernel {
     const text = `${command.join(" ")}${options.stdin ?? ""}`;
     this.commands.push(text);
     if (this.missing.has(command[0] ?? "")) {
-      return result(command, { how: "notStarted", because: "it does not exist" });
+      return result(command, { how: "notStarted", reason: "it does not exist" });
     }
     if (text.includes("-D")) return await this.#probe(command, options.deadlineMs);
     if (text.includes("replace") && this.gate !== null) await this.gate;

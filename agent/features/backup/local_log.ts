@@ -4,10 +4,10 @@ import { type ObservedSettings, observeSettings } from "../../../backup/server_s
 import { Connection } from "../../../mysql/client/client.ts";
 import { type Row, text } from "../../../mysql/sql/rows.ts";
 import { messageOf } from "../../../lib/text.ts";
-import { leaderPosition } from "./position.ts";
+import { leaderPosition } from "./leader_archive.ts";
 import { repositoryJobs } from "./repository_jobs.ts";
 import { BackupService } from "./service.ts";
-import { backupOptions } from "../jobs/local_backups.ts";
+import { backupOptions } from "../jobs/job_kinds.ts";
 import type { AgentContext } from "../context.ts";
 import { rebuildOptions } from "../jobs/service.ts";
 

@@ -54,7 +54,7 @@ export function overviewOf(
   const lineage = lineageOf(catalog, history);
   const newest = lineage.backups.at(-1);
   const replayed = lineage.segments.filter(({ gtids }) => newest && !contains(newest.gtids, gtids));
-  const held = leaseOf(catalog, history.cluster)?.recipients;
+  const available = leaseOf(catalog, history.cluster)?.recipients;
   const rival = rivalOf(catalog, history);
   const { number, reason, createdAt } = history;
   return {
@@ -68,8 +68,8 @@ export function overviewOf(
     lastDrill,
     gap: formatLine(subtract(unavailable, newest?.gtids ?? emptySet)),
     missingObjects: [...new Set([...catalog.unreadable, ...damage.objects])].slice(0, listedMax),
-    missingKeys: held && keysNeeded([...lineage.backups, ...lineage.segments], held),
-    keyReplaced: held && newest && keysNeeded([newest, ...replayed], held).length > 0,
+    missingKeys: available && keysNeeded([...lineage.backups, ...lineage.segments], available),
+    keyReplaced: available && newest && keysNeeded([newest, ...replayed], available).length > 0,
     shared: rival && { own: history.cluster, other: rival.cluster },
     covered: formatLine(covered),
     wanted: formatLine(unavailable),

@@ -61,7 +61,7 @@ export class Scheduler {
   #seriesTriedAt = -Infinity;
   #starting = false;
   /** The members as they were last seen, for their MySQL versions. */
-  #survey = { at: -Infinity, members: [] as readonly DonorCandidate[] };
+  #polled = { at: -Infinity, members: [] as readonly DonorCandidate[] };
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
@@ -94,8 +94,8 @@ export class Scheduler {
     const now = this.#options.date();
     this.#gapSince = overview.gap === "" ? null : this.#gapSince ?? now;
     if (this.#running !== null) return await this.#watch();
-    if (now - this.#survey.at >= versionsEveryMs) {
-      this.#survey = { at: now, members: await this.#options.members() };
+    if (now - this.#polled.at >= versionsEveryMs) {
+      this.#polled = { at: now, members: await this.#options.members() };
     }
     for (const kind of kinds) {
       const failure = this.#failures.get(kind);
@@ -112,7 +112,7 @@ export class Scheduler {
     this.#starting = true;
     let node = "the cluster";
     try {
-      const members = this.#survey.members = await this.#options.members();
+      const members = this.#polled.members = await this.#options.members();
       if (this.#running !== null) await this.#watch();
       if (this.#running === null) await this.#adopt(members);
       if (this.#running !== null) {
@@ -159,7 +159,7 @@ export class Scheduler {
 
   /** True after an upgrade of any member, or a downgrade of all. */
   #seriesChanged(backupVersion: string | undefined): boolean {
-    const { members } = this.#survey;
+    const { members } = this.#polled;
     const series = newestSeries(members);
     if (backupVersion === undefined || series === "") return false;
     const order = compareSeries(series, seriesOf(backupVersion));
@@ -212,7 +212,7 @@ export class Scheduler {
     // A job that an operator canceled is not retried until its next scheduled time.
     if (job?.state === "done" || job?.state === "canceled") {
       this.#done.set(kind, job.state === "canceled" ? now : name === null ? 0 : timeOfName(name));
-      const { members } = this.#survey;
+      const { members } = this.#polled;
       const upgraded = ofSeries(members, newestSeries(members)).some(({ id }) => id === node);
       if (kind === "backup" && (job.state === "canceled" || !upgraded)) this.#seriesTriedAt = now;
     }

@@ -1,15 +1,133 @@
-/** The job kinds. Each decodes its request and runs it with this node's ports. */
-import * as v from "valibot";
-import { copyChoices } from "../../../backup/copy_method.ts";
-import { rebuild } from "../../../backup/rebuild/rebuild.ts";
-import type { RebuildOptions, RebuildRequest } from "../../../backup/rebuild/checks.ts";
-import type { Json } from "../../../lib/json.ts";
-import { parseEndpoint } from "../../base/config/endpoint.ts";
+/** Builds the rebuild, backup and restore jobs, and both sides of an XtraBackup stream over ssh. */
+import type { Config as FileConfig } from "../../base/config/config_shape.ts";
 import type { JobKind } from "./jobs.ts";
+import { Sender } from "./sender.ts";
+import { createXtrabackupMethod } from "./xtrabackup_method.ts";
+import { copyChoices, type CopyMethod } from "../../../backup/copy_method.ts";
+import { fixedOptions } from "../../../backup/fixed_settings.ts";
+import { loadKeys, saveKeys } from "../../../backup/temporary/keyring.ts";
+import { Receiving } from "../../../backup/xtrabackup/receiving.ts";
+import type { RebuildOptions } from "../../../backup/rebuild/checks.ts";
+import {
+  type BackupOptions,
+  decodeBackupRequest,
+  decodeRestoreRequest,
+} from "../../../backup/local/request.ts";
+import { restore } from "../../../backup/local/restore.ts";
+import { removeOldSends, Sending } from "../../../backup/xtrabackup/sending.ts";
+import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
+import { startOnce } from "../../../backup/temporary/start_once.ts";
+import { takeBackup } from "../../../backup/local/take_backup.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import type { ServerLocation } from "../../base/ports.ts";
+import type { AgentContext } from "../context.ts";
+import { isolateServer } from "../../../backup/temporary/isolation.ts";
+import * as v from "valibot";
+import { rebuild } from "../../../backup/rebuild/rebuild.ts";
+import { parseEndpoint } from "../../base/config/endpoint.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
-import { decodeBackupRequest, decodeRestoreRequest } from "../../../backup/local/request.ts";
 
-const requestSchema = v.object({
+/** Enough memory to start a prepared backup, without burdening the production server. */
+const checkMemoryBytes = 128 * 1024 ** 2;
+
+/** The donor's side. Processes and files left by an interrupted stream are removed first. */
+export async function createSender(
+  { config, secrets, clock, log, location }: AgentContext,
+): Promise<Sender> {
+  const { mysql, raft } = config;
+  for (const problem of await removeOldSends(raft.stateDirectory)) {
+    log.write("warning", problem, {});
+  }
+  const tools = new Sending({
+    get toolDirectory() {
+      return config.backup.xtrabackupDirectory;
+    },
+    get identity() {
+      const { sshKey: key, sshKnownHosts: knownHosts, sshCompress: compress } = config.backup;
+      return { key, knownHosts, compress };
+    },
+    server: { user: mysql.admin, host: mysql.host, port: mysql.port, socket: mysql.socket },
+    password: () => secrets.mysqlPassword.reveal(),
+    transport: mysql.transport,
+    defaultsFile: location.defaultsFile,
+    parentDirectory: raft.stateDirectory,
+  });
+  return new Sender({ clock, log, tools });
+}
+
+/** The receiving side. */
+export function createXtrabackup(
+  { config, peers, clock }: AgentContext,
+): CopyMethod {
+  const { sshUser, sshHost, sshPort, xtrabackupDirectory } = config.backup;
+  return createXtrabackupMethod({
+    peers,
+    clock,
+    tools: new Receiving(xtrabackupDirectory),
+    destination: { user: sshUser, host: sshHost, port: sshPort, toolFolder: xtrabackupDirectory },
+    newId: () => crypto.randomUUID(),
+  });
+}
+
+/** The ports are created when a job starts. */
+export function jobKinds(
+  config: FileConfig,
+  location: ServerLocation,
+  ports: () => RebuildOptions,
+): Readonly<Record<string, JobKind>> {
+  return {
+    rebuild: {
+      accept: decodeRebuildRequest,
+      run: (task) => rebuild(ports(), task, decodeRebuildRequest(task.request)),
+    },
+    backup: {
+      accept: decodeBackupRequest,
+      run: (task) => takeBackup(backupOptions(config, location, ports()), task),
+    },
+    restore: {
+      accept: decodeRestoreRequest,
+      run: (task) => restore({ ...ports(), serverVersion: () => serverVersion(location) }, task),
+    },
+  };
+}
+
+export function backupOptions(
+  config: FileConfig,
+  location: ServerLocation,
+  ports: RebuildOptions,
+): BackupOptions {
+  const { mysqld } = location;
+  return {
+    ...ports,
+    retention: config.backup,
+    serverVersion: () => serverVersion(location),
+    now: () => new Date(),
+    startOnce: async ({ owner, settings, ...copy }) => {
+      const variables = await ports.host.variables();
+      const request = { workDirectory: copy.workDirectory, owner, sharesKeys: false };
+      const isolation = await isolateServer(variables, request);
+      const options = [
+        ...isolation.options,
+        ...isolation.keyringOptions,
+        ...fixedOptions(settings, variables),
+        // Crash recovery may update full-text indexes.
+        ...startOptions(settingsOfHost(variables)),
+      ];
+      const memoryBytes = checkMemoryBytes;
+      const data = { isolation, directory: copy.dataDirectory, owner };
+      await loadKeys(data);
+      const started = await startOnce({ ...copy, mysqld, options, owner, memoryBytes });
+      return { ...started, hasKeys: await saveKeys(data) !== null };
+    },
+  };
+}
+
+async function serverVersion({ mysqld }: ServerLocation): Promise<string> {
+  const { major, minor, patch } = await versionOf(mysqld);
+  return `${major}.${minor}.${patch}`;
+}
+
+const rebuildRequestSchema = v.object({
   from: v.nullable(
     v.pipe(v.string(), v.check((from) => parseEndpoint(from) !== null, "HOST:PORT of an agent")),
   ),
@@ -19,29 +137,8 @@ const requestSchema = v.object({
   automatic: v.optional(v.boolean(), false),
 });
 
-/** `mysql rebuildme`. The ports are created when a job starts. */
-export function rebuildKind(options: () => RebuildOptions): JobKind {
-  return {
-    accept: (request) => decodeRequest(request) as unknown as Json,
-    run: (task) => rebuild(options(), task, decodeRequest(task.request)),
-  };
-}
-
-function decodeRequest(request: unknown): RebuildRequest {
-  const result = v.safeParse(requestSchema, request);
+function decodeRebuildRequest(request: unknown) {
+  const result = v.safeParse(rebuildRequestSchema, request);
   if (result.success) return result.output;
   throw new RpcError("invalidParams", `Invalid rebuild request: ${v.summarize(result.issues)}`);
-}
-
-/** Runs one job of a kind. */
-export type JobRun = JobKind["run"];
-
-/** `mysql backup`. */
-export function backupKind(run: JobRun): JobKind {
-  return { accept: (request) => decodeBackupRequest(request), run };
-}
-
-/** `mysql restore`. */
-export function restoreKind(run: JobRun): JobKind {
-  return { accept: (request) => decodeRestoreRequest(request), run };
 }

@@ -26,7 +26,7 @@ export type RebuildTools = Pick<
 export interface RebuildHostOptions {
   readonly status: () => NodeStatus;
   /** Whether the replica has caught up and is not an uncertain voter. */
-  readonly inStep: () => boolean;
+  readonly caughtUp: () => boolean;
   readonly pollNow: () => void;
   readonly peers: Peers;
   readonly calls: CopyCalls;
@@ -38,12 +38,12 @@ const statusMs = 2_000;
 
 /** Implements a rebuild's `Host` port with a running node. */
 export function createRebuildHost(options: RebuildHostOptions): Host {
-  const { status, inStep, pollNow, tools, calls } = options;
+  const { status, caughtUp, pollNow, tools, calls } = options;
   return {
     ...tools,
     self: status().id,
     pollNow,
-    local: () => localOf(status(), inStep()),
+    local: () => localOf(status(), caughtUp()),
     cluster: (from) => readCluster(options, from),
     dataBytes: (donor) => calls.size(donor),
     fixedSettings: (donor) => calls.settings(donor),
@@ -51,7 +51,7 @@ export function createRebuildHost(options: RebuildHostOptions): Host {
   };
 }
 
-function localOf(status: NodeStatus, inStep: boolean): LocalNode {
+function localOf(status: NodeStatus, caughtUp: boolean): LocalNode {
   const { mysql, role } = status;
   const alive = mysql.state === "ALIVE";
   const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&
@@ -62,7 +62,7 @@ function localOf(status: NodeStatus, inStep: boolean): LocalNode {
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
-    caughtUp: follows && inStep,
+    caughtUp: follows && caughtUp,
     position: alive ? position() : null,
     executed: mysql.executed,
     onlyCopy: status.troubles.find(({ name }) => name === "only_copy")?.sentence ?? null,

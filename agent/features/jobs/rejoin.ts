@@ -59,7 +59,7 @@ export interface RejoinOptions {
   readonly log: Log;
   /** Whether the current configuration enables automatic rebuilds. */
   readonly wanted: () => boolean;
-  readonly look: () => Omit<RejoinFacts, "at">;
+  readonly facts: () => Omit<RejoinFacts, "at">;
   /** Starts a rebuild, or rejects. */
   readonly begin: () => Promise<unknown>;
 }
@@ -68,14 +68,14 @@ const checkEveryMs = 1_000;
 
 /** Monitors the node until the returned function is called. */
 export function watchRejoin(
-  { clock, log, wanted, look, begin }: RejoinOptions,
+  { clock, log, wanted, facts, begin }: RejoinOptions,
 ): () => void {
   let memory = noRejoin;
   let cancel = clock.after(checkEveryMs, round);
   function round(): void {
     cancel = clock.after(checkEveryMs, round);
     if (!wanted()) return void (memory = noRejoin);
-    const due = rejoinDue(memory, { at: clock.now(), ...look() });
+    const due = rejoinDue(memory, { at: clock.now(), ...facts() });
     memory = due.memory;
     if (!due.begin) return;
     log.write(

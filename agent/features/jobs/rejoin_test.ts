@@ -53,7 +53,7 @@ Deno.test("watchRejoin() starts rebuilds only while it is enabled and running", 
     },
     log: { write: () => {} },
     wanted: () => wanted,
-    look: () => invalid,
+    facts: () => invalid,
     begin: () => Promise.resolve(void begins++),
   });
   const pass = () => {

@@ -15,7 +15,7 @@ export interface SenderTools {
   send(
     request: SendRequest,
     control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
-  ): Promise<{ readonly because: string | null; readonly bytes: number }>;
+  ): Promise<{ readonly reason: string | null; readonly bytes: number }>;
 }
 
 export interface SenderOptions {
@@ -80,14 +80,17 @@ export class Sender implements AsyncDisposable {
       signal: abort.signal,
       onBytes: (bytes) => this.#change(id, { state: "running", bytes }),
     });
-    const ended = work.then(({ because, bytes }) => {
-      const outcome = because === null ? "completed" : `failed: ${because}`;
-      log.write(because === null ? "info" : "warning", `The transfer ${outcome}`, {
+    const ended = work.then(({ reason, bytes }) => {
+      const outcome = reason === null ? "completed" : `failed: ${reason}`;
+      log.write(reason === null ? "info" : "warning", `The transfer ${outcome}`, {
         copy: id,
         bytes,
       });
       this.#sending?.forget();
-      this.#change(id, because === null ? { state: "done", bytes } : { state: "failed", because });
+      this.#change(
+        id,
+        reason === null ? { state: "done", bytes } : { state: "failed", because: reason },
+      );
     });
     const state = { state: "running", bytes: 0 } as const;
     this.#sending = { id, abort, ended, state, forget: this.#watch(abort) };

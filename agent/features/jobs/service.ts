@@ -13,14 +13,13 @@ import { list, read, remove, writeDurably } from "../../base/host/files.ts";
 import { createRebuildTools } from "./rebuild_tools.ts";
 import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { createRebuildHost, type RebuildTools } from "./rebuild_host.ts";
-import { rebuildKind } from "./job_kinds.ts";
 import { watchRejoin } from "./rejoin.ts";
 import { createClone } from "../../../backup/clone/clone.ts";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
 import type { Ticker } from "../../../backup/ports.ts";
 import type { RebuildOptions } from "../../../backup/rebuild/checks.ts";
-import { backupKinds, createXtrabackup } from "./local_backups.ts";
+import { createXtrabackup, jobKinds } from "./job_kinds.ts";
 import { localTime } from "../server/server.ts";
 import { waitUnless } from "../../../lib/clock.ts";
 import type { AgentContext, RunningNode } from "../context.ts";
@@ -43,8 +42,7 @@ export async function openJobs(
     log: context.log,
     date: localTime,
     kinds: {
-      rebuild: rebuildKind(() => rebuildOptions(context)),
-      ...backupKinds(context.config, context.location, () => rebuildOptions(context)),
+      ...jobKinds(context.config, context.location, () => rebuildOptions(context)),
       ...more,
     },
   });
@@ -60,7 +58,7 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
     clock,
     log,
     wanted: () => config.raft.rejoin === "rebuild",
-    look: () => {
+    facts: () => {
       const status = context.node()?.status();
       return {
         role: status?.role ?? "",
@@ -119,7 +117,7 @@ export function rebuildOptions(context: AgentContext): RebuildOptions {
   return {
     host: createRebuildHost({
       status: () => node.status(),
-      inStep: () => {
+      caughtUp: () => {
         const { role, server, durable } = node.state;
         return role === "follower" && server.caughtUp && durable.uncertain === null;
       },

@@ -114,7 +114,7 @@ function silence(clock: PatientClock, ms: number, signal?: AbortSignal): Promise
 
 function untilAborted(signal: AbortSignal): ReturnType<SenderTools["send"]> {
   const { promise, resolve } = Promise.withResolvers<Awaited<ReturnType<SenderTools["send"]>>>();
-  const abort = () => resolve({ because: "it was canceled", bytes: 0 });
+  const abort = () => resolve({ reason: "it was canceled", bytes: 0 });
   if (signal.aborted) abort();
   signal.addEventListener("abort", abort);
   return promise;
@@ -159,7 +159,7 @@ Deno.test("copy() polls the donor and verifies the result", async () => {
         await Promise.resolve();
         onBytes(400);
         await sent.promise;
-        return { because: null, bytes: 950 };
+        return { reason: null, bytes: 950 };
       },
     },
   });
@@ -189,7 +189,7 @@ Deno.test("an early transfer starts once the donor is ready, and never blocks a 
 
 Deno.test("copy() reports the donor's error and stops the unpacking", async () => {
   const { method, clock, ended } = open({
-    sender: { send: () => Promise.resolve({ because: "the disk of joiner is full", bytes: 3 }) },
+    sender: { send: () => Promise.resolve({ reason: "the disk of joiner is full", bytes: 3 }) },
   });
   const copying = settled(clock, method.copy(request, control()));
   await assert.rejects(copying, /The transfer failed: the disk of joiner is full/);
@@ -231,7 +231,7 @@ Deno.test("copy() survives a short outage of the donor's agent, but not a long o
       sender: {
         send: async () => {
           await sent.promise;
-          return { because: null, bytes: 1 };
+          return { reason: null, bytes: 1 };
         },
       },
     });

@@ -41,19 +41,19 @@ export interface LastRun {
  * log proves otherwise or the agent saw a crash; a missing log proves nothing.
  */
 export async function checkForcedShutdown(run: LastRun): Promise<string | null> {
-  const unknown = (because: string) =>
+  const unknown = (reason: string) =>
     run.killed ? null : "a clean shutdown reports waiting commits as successful, and " +
-      `the error log cannot rule that out: ${because}`;
+      `the error log cannot rule that out: ${reason}`;
   const suppressed = suppression(run.options);
   if (suppressed !== null) return unknown(suppressed);
   const read = await readLastRun(run);
-  return "because" in read ? unknown(read.because) : forcedIn(read.text, read.log);
+  return "reason" in read ? unknown(read.reason) : forcedIn(read.text, read.log);
 }
 
 /** Names a later start that reached crash recovery; null if the error log shows none. */
 export async function loggedRecovery(run: LastRun): Promise<string | null> {
   const read = await readLastRun(run);
-  if ("because" in read || !recoveryLine.test(read.text)) return null;
+  if ("reason" in read || !recoveryLine.test(read.text)) return null;
   return `${JSON.stringify(read.log)} shows a start after the crash, whose recovery may have ` +
     "committed the transactions";
 }
@@ -61,7 +61,7 @@ export async function loggedRecovery(run: LastRun): Promise<string | null> {
 /** What was logged since the server last accepted connections. */
 async function readLastRun(
   run: LastRun,
-): Promise<{ readonly text: string; readonly log: string } | { readonly because: string }> {
+): Promise<{ readonly text: string; readonly log: string } | { readonly reason: string }> {
   const { errorLog, output, pid } = run;
   if (errorLog !== null) {
     const text = await wholeRun(errorLog).catch(messageOfFailure);
@@ -73,11 +73,11 @@ async function readLastRun(
   if (pid > 0 && Number(begun) === pid) return { text: lastRunOf(printed), log: output };
   const journal = await run.journal();
   if (readyLine.test(journal)) return { text: lastRunOf(journal), log: "the journal" };
-  return { because: "log_error names no file; add log_error = error.log to my.cnf" };
+  return { reason: "log_error names no file; add log_error = error.log to my.cnf" };
 }
 
-function messageOfFailure(error: unknown): { readonly because: string } {
-  return { because: messageOf(error) };
+function messageOfFailure(error: unknown): { readonly reason: string } {
+  return { reason: messageOf(error) };
 }
 
 /**

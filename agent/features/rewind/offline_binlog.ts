@@ -60,7 +60,7 @@ export async function openOfflineBinlog(
     if (refused !== null) throw new Error(refused);
   };
   return {
-    held: summary.gtids,
+    gtids: summary.gtids,
     end: async (transactions) => {
       using reopened = openLog(path);
       return await readTail(reopened, summary, transactions);

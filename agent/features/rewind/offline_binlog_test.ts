@@ -18,80 +18,80 @@ const transactions = [1, 2, 3].map((number) =>
 const file = "binlog.000002";
 
 Deno.test("a rewind saves the transactions, removes the server_uuid and is idempotent", async () => {
-  using place = new Place(fakeBinaryLog({ transactions }));
-  const kept = await cutTail(place.options, `${uuid}:2-3`);
-  assert.equal(kept, `${place.keepIn}/taken-back`);
-  assert.equal(await heldIn(place.options), `${uuid}:1`);
-  assert.throws(() => Deno.statSync(`${place.data}/auto.cnf`), Deno.errors.NotFound);
+  using server = new StoppedServer(fakeBinaryLog({ transactions }));
+  const kept = await cutTail(server.options, `${uuid}:2-3`);
+  assert.equal(kept, `${server.keepIn}/taken-back`);
+  assert.equal(await gtidsIn(server.options), `${uuid}:1`);
+  assert.throws(() => Deno.statSync(`${server.data}/auto.cnf`), Deno.errors.NotFound);
   assert.match(Deno.readTextFileSync(`${kept}/auto.cnf`), /server-uuid/);
   assert.match(Deno.readTextFileSync(`${kept}/README`), new RegExp(`${uuid}:2-3`));
-  assert.deepEqual(await listRewound(place.keepIn), [{
+  assert.deepEqual(await listRewound(server.keepIn), [{
     at: "2026-11-23 15:58:33",
     gtids: `${uuid}:2-3`,
     transactions: 2,
     file: `${kept}/${file}`,
   }]);
   // The saved file is a valid binary log with exactly the rewound transactions.
-  const own = { ...place.options.directories, data: kept, binaryLog: indexOf(kept) };
-  assert.equal(await heldIn({ ...place.options, directories: own }), `${uuid}:2-3`);
+  const own = { ...server.options.directories, data: kept, binaryLog: indexOf(kept) };
+  assert.equal(await gtidsIn({ ...server.options, directories: own }), `${uuid}:2-3`);
 });
 
 Deno.test("a rewind interrupted at any step can be repeated", async () => {
-  using place = new Place(fakeBinaryLog({ transactions }));
-  Deno.mkdirSync(`${place.keepIn}/taken-back`);
-  Deno.writeTextFileSync(`${place.keepIn}/taken-back/${file}`, "a piece");
-  Deno.removeSync(`${place.data}/auto.cnf`);
-  assert.equal(await cutTail(place.options, `${uuid}:3`), `${place.keepIn}/taken-back-2`);
-  assert.equal(await heldIn(place.options), `${uuid}:1-2`);
+  using server = new StoppedServer(fakeBinaryLog({ transactions }));
+  Deno.mkdirSync(`${server.keepIn}/taken-back`);
+  Deno.writeTextFileSync(`${server.keepIn}/taken-back/${file}`, "a piece");
+  Deno.removeSync(`${server.data}/auto.cnf`);
+  assert.equal(await cutTail(server.options, `${uuid}:3`), `${server.keepIn}/taken-back-2`);
+  assert.equal(await gtidsIn(server.options), `${uuid}:1-2`);
   // The crash came after saving and before truncating.
-  Deno.writeFileSync(`${place.data}/${file}`, fakeBinaryLog({ transactions }));
-  const again = await cutTail(place.options, `${uuid}:3`);
-  const listed = await listRewound(place.keepIn);
+  Deno.writeFileSync(`${server.data}/${file}`, fakeBinaryLog({ transactions }));
+  const again = await cutTail(server.options, `${uuid}:3`);
+  const listed = await listRewound(server.keepIn);
   assert.deepEqual(listed.map((one) => one.gtids), [`${uuid}:3`]);
   assert.ok(again.endsWith("-3"));
 });
 
 Deno.test("if the transactions cannot be saved, nothing is truncated or recorded", async () => {
-  using place = new Place(fakeBinaryLog({ transactions }));
-  Deno.removeSync(`${place.data}/auto.cnf`);
-  Deno.mkdirSync(`${place.data}/auto.cnf`);
-  await assert.rejects(cutTail(place.options, `${uuid}:3`));
-  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
-  assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
+  using server = new StoppedServer(fakeBinaryLog({ transactions }));
+  Deno.removeSync(`${server.data}/auto.cnf`);
+  Deno.mkdirSync(`${server.data}/auto.cnf`);
+  await assert.rejects(cutTail(server.options, `${uuid}:3`));
+  assert.equal(await gtidsIn(server.options), `${uuid}:1-3`);
+  assert.deepEqual([...Deno.readDirSync(server.keepIn)], []);
 });
 
 Deno.test("a refused rewind is never recorded", async () => {
-  using place = new Place(fakeBinaryLog({ transactions }));
+  using server = new StoppedServer(fakeBinaryLog({ transactions }));
   const seen: unknown[] = [];
   const refusal = () => {
-    seen.push(...Deno.readDirSync(place.keepIn));
+    seen.push(...Deno.readDirSync(server.keepIn));
     return Promise.resolve("the server was stopped while commits waited");
   };
-  await assert.rejects(cutTail({ ...place.options, refusal }, `${uuid}:3`), /was stopped/);
+  await assert.rejects(cutTail({ ...server.options, refusal }, `${uuid}:3`), /was stopped/);
   assert.deepEqual(seen, []);
-  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
+  assert.equal(await gtidsIn(server.options), `${uuid}:1-3`);
 });
 
 Deno.test("a refusal at the second check leaves the server unchanged", async () => {
-  using place = new Place(fakeBinaryLog({ transactions }));
+  using server = new StoppedServer(fakeBinaryLog({ transactions }));
   const answers = [null, "somebody started the server meanwhile"];
   const refusal = () => Promise.resolve(answers.shift() ?? null);
-  await assert.rejects(cutTail({ ...place.options, refusal }, `${uuid}:3`), /somebody started/);
-  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
-  assert.match(Deno.readTextFileSync(`${place.data}/auto.cnf`), /server-uuid/);
-  assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
+  await assert.rejects(cutTail({ ...server.options, refusal }, `${uuid}:3`), /somebody started/);
+  assert.equal(await gtidsIn(server.options), `${uuid}:1-3`);
+  assert.match(Deno.readTextFileSync(`${server.data}/auto.cnf`), /server-uuid/);
+  assert.deepEqual([...Deno.readDirSync(server.keepIn)], []);
 });
 
 Deno.test("a torn end, an encrypted log and an old server's log are distinguished", async () => {
   const whole = fakeBinaryLog({ transactions });
   for (let missing = 1; missing < 60; missing++) {
-    using place = new Place(whole.subarray(0, whole.length - missing));
-    const held = await heldIn(place.options);
-    assert.ok([`${uuid}:1-2`, `${uuid}:1-3`].includes(held), `${missing} bytes less: ${held}`);
+    using server = new StoppedServer(whole.subarray(0, whole.length - missing));
+    const gtids = await gtidsIn(server.options);
+    assert.ok([`${uuid}:1-2`, `${uuid}:1-3`].includes(gtids), `${missing} bytes less: ${gtids}`);
   }
-  using encrypted = new Place(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e, 0, 0));
+  using encrypted = new StoppedServer(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e, 0, 0));
   await assert.rejects(openOfflineBinlog(encrypted.options), /encrypted/);
-  using old = new Place(fakeBinaryLog({ transactions, version: "8.0.16" }));
+  using old = new StoppedServer(fakeBinaryLog({ transactions, version: "8.0.16" }));
   await assert.rejects(
     openOfflineBinlog(old.options),
     /8\.0\.16, and a rewind needs 8\.0\.17 or later/,
@@ -112,16 +112,16 @@ Deno.test("a log of several read buffers is scanned and saved completely", async
       one.subarray(-xidBytes),
     ])
   );
-  using place = new Place(Buffer.concat([header, ...large]));
-  const kept = await cutTail(place.options, `${uuid}:2-3`);
+  using server = new StoppedServer(Buffer.concat([header, ...large]));
+  const kept = await cutTail(server.options, `${uuid}:2-3`);
   const saved = Deno.readFileSync(`${kept}/${file}`).subarray(header.length);
   assert.ok(Buffer.concat(large.slice(1)).equals(saved));
-  assert.equal(Deno.statSync(`${place.data}/${file}`).size, header.length + large[0]!.length);
+  assert.equal(Deno.statSync(`${server.data}/${file}`).size, header.length + large[0]!.length);
 });
 
 Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {
-  using place = new Place(fakeBinaryLog({ transactions }));
-  const [log, tablespace] = [`${place.data}/binlog.000003`, `${place.data}/ibtmp1`];
+  using server = new StoppedServer(fakeBinaryLog({ transactions }));
+  const [log, tablespace] = [`${server.data}/binlog.000003`, `${server.data}/ibtmp1`];
   Deno.writeTextFileSync(tablespace, "");
   Deno.writeTextFileSync(log, "");
   assert.equal(await laterStart(log, tablespace), null);
@@ -131,7 +131,7 @@ Deno.test("laterStart() accepts only a temporary tablespace that is no newer tha
   assert.match(await laterStart(log, tablespace) ?? "", /ibtmp1" is missing/);
 });
 
-class Place implements Disposable {
+class StoppedServer implements Disposable {
   readonly #directory = Deno.makeTempDirSync({ prefix: "xenon-dead-log-" });
   readonly data = `${this.#directory}/data`;
   readonly keepIn = `${this.#directory}/meta`;
@@ -165,8 +165,8 @@ function indexOf(directory: string) {
   return { directory, base: "binlog", index: `${directory}/binlog.index` };
 }
 
-async function heldIn(options: OfflineBinlogOptions): Promise<string> {
-  return formatLine((await openOfflineBinlog(options)).held);
+async function gtidsIn(options: OfflineBinlogOptions): Promise<string> {
+  return formatLine((await openOfflineBinlog(options)).gtids);
 }
 
 async function cutTail(options: OfflineBinlogOptions, gtids: string): Promise<string> {

@@ -26,7 +26,7 @@ import type { Context } from "../context.ts";
 /** The binary log of a stopped server. */
 export interface OfflineBinlog {
   /** All transactions in the log. */
-  readonly held: GtidSet;
+  readonly gtids: GtidSet;
   /** Reads at least this many transactions from the end, if the log has them. */
   end(transactions: number): Promise<LogEnd>;
   /**
@@ -256,7 +256,7 @@ export class Rewind {
     const { membership } = known.durable;
     if (leader === null || membership === null) throw new Error("no later leader is known");
     const dead = await open();
-    const all = position(formatLine(dead.held));
+    const all = position(formatLine(dead.gtids));
     const before = protocol.positions.subtract(all, position(store.current.memory.errant));
     const { extra, markers } = lacking(protocol, before, {
       base: leader.base,
@@ -269,13 +269,13 @@ export class Rewind {
     const end = await dead.end(Number(count(extra) + count(markers)));
     const cut = cutOf(end, extra, markers);
     if (cut.kind === "nothing") return;
-    if (cut.kind === "refused") throw new Error(cut.because);
+    if (cut.kind === "refused") throw new Error(cut.reason);
     // Readers outside the cluster may have received the rewound transactions.
     const readers = (store.current.memory.readers ?? []).map(readerName);
     const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
-    const held = protocol.positions.subtract(before, position(gtids));
-    post({ kind: "rewound", at: clock.now(), before, position: held });
+    const after = protocol.positions.subtract(before, position(gtids));
+    post({ kind: "rewound", at: clock.now(), before, position: after });
     const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
     const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
     this.#note = `rewound ${what}: see xenon mysql rewound${warning}`;
@@ -287,12 +287,12 @@ export class Rewind {
 /** The server's transactions and term markers that the later leader lacks. */
 function lacking(
   protocol: Config,
-  held: Position,
+  logged: Position,
   { base, cluster }: { readonly base: KnownLeader["base"]; readonly cluster: string },
 ): Readonly<Record<"extra" | "markers", GtidSet>> {
-  const beyond = protocol.positions.subtract(held, base.position);
+  const beyond = protocol.positions.subtract(logged, base.position);
   return {
-    extra: parse(extraTransactions(protocol, held, { base, cluster })),
+    extra: parse(extraTransactions(protocol, logged, { base, cluster })),
     markers: parse(protocol.positions.ofOrigin(beyond, cluster)),
   };
 }

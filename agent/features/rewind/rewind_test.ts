@@ -170,7 +170,7 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
       // The later leader fails meanwhile, but it was elected, so it still counts.
       state = stateOf({});
       return Promise.resolve({
-        held: parse(`${own}:1-8`),
+        gtids: parse(`${own}:1-8`),
         end: (asked) => endOfLog(log, asked),
         cut: ({ gtids }) => {
           cuts.push(formatLine(gtids));

@@ -198,31 +198,31 @@ await testWithHosts("a copy over ssh succeeds or reports why not", async (test) 
 const refusals: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
   "an unknown host key is refused": async (fixture) => {
     fixture.keys.forget();
-    const { because } = await fixture.send(fixture.target("unknown-key"));
-    assert.match(because ?? "", /host key of .* is not known here: run "ssh-keyscan /);
+    const { reason } = await fixture.send(fixture.target("unknown-key"));
+    assert.match(reason ?? "", /host key of .* is not known here: run "ssh-keyscan /);
   },
   "a changed host key is refused as such": async (fixture) => {
     const other = new Sshd(fixture.joiner, `${fixture.directory.path}/other`);
     await other.makeHostKey();
     fixture.keys.know(other);
-    const { because } = await fixture.send(fixture.target("changed-key"));
-    assert.match(because ?? "", /has changed, .* "ssh-keygen -f .* -R /);
+    const { reason } = await fixture.send(fixture.target("changed-key"));
+    assert.match(reason ?? "", /has changed, .* "ssh-keygen -f .* -R /);
     fixture.keys.forget();
     fixture.keys.know(fixture.sshd);
   },
   "a login with a wrong key is refused": async (fixture) => {
     const keys = await SshKeys.make(`${fixture.directory.path}/stranger`);
     keys.know(fixture.sshd);
-    const { because } = await fixture.send(fixture.target("wrong-login"), {
+    const { reason } = await fixture.send(fixture.target("wrong-login"), {
       identity: keys.identity,
     });
-    assert.match(because ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
+    assert.match(reason ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
   },
   "a missing sshd is reported": async (fixture) => {
     await fixture.sshd.stop();
-    const { because } = await fixture.send(fixture.target("no-sshd"));
+    const { reason } = await fixture.send(fixture.target("no-sshd"));
     await fixture.sshd.start(fixture.keys);
-    assert.match(because ?? "", /no sshd listens at /);
+    assert.match(reason ?? "", /no sshd listens at /);
   },
 };
 
@@ -266,16 +266,16 @@ async function checkedTogether(fixture: Fixture): Promise<void> {
 const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
   "a full disk on the recipient fails it": async (fixture) => {
     const disk = await fixture.network.smallDisk("joiner", 20);
-    const { because } = await fixture.send(disk);
-    assert.match(because ?? "", /the disk of .* is full/);
+    const { reason } = await fixture.send(disk);
+    assert.match(reason ?? "", /the disk of .* is full/);
   },
   "a network failure fails it": async (fixture) => {
-    const { because } = await fixture.send(fixture.target("cut"), {
+    const { reason } = await fixture.send(fixture.target("cut"), {
       throttle: slow,
       limits: { onBytes: once(() => fixture.network.fault(isolated(fixture.joiner.name))) },
     });
     await fixture.network.heal();
-    assert.match(because ?? "", /the connection to .* broke/);
+    assert.match(reason ?? "", /the connection to .* broke/);
   },
   "a cancel ends both sides at once": async (fixture) => {
     const cancel = new AbortController();
@@ -283,27 +283,27 @@ const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
       throttle: slow,
       limits: { signal: cancel.signal, onBytes: once(() => cancel.abort()) },
     });
-    assert.equal(result.because, "it was canceled");
+    assert.equal(result.reason, "it was canceled");
     assert.ok(
       result.bytes < fixture.copyBytes,
       `${result.bytes} of ${fixture.copyBytes} bytes were sent`,
     );
   },
   "a killed xtrabackup is reported as the cause": async (fixture) => {
-    const { because } = await fixture.send(fixture.target("killed"), {
+    const { reason } = await fixture.send(fixture.target("killed"), {
       throttle: slow,
       limits: { onBytes: once(() => killTool(fixture)) },
     });
-    assert.match(because ?? "", /xtrabackup was terminated by SIGKILL/);
+    assert.match(reason ?? "", /xtrabackup was terminated by SIGKILL/);
   },
   "output without the final line is a failure, regardless of the exit code": async (fixture) => {
     const tool = `${fixture.toolDirectory}/xtrabackup`;
     Deno.renameSync(tool, `${tool}.real`);
     const filter = `"$0.real" "$@" 2>"$0.log"; code=$?; grep -v 'completed OK' "$0.log" >&2`;
     Deno.writeTextFileSync(tool, `#!/bin/sh\n${filter}; exit $code\n`, { mode: 0o755 });
-    const { because } = await fixture.send(fixture.target("no-marker"));
+    const { reason } = await fixture.send(fixture.target("no-marker"));
     Deno.renameSync(`${tool}.real`, tool);
-    assert.match(because ?? "", /xtrabackup did not finish: its last line is not "completed OK!"/);
+    assert.match(reason ?? "", /xtrabackup did not finish: its last line is not "completed OK!"/);
   },
 };
 
@@ -316,7 +316,7 @@ async function good(fixture: Fixture): Promise<void> {
   const result = await fixture.send(target, { limits: { onBytes: () => told++ } });
   stop.abort();
   await writing;
-  assert.equal(result.because, null);
+  assert.equal(result.reason, null);
   assert.ok(result.bytes > 10_000_000 && told > 0, `${result.bytes} bytes, told ${told} times`);
   fixture.copyBytes = result.bytes;
   const read = (name: string) => Deno.readTextFileSync(`${target}/${name}`);

@@ -114,7 +114,7 @@ await testWithSeries(
       using _pipe = await Deno.open(`${place.path}/pipe`, { write: true });
       await sql("STOP SLAVE SQL_THREAD");
     }
-    assert.notEqual((await sent).because, null);
+    assert.notEqual((await sent).reason, null);
     assert.match(Deno.readTextFileSync(`${place.path}/arguments`), / --safe-slave-backup /);
     assert.equal((await sql("SHOW SLAVE STATUS"))[0]?.["Slave_SQL_Running"], "Yes");
   },

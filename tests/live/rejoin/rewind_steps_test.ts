@@ -133,7 +133,7 @@ async function followsWithout(
   assert.ok(directories !== null);
   const refusal = () => Promise.resolve(null);
   const log = await openOfflineBinlog({ directories, keepIn: directory, date: String, refusal });
-  assert.ok(contains(log.held, parse(gtid)), `${kept.file} has ${gtid}`);
+  assert.ok(contains(log.gtids, parse(gtid)), `${kept.file} has ${gtid}`);
 }
 
 function holds(gtids: string, gtid: string): boolean {

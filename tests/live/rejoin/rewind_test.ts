@@ -343,7 +343,7 @@ Deno.test("the end of a binary log is parsed as its server reports it", async ()
   assert.ok(directories !== null);
   const refusal = () => Promise.resolve(null);
   const log = await openOfflineBinlog({ directories, keepIn: data, date: String, refusal });
-  assert.equal(formatLine(log.held), formatLine(parse(executed)));
+  assert.equal(formatLine(log.gtids), formatLine(parse(executed)));
   const { last } = await log.end(100);
   const [{ name = "" } = {}] = (await root.query("SHOW BINARY LOGS", quick)).slice(-1)
     .map((row) => ({ name: String(row["Log_name"]) }));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { State } from "../../../raft/state.ts";
-import { leaderPosition } from "./position.ts";
+import { leaderPosition } from "./leader_archive.ts";
 
 const cluster = "cccccccc-0000-4000-8000-000000000000";
 const set = (term: number, last: number) =>
