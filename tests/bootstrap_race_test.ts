@@ -7,7 +7,7 @@ import { start, step } from "../raft/step.ts";
 import { freshDurable, type NodeId } from "../raft/types.ts";
 import { addMembers } from "../agent/features/members/formation.ts";
 import type { AddOptions, AddResult } from "../agent/features/members/add_request.ts";
-import type { NodeInfo } from "../agent/features/status/node_info.ts";
+import type { NodeInfo } from "../agent/base/schemas/cluster.ts";
 import { decodeEnvelope, encodeEnvelope } from "../agent/base/schemas/raft.ts";
 
 const silent = { failed: { kind: "timeout", because: "no answer" } } as const;

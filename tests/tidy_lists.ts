@@ -83,7 +83,6 @@ export const agentForCommands = {
 export const impureFiles: readonly string[] = [
   "agent/assembly/",
   "agent/base/credentials/ca_file.ts",
-  "agent/base/credentials/password_cache.ts",
   "agent/base/credentials/secrets.ts",
   "agent/base/host/",
   "agent/features/log/logger.ts",

@@ -3,11 +3,10 @@
  */
 import { type Change, changesOf } from "../features/history/changes.ts";
 import { DisturbanceRecorder } from "../features/history/disturbances.ts";
-import { guardHistory } from "../features/history/guard.ts";
+import { guardHistory, Recorder } from "../features/history/recorder.ts";
 import { History } from "../features/history/history.ts";
 import { HistorySync, writableLeader } from "../features/history/history_sync.ts";
 import type { Part } from "../base/schemas/history.ts";
-import { Recorder } from "../features/history/recorder.ts";
 import type { HistoryRecorder } from "../base/ports.ts";
 import { DisturbanceLengths } from "../features/metrics/change_metrics.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";

@@ -16,7 +16,8 @@ import {
   describeListPropagation,
   isWitness,
 } from "../features/members/membership_messages.ts";
-import { localNodeInfo, type NodeInfo } from "../features/status/node_info.ts";
+import { localNodeInfo } from "../features/status/node_info.ts";
+import type { NodeInfo } from "../base/schemas/cluster.ts";
 import { Operations } from "../features/operations/operations.ts";
 import { mandateOf, Publisher, publishVariables } from "../features/publish/publisher.ts";
 import { Rewind } from "../features/rewind/rewind.ts";

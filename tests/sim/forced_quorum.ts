@@ -1,6 +1,6 @@
 /**
  * A majority is lost, and an operator forces a failover on a survivor, as in
- * `agent/features/members/failover_steps.ts`. Later the lost nodes return with all their data.
+ * `agent/features/members/failover_calls.ts`. Later the lost nodes return with all their data.
  */
 import { assess, type InventoryResult, listWithout } from "../../raft/forced_quorum.ts";
 import type { InventoryReply, Message } from "../../raft/message.ts";

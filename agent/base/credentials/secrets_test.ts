@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { parseConfig } from "../config/config.ts";
 import type { Config } from "../config/config_shape.ts";
-import { checkConfigMode, loadSecrets, readSecretFile } from "./secrets.ts";
+import { checkConfigMode, loadSecrets, PasswordCache, readSecretFile } from "./secrets.ts";
+import { Secret } from "../config/secret.ts";
 
 Deno.test("readSecretFile() reads the first line of a private file", async () => {
   await withFile("correct horse\nmore\n", 0o600, async (path) => {
@@ -121,3 +122,39 @@ async function withFile(
     await Deno.remove(directory, { recursive: true });
   }
 }
+
+Deno.test("the password is reloaded after its file is written, and an invalid file is ignored", async () => {
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-password-" });
+  const [config, file] = [`${directory}/xenon.toml`, `${directory}/mysql.passwd`];
+  const lines: string[] = [];
+  try {
+    Deno.writeTextFileSync(config, `[mysql]\npasswd-file = "${file}"\n`);
+    Deno.writeTextFileSync(file, "first\n", { mode: 0o600 });
+    const log = { write: (_: unknown, sentence: string) => void lines.push(sentence) };
+    const password = new PasswordCache(config, new Secret("first"), log);
+    await password.renew();
+    assert.equal(await password.renew(), false, "nobody wrote anything");
+
+    Deno.writeTextFileSync(file, "second one\n");
+    assert.equal(await password.renew(), true);
+    assert.equal(password.secret.reveal(), "second one");
+
+    Deno.utimeSync(file, 1, 1);
+    assert.equal(await password.renew(), true, "touched: it shall be tried again");
+
+    Deno.chmodSync(file, 0o644);
+    Deno.writeTextFileSync(file, "third\n");
+    assert.deepEqual([await password.renew(), await password.renew()], [false, false]);
+    assert.equal(password.secret.reveal(), "second one");
+    assert.match(
+      lines.join("\n"),
+      /^Cannot reload the MySQL password: .*chmod 600 [^\n]*$/,
+    );
+
+    Deno.writeTextFileSync(config, '[mysql]\npasswd = "in the file"\n');
+    assert.equal(await password.renew(), true);
+    assert.equal(password.secret.reveal(), "in the file");
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
+});

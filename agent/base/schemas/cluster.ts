@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import { membersMax } from "./membership.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import type { DeepReadonly } from "../../../lib/json.ts";
 
 const lines = v.optional(v.array(v.string()), []);
 const names = v.pipe(v.array(v.string()), v.readonly());
@@ -111,30 +112,48 @@ export const changeParams = v.variant("kind", [
 
 export const changedSchema = v.object({ sentences: lines });
 
-/** See `Introduction`. The optional fields are missing from older agents. */
+/** What a node reports about itself. The optional fields are missing from older agents. */
 export const introductionSchema = v.object({
   id: v.string(),
   member: v.string(),
   cluster: v.nullable(v.string()),
+  /** The member IDs, without a leaving one; empty outside a cluster. */
   members: v.array(v.string()),
+  /** The idle members among them. */
   idle: v.optional(v.array(v.string()), []),
+  /** It is configured never to vote. */
   superIdle: v.optional(v.boolean(), false),
+  /** It is configured never to accept writes. */
   takesNoWrites: v.optional(v.boolean(), false),
+  /** It has an incomplete bootstrap. */
   founding: v.boolean(),
   witness: v.boolean(),
   held: v.string(),
+  /** Its gtid_purged. */
   purged: v.optional(v.string(), ""),
+  /** Why its MySQL cannot be a member. */
   problems: v.array(v.string()),
+  /**
+   * The problems that a running primary may keep during an adoption, until a switchover and
+   * restart.
+   */
   needRestart: v.optional(v.array(v.string())),
+  /** Its [raft] priority. Agents up to 0.2.0 omit it, and do not support adoption either. */
   priority: v.optional(v.number()),
+  /** From its member list. */
   adoptedPrimary: v.optional(v.string()),
+  /** Its agent has not polled MySQL yet. */
   starting: v.optional(v.boolean(), false),
   config: v.optional(v.object({
+    /** "10.0.0.100/24"; empty without a virtual IP. */
     vip: v.string(),
     heartbeatMs: v.number(),
     electionMs: v.number(),
+    /** Omitted without a virtual IP, and by versions up to 0.3.0. */
     vipLeaseMs: v.optional(v.number()),
+    /** The agent's listen address if that is on loopback; otherwise empty. */
     listensLocally: v.string(),
+    /** The configuration file has changes that the agent does not use yet. */
     outdated: v.boolean(),
   })),
   server: v.optional(v.object({
@@ -145,6 +164,10 @@ export const introductionSchema = v.object({
     lowerCaseTableNames: v.number(),
   })),
 });
+
+export type NodeInfo = DeepReadonly<v.InferOutput<typeof introductionSchema>>;
+
+export type ConfigTraits = NonNullable<NodeInfo["config"]>;
 
 export const admitParams = v.object({ existing: v.optional(v.boolean(), false) });
 
@@ -212,19 +235,6 @@ export interface Traits {
   readonly takesNoWrites?: boolean | undefined;
   readonly config?: ConfigTraits | undefined;
   readonly server?: ServerTraits | undefined;
-}
-
-export interface ConfigTraits {
-  /** "10.0.0.100/24"; empty without a virtual IP. */
-  readonly vip: string;
-  readonly heartbeatMs: number;
-  readonly electionMs: number;
-  /** Omitted without a virtual IP, and by versions up to 0.3.0. */
-  readonly vipLeaseMs?: number | undefined;
-  /** The agent's listen address if that is on loopback; otherwise empty. */
-  readonly listensLocally: string;
-  /** The configuration file has changes that the agent does not use yet. */
-  readonly outdated: boolean;
 }
 
 export type ServerTraits = ReturnType<typeof serverTraits>;

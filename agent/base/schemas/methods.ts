@@ -1,6 +1,6 @@
 /**
  * Every RPC method of an agent: who may call it, whether it changes anything, and the schemas of its
- * parameters and result. Handlers (`serve.ts`) and callers (`call_peer.ts`) are typed from this table.
+ * parameters and result. Handlers (`serve.ts`) and callers (`calls.ts`) are typed from this table.
  *
  * Clusters are upgraded host by host: a new field must be optional, and an older agent may not know a new method.
  */
@@ -60,7 +60,7 @@ const none = v.unknown();
 const report = v.object({ sentences: v.array(v.string()) });
 
 export const methods = {
-  // The envelope has its own version and decoder, in wire_raft.ts.
+  // The envelope has its own version and decoder, in raft.ts.
   "raft.message": internal(v.unknown(), v.unknown()),
   "raft.mayLead": internal(none, none),
   "raft.successors": read(none, cluster.successorsSchema),

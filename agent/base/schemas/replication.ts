@@ -1,29 +1,6 @@
 /** The answer to `node.replication`: the replication that a node's server takes part in. */
 import * as v from "valibot";
-import type { ReplicationState } from "../../../mysql/replication/state.ts";
-
-export interface NodeReplication {
-  /** `host:port` of the agent. */
-  readonly id: string;
-  /** `host:port` at which the other nodes reach its server. */
-  readonly mysql: string;
-  readonly witness: boolean;
-  /** Null for a witness, and if the server could not be read. */
-  readonly server: ReplicationState | null;
-  /** Why the server could not be read; "" otherwise. */
-  readonly error: string;
-  /** Null if no virtual IP is configured. */
-  readonly vip: VipState | null;
-  readonly managers: readonly OtherManager[];
-}
-
-export interface VipState {
-  readonly address: string;
-  /** "leased": the kernel removes it unless it is renewed. "unknown": ip(8) failed. */
-  readonly state: "absent" | "permanent" | "leased" | "unknown";
-  /** Where it is on this host, which may differ from the configuration; "" if it is not there. */
-  readonly interface: string;
-}
+import type { DeepReadonly } from "../../../lib/json.ts";
 
 const position = v.object({ file: v.string(), position: v.number() });
 const semiSync = { plugin: v.string(), enabled: v.boolean(), active: v.boolean() };
@@ -84,27 +61,34 @@ const serverSchema = v.object({
 });
 
 export const nodeReplicationSchema = v.object({
+  /** `host:port` of the agent. */
   id: v.string(),
+  /** `host:port` at which the other nodes reach its server. */
   mysql: v.string(),
   witness: v.boolean(),
+  /** Null for a witness, and if the server could not be read. */
   server: v.nullable(serverSchema),
+  /** Why the server could not be read; "" otherwise. */
   error: v.string(),
+  /** Null if no virtual IP is configured. */
   vip: v.nullable(v.object({
     address: v.string(),
+    /** "leased": the kernel removes it unless it is renewed. "unknown": ip(8) failed. */
     state: v.picklist(["absent", "permanent", "leased", "unknown"]),
+    /** Where it is on this host, which may differ from the configuration; "" if it is not there. */
     interface: v.string(),
   })),
   managers: v.array(v.object({
     name: v.string(),
+    /** Null for Group Replication, which runs inside the server. */
     pid: v.nullable(v.number()),
+    /** What the operator should do before xenon manages the servers. */
     advice: v.string(),
   })),
 });
 
-export interface OtherManager {
-  readonly name: string;
-  /** Null for Group Replication, which runs inside the server. */
-  readonly pid: number | null;
-  /** What the operator should do before xenon manages the servers. */
-  readonly advice: string;
-}
+export type NodeReplication = DeepReadonly<v.InferOutput<typeof nodeReplicationSchema>>;
+
+export type VipState = NonNullable<NodeReplication["vip"]>;
+
+export type OtherManager = NodeReplication["managers"][number];

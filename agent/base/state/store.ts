@@ -3,85 +3,15 @@
  * file means a new node. A damaged file stops the agent and is never replaced.
  */
 import * as v from "valibot";
-import { type AdoptionJournal, journalSchema } from "../schemas/adoption.ts";
+import { journalSchema } from "../schemas/adoption.ts";
 import { decodeState, encodeState } from "./codec.ts";
 import type { Json } from "../../../lib/json.ts";
-import type { VariableChange } from "../../../mysql/plans/plan_applier.ts";
-import type { ThreadRecord } from "../../../mysql/replication/threads.ts";
 import type { Files } from "../ports.ts";
 import { type Durable, freshDurable } from "../../../raft/types.ts";
-import { type Reader, readerSchema } from "../schemas/readers.ts";
+import { readerSchema } from "../schemas/readers.ts";
 import { durableSchema, encodeDurable } from "../schemas/raft.ts";
-import { emptyRecord, type ErrantRecord, recordSchema } from "../schemas/errant_record.ts";
-import {
-  summarySchema,
-  type Suspicion,
-  suspicionSchema,
-  type VerifySummary,
-} from "../schemas/verify.ts";
-
-/** A switchover that an operator has scheduled. */
-export interface ScheduledSwitchover {
-  /** Wall-clock time on the leader. */
-  readonly at: number;
-  /** The target; null lets the leader choose. */
-  readonly to: string | null;
-  /** The term in which it was scheduled. It is dropped when that term ends. */
-  readonly term: number;
-  /** Why it failed at the scheduled time; null before then. */
-  readonly refused: string | null;
-}
-
-/** The agent's persistent state outside the Raft core. */
-export interface NodeMemory {
-  /**
-   * Errant GTIDs, which originated here while this server was not the primary. All comparisons
-   * exclude them.
-   */
-  readonly errant: string;
-  readonly errantRecord: ErrantRecord;
-  /** Whether a crashed server is restarted. Null uses the configuration. */
-  readonly monitor: boolean | null;
-  /** An operator stopped the server: it stays down until "mysql start". */
-  readonly stopped: boolean;
-  /** Wall-clock time at which "raft disable --for" ends, or null. */
-  readonly disabledUntil: number | null;
-  readonly switchover: ScheduledSwitchover | null;
-  /** Whether unneeded binary logs are purged. Null uses the configuration. */
-  readonly purge: boolean | null;
-  /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
-  readonly readers?: readonly Reader[];
-  /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
-  readonly unitStop?: string | null;
-  /** Whether the primary's semi-sync settings are verified and repaired at every poll. */
-  readonly semiSyncCheck: boolean;
-  /** Null unless an adoption is unfinished. */
-  readonly adoption: AdoptionJournal | null;
-  /** Who stopped the replication threads; null before the first poll. */
-  readonly threads: ThreadRecord | null;
-  /** How the agent sized the applier, and in which mysqld run. */
-  readonly applier?: { readonly run: string; readonly changes: readonly VariableChange[] };
-  readonly suspicion?: Suspicion | null;
-  /** The last result of "xenon cluster verify". */
-  readonly verification?: VerifySummary;
-  /** The last "xenon mysql hold", with its end by the wall clock. */
-  readonly hold: { readonly until: number; readonly reason: string } | null;
-}
-
-/** The initial values. */
-export const freshMemory: NodeMemory = {
-  errant: "",
-  errantRecord: emptyRecord,
-  monitor: null,
-  stopped: false,
-  disabledUntil: null,
-  switchover: null,
-  purge: null,
-  semiSyncCheck: true,
-  adoption: null,
-  threads: null,
-  hold: null,
-};
+import { recordSchema } from "../schemas/errant_record.ts";
+import { summarySchema, suspicionSchema } from "../schemas/verify.ts";
 
 export interface Stored {
   readonly durable: Durable;
@@ -99,39 +29,67 @@ const threadsSchema = v.object({
 
 const changeSchema = v.object({ name: v.string(), from: v.string(), to: v.string() });
 
-const storedSchema = v.object({
-  durable: durableSchema,
-  memory: v.object({
-    errant: v.string(),
-    errantRecord: v.optional(recordSchema, {}),
-    monitor: v.nullable(v.boolean()),
-    // State files of the first release lack the following fields.
-    stopped: v.optional(v.boolean(), freshMemory.stopped),
-    disabledUntil: v.optional(v.nullable(v.number()), freshMemory.disabledUntil),
-    switchover: v.optional(
-      v.nullable(v.object({
-        at: v.number(),
-        to: v.nullable(v.string()),
-        term: v.number(),
-        refused: v.nullable(v.string()),
-      })),
-      freshMemory.switchover,
-    ),
-    purge: v.optional(v.nullable(v.boolean()), freshMemory.purge),
-    readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
-    unitStop: v.exactOptional(v.nullable(v.string())),
-    semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
-    adoption: v.optional(v.nullable(journalSchema), freshMemory.adoption),
-    applier: v.exactOptional(v.object({
-      run: v.string(),
-      changes: v.pipe(v.array(changeSchema), v.readonly()),
+const memorySchema = v.object({
+  /**
+   * Errant GTIDs, which originated here while this server was not the primary. All comparisons
+   * exclude them.
+   */
+  errant: v.string(),
+  errantRecord: v.optional(recordSchema, {}),
+  /** Whether a crashed server is restarted. Null uses the configuration. */
+  monitor: v.nullable(v.boolean()),
+  // State files of the first release lack the following fields.
+  /** An operator stopped the server: it stays down until "mysql start". */
+  stopped: v.optional(v.boolean(), false),
+  /** Wall-clock time at which "raft disable --for" ends, or null. */
+  disabledUntil: v.optional(v.nullable(v.number()), null),
+  switchover: v.optional(
+    v.nullable(v.object({
+      /** Wall-clock time on the leader. */
+      at: v.number(),
+      /** The target; null lets the leader choose. */
+      to: v.nullable(v.string()),
+      /** The term in which it was scheduled. It is dropped when that term ends. */
+      term: v.number(),
+      /** Why it failed at the scheduled time; null before then. */
+      refused: v.nullable(v.string()),
     })),
-    suspicion: v.exactOptional(v.nullable(suspicionSchema)),
-    verification: v.exactOptional(summarySchema),
-    threads: v.optional(v.nullable(threadsSchema), null),
-    hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
-  }),
+    null,
+  ),
+  /** Whether unneeded binary logs are purged. Null uses the configuration. */
+  purge: v.optional(v.nullable(v.boolean()), null),
+  /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
+  readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
+  unitStop: v.exactOptional(v.nullable(v.string())),
+  /** Whether the primary's semi-sync settings are verified and repaired at every poll. */
+  semiSyncCheck: v.optional(v.boolean(), true),
+  /** Null unless an adoption is unfinished. */
+  adoption: v.optional(v.nullable(journalSchema), null),
+  /** How the agent sized the applier, and in which mysqld run. */
+  applier: v.exactOptional(v.object({
+    run: v.string(),
+    changes: v.pipe(v.array(changeSchema), v.readonly()),
+  })),
+  suspicion: v.exactOptional(v.nullable(suspicionSchema)),
+  /** The last result of "xenon cluster verify". */
+  verification: v.exactOptional(summarySchema),
+  /** Who stopped the replication threads; null before the first poll. */
+  threads: v.optional(v.nullable(threadsSchema), null),
+  /** The last "xenon mysql hold", with its end by the wall clock. */
+  hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
 });
+
+/** The agent's persistent state outside the Raft core. */
+export type NodeMemory = Readonly<v.InferOutput<typeof memorySchema>>;
+
+/** A switchover that an operator has scheduled. */
+export type ScheduledSwitchover = NonNullable<NodeMemory["switchover"]>;
+
+/** The initial values. */
+export const freshMemory: NodeMemory = v.parse(memorySchema, { errant: "", monitor: null });
+
+const storedSchema = v.object({ durable: durableSchema, memory: memorySchema });
 
 /** Reads and writes the state file of one node. */
 export class Store {

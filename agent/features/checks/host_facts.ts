@@ -1,4 +1,4 @@
-/** The facts that the host checks evaluate. agent/assembly/ collects them. */
+/** The facts that the host checks evaluate. agent/features/doctor/ collects them. */
 import type { OptionError, ServerOptions } from "../../../mysql/server/option_files.ts";
 import type { Survey } from "../../../mysql/facts/survey.ts";
 import type { SettingLine } from "../../../mysql/eligibility.ts";

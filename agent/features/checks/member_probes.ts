@@ -4,7 +4,8 @@
  */
 import { memberOf, quorum } from "../../../raft/quorum.ts";
 import { EMPTY_POSITION } from "../../../raft/types.ts";
-import { fetchNodeInfo, type NodeInfo } from "../status/node_info.ts";
+import { fetchNodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import type { Administration } from "../../base/ports.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { ReaderTracker } from "../../base/schemas/readers.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../../../raft/state.ts";
 import type { Config, NodeId } from "../../../raft/types.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import type { Store } from "../../base/state/store.ts";
 import { MemberProbes } from "./member_probes.ts";
 import type { Peers } from "../../base/schemas/calls.ts";

@@ -1,7 +1,12 @@
 /** Reads the local MySQL's settings through a new login, as a starting agent would. */
 import type { Config } from "../../base/config/config_shape.ts";
 import { isLoopback } from "../../base/config/endpoint.ts";
-import type { LoginFacts, OptionFiles } from "../checks/host_facts.ts";
+import type {
+  LoginFacts,
+  OptionFiles,
+  RewindCheck,
+  ServerSettingFacts,
+} from "../checks/host_facts.ts";
 import { isSame } from "../checks/setting_fixes.ts";
 import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
@@ -13,10 +18,14 @@ import {
   type StartedBy,
 } from "../../../mysql/server/server_location.ts";
 import { type Survey, survey } from "../../../mysql/facts/survey.ts";
-import { chooseRunning } from "../server/server.ts";
+import { chooseRunning, openServer } from "../server/server.ts";
 import type { ServerLocation } from "../../base/ports.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { connectAsAgent } from "../server/database.ts";
+import { directoriesOf, type ServerDirectories } from "../../../mysql/server/server_variables.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import { checkLogAccess } from "../rewind/offline_binlog.ts";
+import { rewindFiles, whyNoRewind } from "../rewind/stopped_server.ts";
 
 const queryMs = 5_000;
 
@@ -110,4 +119,43 @@ function exists(path: string): boolean {
   } catch {
     return false;
   }
+}
+
+// Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing.
+
+/** Null if rewinds are switched off. */
+export async function checkRewind(
+  config: Config,
+  location: ServerLocation,
+  { facts, variables }: ServerSettingFacts,
+): Promise<RewindCheck | null> {
+  const running = directoriesOf(variables);
+  // A missing binary log has a finding of its own.
+  if (config.raft.rejoin === "manual" || running === null || running.binaryLog === null) {
+    return null;
+  }
+  if (!has(facts.version, "GTIDs in the undo log")) {
+    return { kind: "unsupported", reason: "it needs MySQL 8.0.17 or later" };
+  }
+  if (variables.get("binlog_encryption") === "ON") {
+    return { kind: "unsupported", reason: "the binary log is encrypted" };
+  }
+  const server = openServer(config, location, null);
+  try {
+    const files = await rewindFiles(server, location);
+    const [configured, used] = await Promise.all([logPath(files.directories), logPath(running)]);
+    if (configured !== used) return { kind: "elsewhere", configured, used };
+    const binaryLog = await checkLogAccess(files.directories);
+    const reason = await whyNoRewind(server, { ...files, ...location, binaryLog, killed: false });
+    return reason === null ? { kind: "ready", binaryLog } : { kind: "refused", reason };
+  } catch (error) {
+    return { kind: "inaccessible", reason: messageOf(error) };
+  }
+}
+
+/** The base name of the binary log, with symbolic links resolved. */
+async function logPath({ binaryLog }: ServerDirectories): Promise<string> {
+  if (binaryLog === null) return "no binary log";
+  const { directory, base } = binaryLog;
+  return `${await Deno.realPath(directory).catch(() => directory)}/${base}`;
 }

@@ -17,6 +17,8 @@ import {
   truncateSteps,
   type Won,
 } from "../../base/schemas/history.ts";
+import { messageOf } from "../../../lib/text.ts";
+import type { HistoryRecorder, Log } from "../../base/ports.ts";
 
 export interface RecorderOptions {
   readonly protocol: Pick<Config, "id" | "positions">;
@@ -248,4 +250,26 @@ function campaignCause(former: State, state: Candidate): CampaignCause {
   const goneAt = lastLeader === null ? undefined : former.gone[lastLeader.id];
   const isGone = goneAt !== undefined && goneAt > (former.leaderHeardAt ?? -Infinity);
   return isGone ? "agent_gone" : "silence";
+}
+
+// Keeps an error in the history, which runs after every Raft event, from ending the agent.
+
+/** Wraps a recorder so that it never throws, and stops at its first error. */
+export function guardHistory(historyRecorder: HistoryRecorder, log: Log): HistoryRecorder {
+  let broken = false;
+  const write = (what: () => void) => {
+    if (broken) return;
+    try {
+      what();
+    } catch (error) {
+      broken = true;
+      const because = messageOf(error);
+      log.write("error", `History recording is off until the agent restarts: ${because}`, {});
+    }
+  };
+  return {
+    changed: (state, at) => write(() => historyRecorder.changed(state, at)),
+    promotionStep: (sentence, at) => write(() => historyRecorder.promotionStep(sentence, at)),
+    rewound: (before, held) => write(() => historyRecorder.rewound(before, held)),
+  };
 }

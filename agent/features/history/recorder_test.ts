@@ -5,7 +5,7 @@ import type { NodeId } from "../../../raft/types.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { changesOf } from "./changes.ts";
 import { joinParts, type Part, readParts } from "../../base/schemas/history.ts";
-import { Recorder } from "./recorder.ts";
+import { guardHistory, Recorder } from "./recorder.ts";
 
 const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
 
@@ -155,4 +155,22 @@ Deno.test("only the first election after a forced failover is recorded as forced
     elects(recorder, { durable: { term: 5, lastLeader: a, membership } });
     assert.equal(changesOf(readParts(parts()), "c")[0]?.cause.name, name);
   }
+});
+
+Deno.test("guardHistory() stops recording at the first error, logs it once and does not throw", () => {
+  const said: string[] = [];
+  const told: string[] = [];
+  const historyRecorder = guardHistory({
+    changed: () => void told.push("changed"),
+    promotionStep: () => {
+      throw new RangeError("no such step");
+    },
+    rewound: () => void told.push("rewound"),
+  }, { write: (_level, sentence) => void said.push(sentence) });
+  historyRecorder.changed({} as State, 1);
+  historyRecorder.promotionStep("apply what was received", 2);
+  historyRecorder.promotionStep("open the server", 3);
+  historyRecorder.rewound(position(""), position(""));
+  assert.deepEqual(told, ["changed"]);
+  assert.deepEqual(said, ["History recording is off until the agent restarts: no such step"]);
 });

@@ -4,12 +4,8 @@ import type { Position } from "../../../raft/types.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { PreflightNodes } from "./preflight.ts";
 import { wait } from "../../../lib/clock.ts";
-import {
-  fetchNodeInfo,
-  type NodeInfo,
-  type NodeReply,
-  type NodeUnreachable,
-} from "../status/node_info.ts";
+import { fetchNodeInfo, type NodeReply, type NodeUnreachable } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import type { Context } from "../context.ts";
 
 /** An agent that has just started is polled for up to five seconds. */

@@ -2,7 +2,8 @@
 import { EMPTY_POSITION } from "../../../raft/types.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { AddResult } from "./add_request.ts";
-import { isMember, type NodeInfo } from "../status/node_info.ts";
+import { isMember } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 
 export const oneWitness = "only one witness is allowed";
 export const rebuildFirst = 'rebuild it first with "xenon mysql rebuildme"';

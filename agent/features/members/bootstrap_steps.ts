@@ -4,7 +4,7 @@
 import type { BootstrapMessage, Envelope, Message } from "../../../raft/message.ts";
 import type { Bootstrap, Member, Membership, NodeId } from "../../../raft/types.ts";
 import type { AddOptions, AddResult } from "./add_request.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { askMember } from "./ask_member.ts";
 
 /** Another bootstrap has reserved some of these nodes. Nothing was changed. */

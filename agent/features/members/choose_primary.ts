@@ -3,7 +3,7 @@
  * nothing is guessed.
  */
 import type { Position } from "../../../raft/types.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { Topology, TopologyServer } from "../cluster/topology.ts";
 import { formatAddress } from "../../../lib/text.ts";

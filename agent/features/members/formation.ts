@@ -13,7 +13,8 @@ import {
 import { bootstrapBlockers, electionBlockers, firstCandidate, refusal } from "./blockers.ts";
 import { checkJoin } from "./join.ts";
 import { type AddOptions, type AddResult, fetchNodeInfos } from "./add_request.ts";
-import { isMember, type NodeInfo } from "../status/node_info.ts";
+import { isMember } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { wait } from "../../../lib/clock.ts";
 import { callPeer, isError, reasonsOf } from "../../base/schemas/calls.ts";
 

@@ -3,7 +3,7 @@ import type { NodeId } from "../../../raft/types.ts";
 import { addMembers } from "./formation.ts";
 import { joinIdle } from "./join.ts";
 import type { AddOptions } from "./add_request.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 

@@ -15,7 +15,8 @@ import {
   serverProblems,
   superIdleNodes,
 } from "./blockers.ts";
-import { isMember, leaveFirst, type NodeInfo, type NodeUnreachable } from "../status/node_info.ts";
+import { isMember, leaveFirst, type NodeUnreachable } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import { readTopology, runStep } from "./node_calls.ts";

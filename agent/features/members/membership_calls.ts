@@ -13,7 +13,7 @@ import { noLeaderError, RpcError, type RpcMethods } from "../../base/schemas/rpc
 import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import { addMembers } from "./formation.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import {
   examine,
   PreflightCalls,

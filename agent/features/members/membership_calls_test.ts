@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { MemberChange } from "../../../raft/event.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { MembershipCalls, type MembershipOptions } from "./membership_calls.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import type { RpcError } from "../../base/schemas/rpc.ts";
 

@@ -1,7 +1,7 @@
 /** The changes and warnings of a plan for `cluster add`, as lines for a terminal. */
 import { formatAddress, plural } from "../../../lib/text.ts";
 import { adoptionTimeoutMs } from "../../../mysql/plans/plan_adopt.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import type { PlannedReplica, StartPlan } from "./start_plan.ts";
 
 /** Every change, in the order in which it is made. */

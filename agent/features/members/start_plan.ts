@@ -3,7 +3,7 @@ import { plural } from "../../../lib/text.ts";
 import { formatLine, fromInterval, lastOf, parse } from "../../../mysql/gtid.ts";
 import { quorumOf } from "../../../raft/quorum.ts";
 import type { Position } from "../../../raft/types.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { choosePrimary, descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import type { Topology, TopologyServer } from "../cluster/topology.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ReplicationState } from "../../../mysql/replication/state.ts";
-import type { NodeInfo } from "../status/node_info.ts";
+import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import {
   fakeChannel as from,
   fakeReplication as node,

@@ -6,8 +6,7 @@
  * persisted, so that neither the monitor nor a restarted agent starts the server again.
  */
 import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
-import type { ServerIdentity } from "../../base/ports.ts";
-import { ServerWork, type WorkPage } from "./server_work.ts";
+import type { Log, ServerIdentity } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { UnitStop } from "./unit_stop.ts";
@@ -318,3 +317,65 @@ export class ServerCommands {
 }
 
 const staysDown = 'it stays down until "xenon mysql start"';
+
+// Runs a server operation that outlasts an RPC call, such as a start or shutdown, and lets commands
+// poll its progress. One runs at a time. It is kept only in memory, because a restarted agent can
+// read the outcome from the server.
+
+/** The progress of the latest operation. */
+export interface WorkPage {
+  readonly number: number;
+  readonly what: string;
+  readonly state: "running" | "done" | "failed";
+  /** One message per step; the last is the result or the error. */
+  readonly sentences: readonly string[];
+}
+
+/** The oldest messages beyond this limit are dropped. */
+const sentencesMax = 200;
+
+class ServerWork {
+  readonly #log: Log;
+  #page: WorkPage = { number: 0, what: "nothing", state: "done", sentences: [] };
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  get page(): WorkPage {
+    return this.#page;
+  }
+
+  /**
+   * Starts an operation, or returns its progress if the same one is already running.
+   *
+   * @throws {RpcError} if a different operation is running.
+   */
+  begin(what: string, work: (report: (message: string) => void) => Promise<string>): WorkPage {
+    const { state, what: running, number } = this.#page;
+    if (state === "running") {
+      if (running === what) return this.#page;
+      throw new RpcError(
+        "refused",
+        `the server is busy: ${running} is in progress; wait until it ends`,
+      );
+    }
+    this.#page = { number: number + 1, what, state: "running", sentences: [] };
+    work((message) => this.#report(message)).then(
+      (message) => this.#end("done", message),
+      (error) => this.#end("failed", messageOf(error)),
+    );
+    return this.#page;
+  }
+
+  #report(message: string): void {
+    this.#log.write("info", message, {});
+    const sentences = [...this.#page.sentences, message].slice(-sentencesMax);
+    this.#page = { ...this.#page, sentences };
+  }
+
+  #end(state: "done" | "failed", message: string): void {
+    this.#report(message);
+    this.#page = { ...this.#page, state };
+  }
+}

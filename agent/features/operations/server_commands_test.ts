@@ -8,8 +8,8 @@ import {
   ServerCommands,
   type ServerCommandsOptions,
   type WatchedServer,
+  type WorkPage,
 } from "./server_commands.ts";
-import type { WorkPage } from "./server_work.ts";
 import { switchMethods } from "./operations.ts";
 import { UnitStop } from "./unit_stop.ts";
 import { Store } from "../../base/state/store.ts";

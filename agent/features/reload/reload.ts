@@ -1,4 +1,7 @@
-/** Reloads the configuration of a running agent, on SIGHUP or an operator's request. */
+/**
+ * Changes the configuration of a running agent: a reload on SIGHUP or an operator's request, and
+ * `config set`.
+ */
 import {
   type ConfigFinding,
   countProblems,
@@ -20,12 +23,16 @@ import type { Config } from "../../base/config/config_shape.ts";
 import { decodeFileText } from "../../base/config/file_text.ts";
 import { type Logger, openLogFile } from "../log/logger.ts";
 import { type LoadedSecrets, loadSecrets } from "../../base/credentials/secrets.ts";
-import type { Reloaded } from "../../base/schemas/node.ts";
-import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import type { Reloaded, SettingAnswer } from "../../base/schemas/node.ts";
+import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { Security } from "../../transport/tls/security.ts";
 import { checkFiles } from "./check_files.ts";
-import { serve } from "../../transport/rpc/serve.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import { editSetting, readWanted } from "../../base/config/config_edit.ts";
+import { replaceInPlace } from "../../../lib/files.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+import { readExactly } from "../../base/host/files.ts";
 
 export interface ReloadParts {
   readonly path: string;
@@ -168,4 +175,58 @@ function logFileProblems({ log: { file } }: Config): readonly string[] {
   } catch (error) {
     return [messageOf(error)];
   }
+}
+
+// Writes one setting to this host's configuration file when an operator sets it for the cluster.
+// The new text must pass all startup checks before the file is changed.
+
+export interface SetSettingParts {
+  readonly path: string;
+  readonly logger: Pick<Logger, "write">;
+  /** Applies the settings that need no restart. */
+  readonly reload: () => Promise<unknown>;
+  readonly check?: (found: FoundConfig) => Promise<FileFindings>;
+}
+
+type SetRequest = Params<"node.set">;
+
+export function settingMethods(parts: SetSettingParts): RpcMethods {
+  // Calls run one at a time, because each writes the whole file.
+  let last: Promise<unknown> = Promise.resolve();
+  return serve({
+    "node.set": (request) => {
+      const done = last.then(() => set(parts, request));
+      last = done.catch(() => {});
+      return done;
+    },
+  });
+}
+
+async function set(
+  parts: SetSettingParts,
+  { key, value, write }: SetRequest,
+): Promise<SettingAnswer> {
+  const { path, check = checkFiles, logger } = parts;
+  const wanted = readWanted(key, value);
+  if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
+  const text = await refusing(() => readExactly(path));
+  const edited = editSetting(text, wanted);
+  if ("refused" in edited) throw new RpcError("refused", `${path}: ${edited.refused}`);
+  const { from } = edited;
+  const effect = effectOf(key);
+  const answer = { path, key, from, to: wanted.value, effect };
+  if (edited.text === text) return { ...answer, written: false };
+  const read = readConfigText(edited.text);
+  const findings = findingsOf(read, await check({ path, text: edited.text }));
+  if (countProblems(findings) > 0) {
+    const because = "the agent would not start with this file: run xenon config check for details";
+    throw new RpcError("refused", `${path}: ${because}`);
+  }
+  if (!write) return { ...answer, written: false };
+  await replaceInPlace(path, edited.text).catch((error: unknown) => {
+    throw new RpcError("refused", `Cannot write ${path}: ${messageOf(error)}`);
+  });
+  logger.write("info", `An operator set ${key} in ${path}`, {});
+  await parts.reload();
+  return { ...answer, written: true };
 }

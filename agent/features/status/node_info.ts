@@ -4,7 +4,7 @@ import { needRestart, whyIneligible } from "../../../mysql/eligibility.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
 import { serverStateMessage } from "../../../raft/reason_messages.ts";
 import type { Config, Durable, ServerView } from "../../../raft/types.ts";
-import { type ConfigTraits, serverTraits, type Traits } from "../../base/schemas/cluster.ts";
+import { type ConfigTraits, type NodeInfo, serverTraits } from "../../base/schemas/cluster.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
 import { callPeer, type Peers } from "../../base/schemas/calls.ts";
 import { heldOf } from "../watch/view.ts";
@@ -15,38 +15,6 @@ interface LocalServer {
   readonly view: ServerView;
   /** Its errant GTID set. */
   readonly errant: string;
-}
-
-export interface NodeInfo extends Traits {
-  readonly member: string;
-  readonly cluster: string | null;
-  /** The member IDs, without a leaving one; empty outside a cluster. */
-  readonly members: readonly string[];
-  /** The idle members among them. */
-  readonly idle: readonly string[];
-  /** It is configured never to vote. */
-  readonly superIdle: boolean;
-  /** It is configured never to accept writes. */
-  readonly takesNoWrites: boolean;
-  /** It has an incomplete bootstrap. */
-  readonly founding: boolean;
-  readonly witness: boolean;
-  readonly held: string;
-  /** Its gtid_purged. */
-  readonly purged: string;
-  /** Why its MySQL cannot be a member. */
-  readonly problems: readonly string[];
-  /**
-   * The problems that a running primary may keep during an adoption, until a switchover and
-   * restart.
-   */
-  readonly needRestart?: readonly string[] | undefined;
-  /** Its [raft] priority. Agents up to 0.2.0 omit it, and do not support adoption either. */
-  readonly priority?: number | undefined;
-  /** From its member list. */
-  readonly adoptedPrimary?: string | undefined;
-  /** Its agent has not polled MySQL yet. */
-  readonly starting: boolean;
 }
 
 /** Whether the node is in a cluster whose bootstrap is complete. */
