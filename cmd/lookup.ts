@@ -12,11 +12,11 @@ const pointerName = "config.path";
 
 /** Finds and reads the config, or throws an error that lists every location tried. */
 export async function findConfig(env: Environment, flag: string | undefined): Promise<FoundConfig> {
-  const { found, looked } = await lookForConfig(env, flag);
+  const { found, tried } = await lookForConfig(env, flag);
   if (found !== null) return found;
-  const places = looked.map((place) => `"${place}"`).join(", ");
+  const paths = tried.map((path) => `"${path}"`).join(", ");
   throw new CommandError(
-    `Cannot find the config: --config and XENON_CONFIG are not set, and there is no ${places}`,
+    `Cannot find the config: --config and XENON_CONFIG are not set, and there is no ${paths}`,
     { next: "create one with xenon init, or specify one with --config FILE" },
   );
 }
@@ -25,7 +25,7 @@ export interface Lookup {
   /** Null if there is no config yet. An explicitly specified file that is missing throws. */
   readonly found: FoundConfig | null;
   /** The locations tried without success. */
-  readonly looked: readonly string[];
+  readonly tried: readonly string[];
 }
 
 /** Like `findConfig`, for commands that also work without a config. */
@@ -34,17 +34,17 @@ export async function lookForConfig(env: Environment, flag: string | undefined):
   if (named !== undefined) {
     const by = flag === undefined ? "XENON_CONFIG" : "--config";
     const found = await readNamed(env, resolvePath(env.workingDirectory, named), by);
-    return { found, looked: [] };
+    return { found, tried: [] };
   }
   const directories = [env.workingDirectory, directoryOf(env.executable)];
   const pointers = directories.filter((directory) => directory !== "").map((directory) =>
     resolvePath(directory, pointerName)
   );
-  const looked: string[] = [];
+  const tried: string[] = [];
   for (const pointer of new Set(pointers)) {
     const target = (await read(env, pointer))?.trim();
     if (target === undefined) {
-      looked.push(pointer);
+      tried.push(pointer);
       continue;
     }
     if (target === "") {
@@ -57,12 +57,12 @@ export async function lookForConfig(env: Environment, flag: string | undefined):
       resolvePath(directoryOf(pointer), target),
       `"${pointer}"`,
     );
-    return { found, looked };
+    return { found, tried };
   }
   const text = await read(env, packagedConfig);
-  if (text !== undefined) return { found: { path: packagedConfig, text }, looked };
+  if (text !== undefined) return { found: { path: packagedConfig, text }, tried };
   await rejectTxtExtension(env, packagedConfig);
-  return { found: null, looked: [...looked, packagedConfig] };
+  return { found: null, tried: [...tried, packagedConfig] };
 }
 
 async function readNamed(env: Environment, path: string, by: string): Promise<FoundConfig> {

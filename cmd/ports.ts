@@ -88,7 +88,7 @@ export interface Screen extends Disposable {
 
 /** Inspects this host and applies the fixes that the operator confirmed. */
 export interface Doctor {
-  see(config: Config): Promise<HostFacts>;
+  readHost(config: Config): Promise<HostFacts>;
   /** The replication that the server takes part in. */
   replication?(config: Config): Promise<NodeReplication>;
   /** Writes xenon's own MySQL option file. */
@@ -96,7 +96,7 @@ export interface Doctor {
   /** Writes the drop-in of `stop_hook.ts` for this unit and reloads systemd. */
   installStopHook(unit: string, configPath: string): Promise<void>;
   /** Executes statements with the agent's MySQL account. */
-  tell(config: Config, statements: readonly string[]): Promise<void>;
+  execute(config: Config, statements: readonly string[]): Promise<void>;
 }
 
 /** Full-screen output. Disposing of it restores the terminal. */
@@ -137,10 +137,10 @@ export type LoginResult =
   /** `lacks` has one message per setting that must change before the server can join. */
   | { readonly kind: "in"; readonly lacks: readonly string[] }
   /** MySQL's error text, which names the account that it matched. */
-  | { readonly kind: "refused"; readonly because: string }
-  | { readonly kind: "silent"; readonly because: string }
+  | { readonly kind: "refused"; readonly reason: string }
+  | { readonly kind: "unreachable"; readonly reason: string }
   /** The login succeeded, but xenon does not support this server. */
-  | { readonly kind: "foreign"; readonly because: string };
+  | { readonly kind: "unsupported"; readonly reason: string };
 
 /** What was detected about the running server. Null means that the config default applies. */
 export interface FoundServer {

@@ -84,10 +84,10 @@ export class TopView {
   #recordEvents({ nodes }: Gathered | Unanswered, date: Date): void {
     const time = timeOf(date);
     const events = nodes.flatMap((node) => {
-      const sentence = sentenceOf(node);
+      const message = sentenceOf(node);
       const before = this.#messages.get(node.id);
-      this.#messages.set(node.id, sentence);
-      return before === undefined || before === sentence ? [] : [`${time} ${node.id}: ${sentence}`];
+      this.#messages.set(node.id, message);
+      return before === undefined || before === message ? [] : [`${time} ${node.id}: ${message}`];
     });
     this.#events = [...events, ...this.#events].slice(0, eventsMax);
   }

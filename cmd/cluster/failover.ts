@@ -355,33 +355,33 @@ function planOf(survey: FailoverSurvey, to: string, columns: number | null): str
 }
 
 function planned(survey: FailoverSurvey, to: string, columns: number | null): Output {
-  const sentence = `Dry run: ${to} would become the primary${without(survey)}. Nothing was changed`;
+  const message = `Dry run: ${to} would become the primary${without(survey)}. Nothing was changed`;
   return {
-    ...outputOf(sentence, { to, survey, done: false }),
-    text: renderSections(sentence, sectionsOf(survey, to), columns),
+    ...outputOf(message, { to, survey, done: false }),
+    text: renderSections(message, sectionsOf(survey, to), columns),
   };
 }
 
 function done(survey: FailoverSurvey, to: string): Output {
   const { n, q, k } = survey.next;
-  const sentence = `Forced failover complete: ${to} is the primary${
+  const message = `Forced failover complete: ${to} is the primary${
     without(survey)
   } (n=${n}, q=${q}, k=${k})`;
-  const output = outputOf(sentence, { to, survey, done: true });
+  const output = outputOf(message, { to, survey, done: true });
   const later =
     "An evicted host that returns stays read-only; its status shows how to add it again";
-  return { ...output, text: `${sentence}\n${survey.silent.length === 0 ? "" : `${later}\n`}` };
+  return { ...output, text: `${message}\n${survey.silent.length === 0 ? "" : `${later}\n`}` };
 }
 
 function elected(to: string, isDone: boolean): Output {
-  const sentence = isDone
+  const message = isDone
     ? `Failover complete: ${to} is the primary. No data was lost.`
     : `Dry run: ${to} would be elected without data loss. Nothing was changed`;
-  return outputOf(sentence, { to, survey: null, done: isDone });
+  return outputOf(message, { to, survey: null, done: isDone });
 }
 
 /** `survey` is null if no member has to be evicted. */
-function outputOf(sentence: string, { to, survey, done }: {
+function outputOf(message: string, { to, survey, done }: {
   readonly to: string;
   readonly survey: FailoverSurvey | null;
   readonly done: boolean;
@@ -391,8 +391,8 @@ function outputOf(sentence: string, { to, survey, done }: {
   const known = { lastLeader, silentMs, held, lost, next };
   const ids = silent.map(({ id }) => id);
   return {
-    text: `${sentence}\n`,
-    table: { header: ["Leader", "Without", "Sentence"], rows: [[to, ids.join(","), sentence]] },
+    text: `${message}\n`,
+    table: { header: ["Leader", "Without", "Sentence"], rows: [[to, ids.join(","), message]] },
     value: { to, done, lossless: survey === null, without: ids, ...known },
   };
 }

@@ -148,12 +148,12 @@ async function scheduleSwitchover(
       aheadMs > 0 ? "ahead of" : "behind"
     } this one`
     : "";
-  const sentence = `Switchover from ${leader} to ${target} scheduled for ${time}, in ${
+  const message = `Switchover from ${leader} to ${target} scheduled for ${time}, in ${
     formatDuration(atMs - date)
   }`;
   const refused = successors.find(({ id }) => id === to)?.refused ?? null;
   const lines = [
-    sentence,
+    message,
     `The schedule uses the clock of ${leader}${differs}`,
     ...refused === null ? [] : [`Warning: ${to} is not eligible now: ${oneLine(refused.sentence)}`],
     "To cancel: xenon cluster switchover --cancel. An earlier change of primary also cancels it",
@@ -162,7 +162,7 @@ async function scheduleSwitchover(
     text: lines.map((line) => `${line}\n`).join(""),
     table: {
       header: ["Leader", "To", "At", "Sentence"],
-      rows: [[leader, to ?? "", time, sentence]],
+      rows: [[leader, to ?? "", time, message]],
     },
     value: { leader, to, at: new Date(atMs).toISOString(), done: false },
   };
@@ -179,14 +179,14 @@ export async function cancelSwitchover(
     method: "raft.cancelSwitchover",
     params: {},
   });
-  const sentence = cancelled === null
+  const message = cancelled === null
     ? "No switchover is scheduled"
     : `Canceled the switchover scheduled for ${
       timeOf(cancelled.at)
     }; ${leader} remains the primary`;
   return {
-    text: `${sentence}\n`,
-    table: { header: ["Leader", "Sentence"], rows: [[leader, sentence]] },
+    text: `${message}\n`,
+    table: { header: ["Leader", "Sentence"], rows: [[leader, message]] },
     value: { leader, cancelled },
   };
 }

@@ -7,7 +7,7 @@ import { tableName } from "../../lab/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 
-type Say = (sentence: string) => void;
+type Reporter = (message: string) => void;
 
 const limits = { deadlineMs: 180_000 };
 const rowsPerInsert = 5_000;
@@ -21,7 +21,7 @@ export function withRepository(config: string, directory: string, intervalMs = 1
     'schedule = ""\ndrill-schedule = ""\n';
 }
 
-export async function untilFirstBackup(cluster: Cluster, report: Say): Promise<void> {
+export async function untilFirstBackup(cluster: Cluster, report: Reporter): Promise<void> {
   report(
     "A replica takes the first backup; the primary's agent archives the binary log from now on",
   );
@@ -34,9 +34,9 @@ export async function untilFirstBackup(cluster: Cluster, report: Say): Promise<v
 }
 
 /** True if the table has the same rows afterwards. */
-export async function dropAndRecover(cluster: Cluster, report: Say): Promise<boolean> {
+export async function dropAndRecover(cluster: Cluster, report: Reporter): Promise<boolean> {
   const primary = await cluster.waitForPrimary();
-  const xenon = (...words: string[]) => runShown(primary, { words, report });
+  const xenon = (...args: string[]) => runShown(primary, { args, report });
   await using production = await primary.root();
   const before = await numbersOn(production);
   report(
@@ -65,10 +65,10 @@ export async function dropAndRecover(cluster: Cluster, report: Say): Promise<boo
 
 async function runShown(
   node: ClusterNode,
-  { words, report }: { readonly words: readonly string[]; readonly report: Say },
+  { args, report }: { readonly args: readonly string[]; readonly report: Reporter },
 ): Promise<string> {
-  report(`$ xenon ${words.join(" ")}`);
-  const result = await node.xenon(words, limits);
+  report(`$ xenon ${args.join(" ")}`);
+  const result = await node.xenon(args, limits);
   if (!succeeded(result)) throw new Error(describeResult(result));
   for (const line of result.stdoutTail.trimEnd().split("\n")) report(`  ${line}`);
   return result.stdoutTail;

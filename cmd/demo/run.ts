@@ -37,7 +37,7 @@ export async function runDemo(options: DemoOptions, env: Environment): Promise<n
     cacheDirectory: templateDirectory(env),
     program,
     edit: (config) => recovers ? withRepository(config, `${cluster.directory}/repository`) : config,
-    report: (sentence) => view.report(sentence),
+    report: (message) => view.report(message),
   });
   const interrupt = listenForStop();
   let kept = false;
@@ -62,8 +62,8 @@ export async function runDemo(options: DemoOptions, env: Environment): Promise<n
 
 /** After a signal, the temporary server of a backup or restore may still be running. */
 async function close(cluster: Cluster): Promise<void> {
-  const are = (words: readonly string[]) =>
-    words.some((word) => word.includes(`${cluster.directory}/`));
+  const are = (args: readonly string[]) =>
+    args.some((arg) => arg.includes(`${cluster.directory}/`));
   await killOrphans({ are, doing: `use ${cluster.directory}`, endMs: 30_000 }).finally(() =>
     cluster.close()
   );
@@ -79,7 +79,7 @@ async function runScenario(
   cluster: Cluster,
   { view, writers, recovers }: ScenarioOptions,
 ): Promise<number> {
-  const report = (sentence: string) => view.report(sentence);
+  const report = (message: string) => view.report(message);
   await cluster.start();
   await cluster.warmLogins();
   if (recovers) await untilFirstBackup(cluster, report);
@@ -110,7 +110,7 @@ async function runScenario(
 
 /** First fault: the primary's mysqld crashes while its agent keeps running. */
 async function killServer(cluster: Cluster, ledger: Ledger, view: LiveView): Promise<Failover> {
-  const report = (sentence: string) => view.report(sentence);
+  const report = (message: string) => view.report(message);
   const failover = await failOver({
     cluster,
     ledger,
@@ -124,7 +124,7 @@ async function killServer(cluster: Cluster, ledger: Ledger, view: LiveView): Pro
 
 /** Second fault: the primary's mysqld and agent die together, as in a host failure. */
 async function killNode(cluster: Cluster, ledger: Ledger, view: LiveView): Promise<Failover> {
-  const report = (sentence: string) => view.report(sentence);
+  const report = (message: string) => view.report(message);
   const failover = await failOver({
     cluster,
     ledger,
@@ -144,7 +144,7 @@ async function killNode(cluster: Cluster, ledger: Ledger, view: LiveView): Promi
 
 /** Waits for the old primary to become a replica. Rebuilds it if it has diverged. */
 async function rejoin(cluster: Cluster, former: ClusterNode, view: LiveView): Promise<void> {
-  const report = (sentence: string) => view.report(sentence);
+  const report = (message: string) => view.report(message);
   if (await waitForRejoin(cluster, former, report) !== "invalid") return;
   report(
     `${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`,

@@ -47,7 +47,7 @@ async function doctor(
   const cluster = createFakeCluster({ ...well, ...changes });
   const services = {
     openCluster: () => Promise.resolve(cluster),
-    openDoctor: () => Promise.resolve({ see: () => Promise.resolve(hostWith()) }),
+    openDoctor: () => Promise.resolve({ readHost: () => Promise.resolve(hostWith()) }),
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
   } as unknown as Services;
   const env = createFakeEnvironment({

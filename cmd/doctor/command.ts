@@ -49,7 +49,7 @@ export const doctorCommand = command({
     const { config, findings: ofConfig } = await readConfig(lookup.found, services);
     const doctor = await services.openDoctor();
     const check = async () => {
-      const facts = config === null ? null : await doctor.see(config);
+      const facts = config === null ? null : await doctor.readHost(config);
       const findings = facts === null ? [] : checkHost(facts);
       const open = async () => lookup.found && await services.openCluster(lookup.found);
       const observed = facts?.login?.kind === "in" && doctor.replication &&
@@ -186,7 +186,7 @@ async function applyFixes(
     await doctor.writeOptions(ownFile, ownFileText(ownLines, lines));
   }
   if (hook !== null) await doctor.installStopHook(hook.unit, hook.configPath);
-  await doctor.tell(config, statements);
+  await doctor.execute(config, statements);
   return true;
 }
 

@@ -31,7 +31,7 @@ async function doctor(words: string, host: Host = {}) {
   const said: string[] = [];
   const seen: string[] = [];
   const port: Doctor = {
-    see: ({ server }) => {
+    readHost: ({ server }) => {
       seen.push(server.id);
       return Promise.resolve(sight);
     },
@@ -43,7 +43,7 @@ async function doctor(words: string, host: Host = {}) {
       written[unit] = configPath;
       return Promise.resolve();
     },
-    tell: (_config, statements) => {
+    execute: (_config, statements) => {
       told.push(...statements);
       return Promise.resolve();
     },

@@ -18,7 +18,7 @@ const addresses = [
   { interface: "bond0", address: "fd00::9", prefix: 64, validSeconds: Infinity },
 ];
 
-const silent: LoginResult = { kind: "silent", because: "connection refused" };
+const silent: LoginResult = { kind: "unreachable", reason: "connection refused" };
 
 interface Host {
   readonly files?: Readonly<Record<string, string>>;
@@ -236,7 +236,7 @@ Deno.test("init finds the server that runs, and root needs no password on its so
 Deno.test("init tries the password, and names the account that MySQL matched", async () => {
   const denied = "Access denied for user 'root'@'127.0.0.1' (using password: YES)";
   const welcome = (_place: MysqlLocation, { password }: MysqlLogin): LoginResult =>
-    password === "right" ? { kind: "in", lacks: [] } : { kind: "refused", because: denied };
+    password === "right" ? { kind: "in", lacks: [] } : { kind: "refused", reason: denied };
   const typed = ["of the replicas", "wrong", "right"];
   const { said, written } = await init("", { answers: ["192.168.0.109"], typed, welcome });
   const seen = /MySQL rejects the agent's login as 'root'@'127\.0\.0\.1': .*--mysql-socket/;
@@ -250,8 +250,8 @@ Deno.test("init tries the password, and names the account that MySQL matched", a
 });
 
 Deno.test("init refuses MariaDB by name, and does not prompt for its password", async () => {
-  const because = '"10.11.6-MariaDB" is MariaDB, whose GTIDs are of another kind';
-  const welcome = (): LoginResult => ({ kind: "foreign", because });
+  const reason = '"10.11.6-MariaDB" is MariaDB, whose GTIDs are of another kind';
+  const welcome = (): LoginResult => ({ kind: "unsupported", reason });
   const { code, stderr, said, written } = await init("", { answers: ["192.168.0.109"], welcome });
   assert.equal(code, exitCodes.failed);
   assert.match(stderr, /is MariaDB, .*; next: replace it with MySQL/);

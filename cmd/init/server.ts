@@ -55,8 +55,10 @@ async function tryLogin(
   const option = "--mysql-passwd-file";
   const logIn = async (password: string) => {
     const login = await setup.tryLogin(location, { user, password });
-    if (login.kind !== "foreign") return { kind: login.kind, messages: describe(login, location) };
-    throw new CommandError(`Cannot use the server of this host: ${login.because}`, {
+    if (login.kind !== "unsupported") {
+      return { kind: login.kind, messages: describe(login, location) };
+    }
+    throw new CommandError(`Cannot use the server of this host: ${login.reason}`, {
       next: "replace it with MySQL, then run xenon init again",
     });
   };
@@ -69,13 +71,13 @@ async function tryLogin(
     return { settings: {}, messages: [`MySQL accepts "${user}" without a password`, ...messages] };
   }
   if (!setup.interactive) {
-    const next = kind === "silent"
+    const next = kind === "unreachable"
       ? "Start MySQL, then run xenon doctor to test the agent's login"
       : `Set mysql.passwd or mysql.passwd-file to the password of "${user}"`;
     return { settings: {}, messages: [...messages, next] };
   }
   // The operator should know that the password cannot be tested.
-  if (kind === "silent") env.report(messages.join());
+  if (kind === "unreachable") env.report(messages.join());
   for (let tries = 1;; tries++) {
     env.report(`Password of "${user}", the agent's account on this MySQL:`);
     const password = await env.readSecret({ kind: "prompt" }, option);
@@ -93,7 +95,7 @@ function describe(login: LoginResult, { socket }: MysqlLocation): readonly strin
     return required.length === 0 ? [] : ["Before this MySQL can be a member:", ...required];
   }
   // MySQL's error names the account that it matched, which may not be the intended one.
-  const { because: error } = login;
+  const { reason: error } = login;
   const account = /user ('[^']*'@'[^']*')/.exec(error)?.[1];
   if (account === undefined) return [`Cannot test the MySQL login: ${error}`];
   const hint = socket === null && !account.endsWith("'localhost'")

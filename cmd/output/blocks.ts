@@ -66,7 +66,7 @@ export function wrap(text: string, columns: number, indent = ""): readonly strin
 
 /** With null `columns` nothing is wrapped, so that scripts can read it line by line. */
 export function renderSections(
-  sentence: string,
+  message: string,
   sections: readonly Section[],
   columns: number | null,
 ): string {
@@ -75,7 +75,7 @@ export function renderSections(
     const width = Math.max(...lines.map(({ node }) => node.length));
     return ["", title, ...lines.flatMap((line) => renderLine(line, { width, columns }))];
   });
-  return [...wrapped(sentence, columns, ""), ...blocks.flat()].map((line) => `${line}\n`).join("");
+  return [...wrapped(message, columns, ""), ...blocks.flat()].map((line) => `${line}\n`).join("");
 }
 
 function renderLine(

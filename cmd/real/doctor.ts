@@ -18,11 +18,11 @@ const optionMode = 0o644;
 export { checkFiles } from "../../agent/features/reload/check_files.ts";
 
 export const doctor: Doctor = {
-  see: readHostFacts,
+  readHost: readHostFacts,
   replication: readNodeReplication,
   writeOptions,
   installStopHook,
-  tell,
+  execute,
 };
 
 /** Writes atomically, so that a server that starts meanwhile never reads a partial file. */
@@ -50,7 +50,7 @@ async function installStopHook(unit: string, configPath: string): Promise<void> 
   }
 }
 
-async function tell(config: Config, statements: readonly string[]): Promise<void> {
+async function execute(config: Config, statements: readonly string[]): Promise<void> {
   if (statements.length === 0) return;
   await using connection = await connectAsAgent(config, {});
   for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });

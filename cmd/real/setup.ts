@@ -29,7 +29,7 @@ export function openSetup(): Setup {
       return [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
     },
     findServer,
-    tryLogin: welcome,
+    tryLogin,
   };
 }
 
@@ -51,16 +51,16 @@ async function findServer(location: MysqlLocation): Promise<FoundServer | null> 
   };
 }
 
-async function welcome({ socket, port }: MysqlLocation, login: MysqlLogin): Promise<LoginResult> {
+async function tryLogin({ socket, port }: MysqlLocation, login: MysqlLogin): Promise<LoginResult> {
   const location = socket === null ? { host: "localhost", port } : { socketPath: socket };
   const visited = await probeLogin({ ...login, ...location, deadlineMs: loginProbeMs });
   if (visited.kind === "in") return { kind: "in", lacks: await lacks({ ...login, ...location }) };
   const { because, errorNumber } = visited;
   if (errorNumber === unknownVariable) {
     const version = await versionAt({ ...login, ...location });
-    if (!version.ok) return { kind: "foreign", because: version.reason };
+    if (!version.ok) return { kind: "unsupported", reason: version.reason };
   }
-  return { kind: errorNumber > 0 ? "refused" : "silent", because };
+  return { kind: errorNumber > 0 ? "refused" : "unreachable", reason: because };
 }
 
 /** ER_UNKNOWN_SYSTEM_VARIABLE, which MariaDB returns for the query that identifies a server. */
