@@ -20,7 +20,7 @@ import {
   statusMessage,
 } from "../features/status/snapshot.ts";
 import type { NodeStatus } from "../base/schemas/status.ts";
-import { type LeaderEnd, settingsForget, withSettings } from "../features/watch/view.ts";
+import { completeView, type LeaderEnd } from "../features/watch/view.ts";
 import { NodeParts } from "./parts.ts";
 import type { RunningNode } from "../features/context.ts";
 import type { Services } from "./build.ts";
@@ -215,23 +215,15 @@ export class Node implements RunningNode {
     health.evaluate(facts);
     this.#parts.suspicion.observe(facts);
     const at = clock.now();
-    const unappliedMs = this.#parts.downtime.seen(this.state, view, at);
-    const annotated = reconciler.annotate(
-      withSettings(view, settingsForget(config.mysql.followerSysvars.settings)),
-      facts,
-    );
-    post({
-      kind: "server",
-      at,
-      view: {
-        ...annotated,
-        ...errants.tracker.view(),
-        healthWarning: health.heartbeatWarning,
-        suspect: this.#parts.suspicion.current !== null,
-        unappliedMs,
-        unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
-      },
+    const complete = completeView(view, config.mysql.followerSysvars.settings, {
+      unappliedMs: this.#parts.downtime.seen(this.state, view, at),
+      ...reconciler.beforeReport(view, facts),
+      ...errants.tracker.view(),
+      healthWarning: health.heartbeatWarning,
+      suspect: this.#parts.suspicion.current !== null,
+      unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
     });
+    post({ kind: "server", at, view: complete });
     if (facts === null) return;
     reconciler.seen(view, facts);
     adoption.seen();

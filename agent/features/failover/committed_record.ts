@@ -15,13 +15,6 @@ export interface CommittedRecordOptions {
   readonly store: Pick<Store, "current" | "saveDurable">;
 }
 
-/** The semi-sync wait count; 0 unless semi-sync is lossless and has no timeout. */
-export function acknowledgementsAwaited({ semiSyncSource: source }: ServerFacts): number {
-  const lossless = source.enabled && source.status && source.waitPoint === "AFTER_SYNC" &&
-    source.waitNoReplica && source.timeoutMs === semiSyncTimeoutMs;
-  return lossless ? source.waitForCount : 0;
-}
-
 /** Writes outside the Raft loop, so that a slow disk does not delay heartbeats. */
 export class CommittedRecord {
   readonly #options: CommittedRecordOptions;

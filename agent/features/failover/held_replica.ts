@@ -9,18 +9,18 @@ export class HeldReplica {
   #quiet: { readonly run: string | undefined; readonly position: Position } | null = null;
 
   /**
-   * Adds `acknowledged` to a view. `acknowledges` is the setting that the Raft core now requests, so the
+   * Empty unless it has stopped. `acknowledges` is the setting that the Raft core now requests, so the
    * core stops relying on `acknowledged` before the receiver acknowledges again.
    */
-  annotate(view: ServerView, facts: ServerFacts | null, acknowledges: boolean): ServerView {
-    const { acknowledged: _, ...plain } = view;
-    const quiet = facts !== null && isQuiet(facts) && !acknowledges && isHeld(plain);
+  acknowledged(
+    view: ServerView,
+    facts: ServerFacts | null,
+    acknowledges: boolean,
+  ): Pick<ServerView, "acknowledged"> {
+    const quiet = facts !== null && isQuiet(facts) && !acknowledges && isHeld(view);
     if (!quiet || this.#quiet?.run !== view.incarnation?.process) this.#quiet = null;
-    if (this.#quiet === null || facts === null) return plain;
-    return {
-      ...plain,
-      acknowledged: gtidPositions.union(this.#quiet.position, position(facts.executed)),
-    };
+    if (this.#quiet === null || facts === null) return {};
+    return { acknowledged: gtidPositions.union(this.#quiet.position, position(facts.executed)) };
   }
 
   /** Records that the receiver runs without acknowledging, as requested. */

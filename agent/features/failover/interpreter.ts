@@ -218,7 +218,7 @@ export class Interpreter {
       if (!scope.signal.aborted) {
         const failed = { name: "last_promotion_failed", because: messageOf(error) } as const;
         const unfit = error instanceof Vetoed ? error.reason : failed;
-        watch.unfitFor(unfitElections * protocol.electionMs, unfit);
+        watch.ineligibleFor(unfitElections * protocol.electionMs, unfit);
       }
       throw error;
     }
@@ -267,7 +267,7 @@ export class Interpreter {
     // Its unacknowledged transactions make it look like the best candidate, but it would block
     // again.
     if (why.name === "replicas_unconnected") {
-      watch.unfitFor(unfitElections * protocol.electionMs, why);
+      watch.ineligibleFor(unfitElections * protocol.electionMs, why);
     }
     this.#hooks.stop();
     vip.rejectClients();

@@ -136,7 +136,7 @@ class Stage {
       },
       changed: () => {},
       pollNow: () => void this.done.push("poll"),
-      unfitFor: (_ms: number, reason: unknown) => void this.unfit.push(reason),
+      ineligibleFor: (_ms: number, reason: unknown) => void this.unfit.push(reason),
     };
   }
 

@@ -12,7 +12,7 @@ import { format } from "../../../mysql/gtid.ts";
 import { position } from "../../base/schemas/positions.ts";
 import { mayDiscardRelayLog } from "../../../raft/uncertain.ts";
 import type { ServerView } from "../../../raft/types.ts";
-import { acknowledgementsAwaited, CommittedRecord } from "./committed_record.ts";
+import { CommittedRecord } from "./committed_record.ts";
 import type { ApplierSizing } from "./applier_sizing.ts";
 import type { Throttle } from "./throttle.ts";
 import { HeldReplica } from "./held_replica.ts";
@@ -63,14 +63,13 @@ export class Reconciler {
   }
 
   /**
-   * Adds holds and the semi-sync wait count to the view. The Raft core must get it before `seen`
-   * does.
+   * Saves the commit record, and returns what a held replica has acknowledged. The Raft core must get
+   * that before `seen` runs.
    */
-  annotate(view: ServerView, facts: ServerFacts | null): ServerView {
+  beforeReport(view: ServerView, facts: ServerFacts | null): Pick<ServerView, "acknowledged"> {
     const acknowledges = this.#options.interpreter.following?.acknowledge ?? false;
-    const waitsFor = facts === null ? 0 : acknowledgementsAwaited(facts);
     this.#record.keep(this.#options.state().durable.committed);
-    return { ...this.#held.annotate(view, facts, acknowledges), waitsFor };
+    return this.#held.acknowledged(view, facts, acknowledges);
   }
 
   /** Called after a successful poll. A failure is logged once and retried. */

@@ -38,8 +38,8 @@ export function watchLog(
 }
 
 /** Whether the log has been locked without progress for too long. */
-export function isStuck(log: LogMemory | null, now: number, patienceMs: number): boolean {
-  return log !== null && now - log.since >= (log.waiting ? waitingMsMax : patienceMs);
+export function isStuck(log: LogMemory | null, now: number, timeoutMs: number): boolean {
+  return log !== null && now - log.since >= (log.waiting ? waitingMsMax : timeoutMs);
 }
 
 /**
@@ -62,20 +62,20 @@ export class BinlogProgress {
   #stalled = false;
 
   /**
-   * `waitedMs` is the server's latency; see `polledSince`. A stall longer than `patienceMs`, which
-   * `stillMs` may allow, counts as a freeze and not as latency. `news` is a message for the log.
+   * `waitedMs` is the server's latency; see `polledSince`. A stall longer than `timeoutMs`, which
+   * `stallMs` may allow, counts as a freeze and not as latency. `news` is a message for the log.
    */
   see(
     facts: Parameters<typeof watchLog>[1],
-    { begun, now, patienceMs, stillMs }: Readonly<
-      Record<"begun" | "now" | "patienceMs" | "stillMs", number>
+    { begun, now, timeoutMs, stallMs }: Readonly<
+      Record<"begun" | "now" | "timeoutMs" | "stallMs", number>
     >,
   ): { readonly stuck: boolean; readonly news: string | null; readonly waitedMs: number } {
     const [held, wasStalled] = [this.#log, this.#stalled];
     const log = watchLog(held, facts, begun);
     this.#log = log;
-    this.#stalled = isStuck(log, now, patienceMs);
-    const stuck = isStuck(log, now, Math.max(patienceMs, stillMs));
+    this.#stalled = isStuck(log, now, timeoutMs);
+    const stuck = isStuck(log, now, Math.max(timeoutMs, stallMs));
     const news = this.#stalled && !wasStalled && !stuck
       ? "The binary log is stalled and all commits are waiting: its disk is frozen or failing"
       : null;

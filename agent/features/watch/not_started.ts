@@ -5,7 +5,7 @@ import { StartError } from "../../../mysql/server/restart.ts";
 
 export const gone = "the server process has exited";
 
-export const keepsDying =
+export const restartDelayed =
   "it crashed soon after starting, so the next restart is delayed by up to a minute: " +
   '"xenon mysql start" starts it at once';
 

@@ -6,8 +6,8 @@ import type { FailedPoll } from "../../../mysql/database_types.ts";
 export interface Unresponsiveness {
   /** Whether this mysqld process has responded before. */
   readonly answered: boolean;
-  readonly silentMs: number;
-  readonly patienceMs: number;
+  readonly unresponsiveMs: number;
+  readonly timeoutMs: number;
 }
 
 /**
@@ -29,7 +29,7 @@ const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slo
  */
 export function classifyPollFailure(
   { reason, message }: FailedPoll,
-  { answered, silentMs, patienceMs }: Unresponsiveness,
+  { answered, unresponsiveMs, timeoutMs }: Unresponsiveness,
 ): { readonly health: Unhealthy; readonly reason: string } | null {
   // The server responded, so waiting longer would not help.
   if (reason === "denied") return { health: "unknown", reason: message };
@@ -38,11 +38,11 @@ export function classifyPollFailure(
     const stopping = "it refuses connections and is probably shutting down";
     return { health: "hung", reason: stopping };
   }
-  if (silentMs < patienceMs || reason === "stalled") return null;
+  if (unresponsiveMs < timeoutMs || reason === "stalled") return null;
   if (reason === "loggingIn") return { health: "unknown", reason: waiting };
   if (reason !== "timeout") return { health: "unknown", reason: message };
   return {
     health: "slow",
-    reason: `the server has not answered for ${Math.round(silentMs)} ms`,
+    reason: `the server has not answered for ${Math.round(unresponsiveMs)} ms`,
   };
 }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { classifyPollFailure } from "./poll_failure.ts";
 
-const known = { answered: true, silentMs: 200, patienceMs: 1_000 };
+const known = { answered: true, unresponsiveMs: 200, timeoutMs: 1_000 };
 
 /** The health after this poll failure, immediately and after the timeout. */
 function judged(reason: "refused" | "unreachable" | "denied" | "timeout" | "lost"): string {
   const look = { kind: "failed", reason, message: "why" } as const;
   const soon = classifyPollFailure(look, known)?.health ?? "-";
-  return `${soon} ${classifyPollFailure(look, { ...known, silentMs: 5_000 })?.health ?? "-"}`;
+  return `${soon} ${classifyPollFailure(look, { ...known, unresponsiveMs: 5_000 })?.health ?? "-"}`;
 }
 
 Deno.test("only a refused connection means a shutdown, and only a timeout means a hang", () => {
@@ -26,7 +26,7 @@ Deno.test("a refused connection before the first response means that the server 
 Deno.test("a server that has not sent its greeting does not count as hung", () => {
   const look = { kind: "failed", reason: "loggingIn", message: "why" } as const;
   assert.equal(classifyPollFailure(look, known), null);
-  const judged = classifyPollFailure(look, { ...known, silentMs: 9_000 });
+  const judged = classifyPollFailure(look, { ...known, unresponsiveMs: 9_000 });
   assert.equal(judged?.health, "unknown");
   assert.match(judged?.reason ?? "", /skip_name_resolve=ON/);
 });

@@ -23,6 +23,7 @@ import {
 import type { ServerIdentity } from "../../base/ports.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { Unhealthy } from "./poll_failure.ts";
+import { semiSyncTimeoutMs } from "../../../mysql/plans/primary_settings.ts";
 
 /** The Raft core's identifier for a mysqld process. */
 export function incarnationOf(identity: ServerIdentity | null): Incarnation | null {
@@ -35,7 +36,7 @@ export interface ViewContext {
   readonly incarnation: Incarnation | null;
   /** GTIDs that originated here while this server was not the primary. */
   readonly errant: string;
-  readonly inStep: boolean;
+  readonly caughtUp: boolean;
   /** The receiver is running, but its source is unreachable. */
   readonly sourceLost: boolean;
   /** Commits have been waiting for acknowledgements without any progress. */
@@ -43,7 +44,7 @@ export interface ViewContext {
   /** When the poll began. */
   readonly at: number;
   /** The agent's own reason why the node is ineligible, or null. */
-  readonly unfit: Reason | null;
+  readonly ineligible: Reason | null;
   /** The previous view. */
   readonly before: Pick<ServerView, "applying">;
 }
@@ -61,14 +62,15 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
     purged: position(facts.purged),
     superWritable: !facts.superReadOnly,
     writable: acceptsWrites(facts),
-    ineligible: ineligibility(facts, context.unfit),
+    ineligible: ineligibility(facts, context.ineligible),
     receivingFrom: replication?.receiver === "running" && !context.sourceLost
       ? `${replication.sourceHost}:${replication.sourcePort}`
       : null,
     logEnd: facts.binlogEnd === null ? null : `${facts.binlogEnd.file}:${facts.binlogEnd.position}`,
     logEndAt: context.at,
-    caughtUp: context.inStep,
+    caughtUp: context.caughtUp,
     unapplied: Number(count(left)),
+    waitsFor: acknowledgementsAwaited(facts),
     applying: applyingNow(left, context),
     healthWarning: null,
     received: position(facts.received),
@@ -96,6 +98,13 @@ function ineligibility(facts: ServerFacts, own: Reason | null): Cause | null {
   // A delay counts as harmless for the failure tolerance, so it must be the only obstacle.
   const seconds = delaySecondsOf(facts);
   return seconds > 0 && causes.length === 1 ? { name: "replica_delayed", seconds } : because;
+}
+
+/** The semi-sync wait count; 0 unless semi-sync is lossless and has no timeout. */
+function acknowledgementsAwaited({ semiSyncSource: source }: ServerFacts): number {
+  const lossless = source.enabled && source.status && source.waitPoint === "AFTER_SYNC" &&
+    source.waitNoReplica && source.timeoutMs === semiSyncTimeoutMs;
+  return lossless ? source.waitForCount : 0;
 }
 
 function relayLogOf(facts: ServerFacts): RelayLog | null {
@@ -149,6 +158,7 @@ export function unreachableView(
     logEnd: null,
     caughtUp: false,
     unapplied: 0,
+    waitsFor: 0,
     applying: null,
     healthWarning: null,
   };
@@ -171,7 +181,7 @@ function hostForgets(facts: ServerFacts): string | null {
 }
 
 /** Why a host crash would lose transactions on a replica with these settings, or null. */
-export function settingsForget(settings: readonly Setting[]): string | null {
+function settingsForget(settings: readonly Setting[]): string | null {
   const loose = settings.find(({ name, value }) =>
     name === "sync_relay_log" && value !== "1" ||
     name === "sync_binlog" && value !== "1" && value !== "DEFAULT"
@@ -179,9 +189,29 @@ export function settingsForget(settings: readonly Setting[]): string | null {
   return loose === undefined ? null : `slave-sysvars has ${loose.name}=${loose.value}`;
 }
 
-/** The replica settings take effect when replication starts, before a poll can show them. */
-export function withSettings(view: ServerView, host: string | null): ServerView {
-  return { ...view, hostRestartForgets: view.hostRestartForgets ?? host };
+/** What other parts of the agent conclude from a poll. */
+export type Assessments = Pick<
+  ServerView,
+  | "acknowledged"
+  | "errant"
+  | "errants"
+  | "healthWarning"
+  | "suspect"
+  | "unappliedMs"
+  | "unmanagedAcknowledger"
+>;
+
+/**
+ * The view as the Raft core receives it. The configured replica settings take effect when
+ * replication starts, before a poll can show them.
+ */
+export function completeView(
+  view: ServerView,
+  replicaSettings: readonly Setting[],
+  assessments: Assessments,
+): ServerView {
+  const hostRestartForgets = view.hostRestartForgets ?? settingsForget(replicaSettings);
+  return { ...view, ...assessments, hostRestartForgets };
 }
 
 /** State kept between polls to detect blocked commits. */
@@ -208,7 +238,7 @@ export function watchWaiting(
 }
 
 /** State kept between polls to decide whether the replica has caught up. */
-export interface StepMemory {
+export interface CatchUpMemory {
   /** Since when the receiver has been running continuously against one source. */
   readonly runningSince: number | null;
   readonly source: string;
@@ -225,25 +255,25 @@ export interface LeaderEnd {
  * binary log that was read after the receiver connected. The primary's executed GTID set cannot be
  * used, because it omits waiting commits.
  */
-export function watchStep(
-  memory: StepMemory,
+export function watchCatchUp(
+  memory: CatchUpMemory,
   facts: ServerFacts,
   seen: { readonly at: number; readonly end: LeaderEnd | null },
-): { readonly memory: StepMemory; readonly inStep: boolean } {
+): { readonly memory: CatchUpMemory; readonly caughtUp: boolean } {
   const { replication } = facts;
   if (
     replication === null || replication.receiver !== "running" || applierHasFailed(replication)
   ) {
-    return { memory: { runningSince: null, source: "" }, inStep: false };
+    return { memory: { runningSince: null, source: "" }, caughtUp: false };
   }
   const source = `${replication.sourceHost}:${replication.sourcePort}`;
   const since = memory.source === source ? memory.runningSince ?? seen.at : seen.at;
-  const next: StepMemory = { runningSince: since, source };
+  const next: CatchUpMemory = { runningSince: since, source };
   const { end } = seen;
   if (end === null || end.logEnd === null || end.heardAt < since + LOG_END_MS) {
-    return { memory: next, inStep: false };
+    return { memory: next, caughtUp: false };
   }
-  return { memory: next, inStep: reaches(replication.read, end.logEnd) };
+  return { memory: next, caughtUp: reaches(replication.read, end.logEnd) };
 }
 
 /** Whether a binary log position is at or after `end`. */

@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { followerFacts, followerWith } from "../../../tests/fakes/mysql_server.ts";
 import type { ReplicationFacts, ServerFacts } from "../../../mysql/facts/facts.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
-import { settingsForget, unreachableView, type ViewContext, viewOf, withSettings } from "./view.ts";
+import { completeView, unreachableView, type ViewContext, viewOf } from "./view.ts";
 
 const context: ViewContext = {
   at: 100,
   incarnation: null,
   errant: "",
-  inStep: false,
+  caughtUp: false,
   sourceLost: false,
   blocked: false,
-  unfit: null,
+  ineligible: null,
   before: { applying: null },
 };
 const open: ServerFacts = { ...followerFacts, superReadOnly: false, readOnly: false };
@@ -74,7 +74,7 @@ Deno.test("unsafe replica settings count before they are applied", () => {
   const view = viewOf({ ...open, durability: kept }, { ...context, incarnation });
   const told = (text: string) => {
     const { settings } = parseSysvars(text);
-    const seen = withSettings(view, settingsForget(settings));
+    const seen = completeView(view, settings, { errant: false, healthWarning: null });
     return seen.hostRestartForgets;
   };
   assert.equal(told(""), null);
@@ -89,6 +89,6 @@ Deno.test("a replica counts as delayed only if nothing else makes it ineligible"
   const delayed = followerWith({ replication: { delaySeconds: 60 } });
   assert.deepEqual(viewOf(delayed, context).ineligible, { name: "replica_delayed", seconds: 60 });
   assert.match(String(viewOf({ ...delayed, serverId: 0 }, context).ineligible), /server_id.*DELAY/);
-  const stopping = { ...context, unfit: { name: "agent_stopping" } } as const;
+  const stopping = { ...context, ineligible: { name: "agent_stopping" } } as const;
   assert.match(String(viewOf(delayed, stopping).ineligible), /DELAY.*stopping/);
 });

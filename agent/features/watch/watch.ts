@@ -23,19 +23,19 @@ import {
   type Unhealthy,
 } from "./poll_failure.ts";
 import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
-import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
+import { gone, noData, noProcess, noSpace, restartDelayed } from "./not_started.ts";
 import type { ServerIdentity } from "../../base/ports.ts";
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
+  type CatchUpMemory,
   incarnationOf,
   type LeaderEnd,
-  type StepMemory,
   unreachableView,
   viewOf,
   type WaitMemory,
-  watchStep,
+  watchCatchUp,
   watchWaiting,
 } from "./view.ts";
 import type { Cooldown } from "./cooldown.ts";
@@ -49,7 +49,7 @@ const suspendedMs = 500;
  */
 const restartAfterMs = 500;
 /** How long replicas may take to log in before waiting commits count as blocked. */
-const enteringMsMax = 60_000;
+const replicaLoginMsMax = 60_000;
 /** How often to check that a running server's data files still exist. */
 const dataEveryMs = 1_000;
 /** A killed server's sockets can stay open for over 100 ms, but /proc shows its death at once. */
@@ -100,7 +100,7 @@ export class Watch {
   #facts: ServerFacts | null = null;
   #factsAt = -Infinity;
   readonly #reach: SourceReach;
-  #step: StepMemory = { runningSince: null, source: "" };
+  #catchUp: CatchUpMemory = { runningSince: null, source: "" };
   #log = new BinlogProgress();
   #waiting: WaitMemory = { since: null, executed: "" };
   /** Incremented when the server is changed, so that earlier polls are discarded. */
@@ -113,7 +113,7 @@ export class Watch {
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #stopped = false;
-  #unfit = { reason: null as Reason | null, until: -Infinity };
+  #ineligible = { reason: null as Reason | null, until: -Infinity };
   /** The agent has started the server, which has not responded yet. */
   #starting = false;
   /** Who started the server; null until it is found or started. */
@@ -175,8 +175,8 @@ export class Watch {
 
   /** A short description of the server's health. */
   get condition(): string {
-    const { health, ineligible: unfit } = this.#view;
-    return unfit === null ? health : `${health}: ${reasonMessage(unfit)}`;
+    const { health, ineligible } = this.#view;
+    return ineligible === null ? health : `${health}: ${reasonMessage(ineligible)}`;
   }
 
   start(): void {
@@ -201,8 +201,8 @@ export class Watch {
   }
 
   /** Makes the node ineligible for a while, for example after a failed promotion. */
-  unfitFor(ms: number, reason: Reason): void {
-    this.#unfit = { reason, until: this.#options.clock.now() + ms };
+  ineligibleFor(ms: number, reason: Reason): void {
+    this.#ineligible = { reason, until: this.#options.clock.now() + ms };
   }
 
   /** The agent has changed the server, so polls in progress are discarded. */
@@ -361,7 +361,7 @@ export class Watch {
 
   /** Reports the restart backoff, unless a more specific reason is already shown. */
   #reportBackoff(): void {
-    if (this.#view.ineligible === gone) this.#reportUnavailable("dead", keepsDying);
+    if (this.#view.ineligible === gone) this.#reportUnavailable("dead", restartDelayed);
   }
 
   #notStarted(reason: string, requested: boolean): void {
@@ -375,24 +375,24 @@ export class Watch {
     const generation = this.#generation;
     const begun = clock.now();
     const hungMs = cooldown()?.patienceMs ?? config.mysql.hungMs;
-    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs, 20 * this.#slowestPollMs));
-    const look = await database.poll(patienceMs);
+    const timeoutMs = Math.min(pollTimeoutMsMax, Math.max(hungMs, 20 * this.#slowestPollMs));
+    const poll = await database.poll(timeoutMs);
     this.#noticeSuspension();
     if (this.#stopped || generation !== this.#generation || jobs().controlReason !== null) return;
-    if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
-    if (look.deadlocked) return this.#fail("hung", loginDeadlock);
+    if (poll.kind === "failed") return this.#pollFailed(poll, timeoutMs);
+    if (poll.deadlocked) return this.#fail("hung", loginDeadlock);
     const log = this.#log;
     // During a pause no node would take over, and a restarted server would wait for the same disk.
-    const stillMs = state().paused ? Infinity : config.mysql.stillMs;
-    const limits = { begun, now: clock.now(), patienceMs, stillMs };
-    const { stuck, news, waitedMs } = log.see(look.facts, limits);
+    const stallMs = state().paused ? Infinity : config.mysql.stallMs;
+    const limits = { begun, now: clock.now(), timeoutMs, stallMs };
+    const { stuck, news, waitedMs } = log.see(poll.facts, limits);
     if (stuck) this.#fail("slow", "its binary log is stalled: check its disk");
     if (news !== null) this.#options.log.write("warning", news, {});
     this.#log = log;
     if (stuck) return;
     // A slow poll raises the timeout, which then decays gradually.
-    this.#slowestPollMs = Math.max(look.stalled ? 0 : waitedMs, this.#slowestPollMs * 0.98);
-    this.#seen(look, begun);
+    this.#slowestPollMs = Math.max(poll.stalled ? 0 : waitedMs, this.#slowestPollMs * 0.98);
+    this.#seen(poll, begun);
   }
 
   /** While a job controls the server, the Raft core sees it as down. */
@@ -415,8 +415,8 @@ export class Watch {
     this.#starting = false;
     this.#restarts = noteAnswer(this.#restarts, this.#factsAt);
     const seen = { at: this.#factsAt, end: leaderEnd() };
-    const { memory, inStep } = watchStep(this.#step, facts, seen);
-    this.#step = memory;
+    const { memory, caughtUp } = watchCatchUp(this.#catchUp, facts, seen);
+    this.#catchUp = memory;
     const waiting = watchWaiting(this.#waiting, facts, this.#factsAt);
     this.#waiting = waiting.memory;
     const waitedMs = this.#factsAt - (waiting.memory.since ?? this.#factsAt);
@@ -424,33 +424,33 @@ export class Watch {
       at,
       incarnation: incarnationOf(this.#identity),
       errant: errant(facts, following()),
-      inStep,
+      caughtUp,
       sourceLost: this.#reach.lost(facts, leaderEnd()),
       // Another primary would wait for the same logins.
-      blocked: waiting.blocked && !(replicasLoggingIn && waitedMs < enteringMsMax),
+      blocked: waiting.blocked && !(replicasLoggingIn && waitedMs < replicaLoginMsMax),
       before: this.#view,
-      unfit: this.#options.store.current.memory.stopped
+      ineligible: this.#options.store.current.memory.stopped
         ? { name: "server_stopped" }
-        : (this.#factsAt < this.#unfit.until ? this.#unfit.reason : null),
+        : (this.#factsAt < this.#ineligible.until ? this.#ineligible.reason : null),
     });
     report(this.#view, facts);
   }
 
-  #pollFailed(look: FailedPoll, patienceMs: number): void {
+  #pollFailed(poll: FailedPoll, timeoutMs: number): void {
     if (this.#identity === null) return;
     // A killed process may close its sockets before the next process check.
     if (this.#options.server.checkProcess(this.#identity) === "dead") return this.#died();
-    if (look.reason === "refused") this.run.refuses();
-    const silentMs = this.#options.clock.now() - Math.max(this.#factsAt, this.#continuedAt);
-    const failure = classifyPollFailure(look, {
+    if (poll.reason === "refused") this.run.refuses();
+    const unresponsiveMs = this.#options.clock.now() - Math.max(this.#factsAt, this.#continuedAt);
+    const failure = classifyPollFailure(poll, {
       answered: this.run.answered,
-      silentMs,
-      patienceMs,
+      unresponsiveMs,
+      timeoutMs,
     });
     const { health } = this.#view;
-    if (failure === null || (health === "dead" && look.reason !== "denied")) return;
+    if (failure === null || (health === "dead" && poll.reason !== "denied")) return;
     // A hung server sends no greeting either.
-    if (health === "hung" && look.reason === "loggingIn") return;
+    if (health === "hung" && poll.reason === "loggingIn") return;
     this.#fail(failure.health, failure.reason);
   }
 

@@ -27,11 +27,11 @@ class Stage {
   fullDirectory: string | null = null;
   controlReason: string | null = null;
   lookMs = 0;
-  stillMs = 0;
+  stallMs = 0;
   look: PollResult = { kind: "failed", reason: "timeout", message: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(null),
-    config: fakeConfig(() => ({ mysql: { stillMs: this.stillMs } })),
+    config: fakeConfig(() => ({ mysql: { stallMs: this.stallMs } })),
     clock: this.clock,
     database: {
       poll: async () => {
@@ -75,8 +75,8 @@ class Stage {
     following: () => this.follows,
     leaderEnd: () => null,
     takesConnections: () => Promise.resolve(true),
-    report: ({ ineligible: unfit }) =>
-      void this.conditions.push(unfit === null ? null : reasonMessage(unfit)),
+    report: ({ ineligible }) =>
+      void this.conditions.push(ineligible === null ? null : reasonMessage(ineligible)),
   });
 }
 
@@ -256,7 +256,7 @@ Deno.test("a stalled binary log means hung, unless commits wait for acknowledgem
 
 Deno.test("a longer limit for disk stalls does not raise the poll timeout", async () => {
   const stage = new Stage();
-  stage.stillMs = 15_000;
+  stage.stallMs = 15_000;
   stage.watch.start();
   stage.look = heldLook("100");
   await stage.clock.advance(14_000);
