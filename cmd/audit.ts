@@ -1,7 +1,7 @@
 /** `xenon audit`: the merged audit logs of all members. */
 import { Option } from "@commander-js/extra-typings";
 import { auditEntriesMax, type AuditEntry } from "../agent/base/schemas/auth.ts";
-import { askAudit } from "../agent/features/cluster/audit.ts";
+import { askAudit } from "../agent/features/cluster/history.ts";
 import { oneLine, timeOf } from "../agent/features/cluster/text.ts";
 import { integerBetween, outputOption, parseTime } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";

@@ -1,7 +1,6 @@
 /** Runs `xenon why`. It also works if the local agent is down or the quorum is lost. */
 import type { NodeReplication } from "../agent/base/schemas/replication.ts";
-import { explainCluster, type Explained } from "../agent/features/cluster/explain_cluster.ts";
-import { explainNode } from "../agent/features/cluster/explain_node.ts";
+import { explainCluster, type Explained, explainNode } from "../agent/features/cluster/explain.ts";
 import type { ClusterView } from "../agent/features/cluster/gather.ts";
 import { askHistory } from "../agent/features/cluster/history.ts";
 import { outputOption, parseNode } from "./arguments.ts";

@@ -5,7 +5,7 @@ import { readerLines, secondsBehind } from "./node_tables.ts";
 import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
 import { verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
-import { zoneLines } from "../../agent/features/cluster/zones.ts";
+import { zoneLines } from "../../agent/features/cluster/next_loss.ts";
 import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
 import { needsAttention, rateMember } from "../../agent/features/cluster/rating.ts";
 

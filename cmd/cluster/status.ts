@@ -5,7 +5,7 @@ import type { Gathered, StatusResult } from "../../agent/features/cluster/gather
 import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
 import { pauseOf, verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
-import { zoneLines, zoneLosses } from "../../agent/features/cluster/zones.ts";
+import { zoneLines, zoneLosses } from "../../agent/features/cluster/next_loss.ts";
 import { jsonArgument, outputOption, watchOption, withOutput } from "../arguments.ts";
 import { repositoryLines } from "../backup/command.ts";
 import { openCluster, readDeadlineMs, roundDeadlineMs, waitMs } from "../calls/connect.ts";

@@ -2,7 +2,7 @@
  * Checks `xenon why` against the outcome: one more host is lost, writes must do what status predicted,
  * and the advised command must restore them. The prediction and the advice are the product's own.
  */
-import { clusterAdvice } from "../../agent/features/cluster/explain_cluster.ts";
+import { clusterAdvice } from "../../agent/features/cluster/explain.ts";
 import { type Gathered, newestOf, type StatusResult } from "../../agent/features/cluster/gather.ts";
 import { nextLosses } from "../../agent/features/cluster/next_loss.ts";
 import { assessCluster } from "../../agent/features/cluster/verdict.ts";

@@ -1,5 +1,5 @@
 /** The SQL that xenon sends to a given release, by source file. */
-import { remedyFor } from "../../agent/features/checks/setting_fixes.ts";
+import { remedyFor } from "../../agent/features/checks/variables.ts";
 import { sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
 import { settingsQueries } from "../../backup/server_settings.ts";
@@ -41,7 +41,7 @@ export async function saidTo(
   const receiverError = "reading initial communication packet";
   const silent = followerWith({ ...facts, replication: { ...connecting, receiverError } });
   return {
-    "agent/features/checks/setting_fixes.ts": persisted(version),
+    "agent/features/checks/variables.ts": persisted(version),
     ...saidInRelease(version),
     "backup/clone/offer.ts": [sizeQuery(version)],
     "backup/fixed_settings.ts": [fixedQuery],

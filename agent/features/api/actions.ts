@@ -3,7 +3,7 @@ import { wait } from "../../../lib/clock.ts";
 import type { BackupStatus, RepositoryJobKind } from "../../base/schemas/backup.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs } from "../cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../cluster/pause.ts";
-import { Refusal } from "../cluster/refusal.ts";
+import { Refusal } from "../cluster/agents.ts";
 import { describePlan, planSwitchover, runSwitchover } from "../cluster/switchover.ts";
 import { oneLine } from "../cluster/text.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";

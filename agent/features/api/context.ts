@@ -1,9 +1,8 @@
 /** What the handlers of the API's routes have in common. */
 import type { Clock } from "../../../lib/clock.ts";
 import type { Principal } from "../auth/authenticate.ts";
-import type { Cluster } from "../cluster/agents.ts";
+import { type Cluster, Refusal } from "../cluster/agents.ts";
 import type { ClusterView, StatusResult } from "../cluster/gather.ts";
-import { Refusal } from "../cluster/refusal.ts";
 import { HttpError } from "../../transport/http/route.ts";
 import type { Feed } from "./feed.ts";
 import type { RouteName, RouteParams, RouteResult } from "./routes.ts";

@@ -1,6 +1,6 @@
 /** Builds the cluster document of GET /cluster and GET /events from the members' status. */
 import type { Advice } from "../cluster/advice.ts";
-import { clusterAdvice } from "../cluster/explain_cluster.ts";
+import { clusterAdvice } from "../cluster/explain.ts";
 import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import { assessCluster, pauseOf } from "../cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "./schemas.ts";

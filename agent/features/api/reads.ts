@@ -1,11 +1,9 @@
 /** The handlers of the API's GET routes. */
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import type { Cluster } from "../cluster/agents.ts";
-import { askAudit } from "../cluster/audit.ts";
-import { explainCluster } from "../cluster/explain_cluster.ts";
-import { explainNode } from "../cluster/explain_node.ts";
+import { askAudit, askHistory } from "../cluster/history.ts";
+import { explainCluster, explainNode } from "../cluster/explain.ts";
 import { askStatus, type ClusterView, statusesOf, type StatusResult } from "../cluster/gather.ts";
-import { askHistory } from "../cluster/history.ts";
 import type { Change } from "../history/changes.ts";
 import { HttpError } from "../../transport/http/route.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";

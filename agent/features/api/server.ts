@@ -2,8 +2,7 @@
 import { messageOf } from "../../../lib/text.ts";
 import { auditDetails, type AuditEvent, type AuditLog } from "../auth/audit_log.ts";
 import type { Authenticate, Principal } from "../auth/authenticate.ts";
-import type { Cluster } from "../cluster/agents.ts";
-import { Refusal } from "../cluster/refusal.ts";
+import { type Cluster, Refusal } from "../cluster/agents.ts";
 import {
   HttpError,
   type HttpReply,

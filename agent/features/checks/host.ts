@@ -3,7 +3,7 @@ import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
 import { describeTable, toInnodb } from "../../../mysql/facts/engines.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { settingMismatches } from "../../../mysql/eligibility.ts";
-import { workDirectoryOf } from "../../base/config/config_shape.ts";
+import { type Config, standardTiming, workDirectoryOf } from "../../base/config/config_shape.ts";
 import { formatEndpoint, isIpv6 } from "../../base/config/endpoint.ts";
 import { isOn, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
@@ -18,7 +18,6 @@ import {
 import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
-import { checkTiming } from "./timing.ts";
 import { checkVariables } from "./variables.ts";
 import { nearestName } from "../../base/config/config.ts";
 import { comparedVariables } from "./variable_differences.ts";
@@ -203,7 +202,7 @@ function blockedByAppArmor(path: string, profile: string): Result {
 }
 
 /** Whether rebuilds and backups of this server use XtraBackup. */
-export function needsXtrabackup(host: HostFacts): boolean {
+function needsXtrabackup(host: HostFacts): boolean {
   if (host.rebuildTools === null || host.login?.kind !== "in") return false;
   // An operator who sets an ssh key wants XtraBackup.
   return !canClone(host, host.login.server) || host.config.backup.sshKey !== null;
@@ -280,5 +279,34 @@ export function checkupOf(host: HostFacts, date: number): Checkup {
         toolFolder: backup.xtrabackupDirectory,
       }
       : null,
+  };
+}
+
+/** Network interruptions and virtual machine migrations are usually shorter. */
+const disturbanceMs = 2_000;
+
+/** Explains what the configured timeouts mean for short disturbances and for lost hosts. */
+export function checkTiming({ raft, mysql, vip }: Config): Result {
+  const { heartbeatMs, electionMs, vipLeaseMs } = standardTiming;
+  // A disturbance can begin just before one heartbeat, and end just after another.
+  const silenceMs = disturbanceMs + 2 * raft.heartbeatMs;
+  const changes = [];
+  if (raft.electionMs < electionMs) changes.push(`set raft.election-timeout = ${electionMs}`);
+  else {
+    if (raft.heartbeatMs !== heartbeatMs || raft.leaseMs <= silenceMs) {
+      changes.push("remove raft.heartbeat-timeout, lease-timeout and max-missed-heartbeats");
+    }
+    if (mysql.hungMs < electionMs) changes.push("remove mysql.ping-timeout and max-missed-pings");
+  }
+  if (vip !== null && vip.leaseMs < vipLeaseMs) changes.push(`set vip.lease = ${vipLeaseMs}`);
+  const detection = `a lost host is detected after ${raft.electionMs / 1_000} s`;
+  if (changes.length === 0) {
+    return passed(`${detection}, and a disturbance of up to 2 s causes no failover`);
+  }
+  return {
+    message: `${detection}, but a disturbance of 2 s can interrupt clients or cause a failover; ` +
+      "a mysqld crash is detected at once with any timing",
+    fix: `for the standard timing, ${changes.join(", then ")} on all members: ` +
+      'see "Change the timing" in docs/configuration.md',
   };
 }

@@ -6,9 +6,10 @@ import {
   placeWith,
   serverWith,
 } from "../../../tests/fakes/host_facts.ts";
-import { checkHost } from "./host.ts";
+import { checkHost, checkTiming } from "./host.ts";
 import type { HostFacts } from "./host_facts.ts";
 import { toJson } from "../../base/schemas/checks.ts";
+import { parseConfig } from "../../base/config/config.ts";
 
 /** The failed checks, as "severity name". */
 function failures(changes: Partial<HostFacts>): readonly string[] {
@@ -170,4 +171,33 @@ Deno.test("a finding carries the change for --fix", () => {
   const login = loginWith(serverWith({ gtidMode: "OFF" }), placeWith());
   const fixes = checkHost(hostWith({ login })).flatMap(({ autoFix }) => autoFix ?? []);
   assert.deepEqual(fixes, [{ kind: "line", name: "gtid_mode", value: "ON" }]);
+});
+
+function parsed(text: string) {
+  const result = parseConfig(text);
+  assert.equal(result.kind, "config");
+  return result.config;
+}
+
+const vipSection = '[vip]\naddress = "10.0.0.9"\ninterface = "eth0"\n';
+const standard = "[raft]\nelection-timeout = 3000\n";
+
+Deno.test("the two keys of the standard timing raise every limit above 2 s", () => {
+  const config = parsed(`${standard}${vipSection}lease = 2000`);
+  const { raft, mysql } = config;
+  assert.deepEqual([raft.leaseMs, mysql.hungMs, mysql.stoppedMs], [2450, 3000, 3000]);
+  assert.equal(checkTiming(config).severity, "good");
+});
+
+Deno.test("the fast timing keeps its limits, and doctor names the alternative", () => {
+  const config = parsed(`[raft]\nelection-timeout = 1200\n${vipSection}`);
+  const { raft, mysql } = config;
+  assert.deepEqual([raft.leaseMs, mysql.hungMs, mysql.stoppedMs], [850, 1200, 260]);
+  assert.match(checkTiming(config).fix ?? "", /election-timeout = 3000, then set vip.lease = 2000/);
+});
+
+Deno.test("explicit limits stay in force, and doctor names them", () => {
+  const config = parsed(`${standard}max-missed-heartbeats = 10\n[mysql]\nmax-missed-pings = 2`);
+  assert.deepEqual([config.raft.leaseMs, config.mysql.hungMs], [2000, 2000]);
+  assert.match(checkTiming(config).fix ?? "", /max-missed-heartbeats.*max-missed-pings/);
 });

@@ -1,9 +1,10 @@
-/** The failover history, merged from all reachable members. */
+/** The failover history and the audit log, merged from all reachable members. */
 import { type Change, changesOf } from "../history/changes.ts";
 import { type Disturbance, joinParts, type Part } from "../../base/schemas/history.ts";
 import type { Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
+import { type AuditEntry, type AuditQuery, newest } from "../../base/schemas/auth.ts";
 
 export interface ClusterHistory {
   readonly changes: readonly Change[];
@@ -35,5 +36,32 @@ export async function askHistory(
     disturbances: replies.flatMap((one) => one.history?.disturbances ?? [])
       .sort((left, right) => right.at.localeCompare(left.at)),
     silent: replies.filter((one) => one.history === null).map(({ id }) => id),
+  };
+}
+
+export interface ClusterAudit {
+  /** Oldest first. */
+  readonly entries: readonly AuditEntry[];
+  readonly failures: readonly { readonly id: string; readonly because: string }[];
+}
+
+export async function askAudit(
+  cluster: Cluster,
+  { nodes }: ClusterView,
+  { deadlineMs, ...params }: AuditQuery & { readonly deadlineMs: number },
+): Promise<ClusterAudit> {
+  const replies = await Promise.all(nodes.map(async (node) => {
+    if ("failed" in node) return { id: node.id, because: node.failed.because };
+    const answer = await callPeer(cluster, node.id, { method: "audit.read", params, deadlineMs });
+    return "ok" in answer ? answer.ok : { id: node.id, because: answer.failed.because };
+  }));
+  return {
+    entries: newest(
+      replies.flatMap((reply) => "entries" in reply ? reply.entries : []),
+      params.limit,
+    ),
+    failures: replies.flatMap((reply) =>
+      "because" in reply ? [{ id: reply.id, because: reply.because }] : []
+    ),
   };
 }

@@ -3,10 +3,9 @@
  * from the leader.
  */
 import { formatDuration } from "../../../raft/reason_messages.ts";
-import type { Cluster } from "./agents.ts";
+import { type Cluster, Refusal } from "./agents.ts";
 import { primaryIsWritable } from "./conditions.ts";
 import { type ClusterView, roundDeadlineMs, statusesOf } from "./gather.ts";
-import { Refusal } from "./refusal.ts";
 import { listed, timeOf } from "./text.ts";
 import { assessCluster, pauseOf } from "./verdict.ts";
 import { callPeer } from "../../base/schemas/calls.ts";

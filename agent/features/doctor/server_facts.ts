@@ -7,7 +7,7 @@ import type {
   RewindCheck,
   ServerSettingFacts,
 } from "../checks/host_facts.ts";
-import { isSame } from "../checks/setting_fixes.ts";
+import { isSame } from "../checks/variables.ts";
 import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { explainRefusal } from "../../../mysql/client/login.ts";

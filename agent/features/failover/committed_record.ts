@@ -1,6 +1,4 @@
 /** Keeps the leader's record of its committed GTID set on disk; see `raft/committed.ts`. */
-import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { semiSyncTimeoutMs } from "../../../mysql/plans/primary_settings.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { Position } from "../../../raft/types.ts";
 import type { Clock, Log } from "../../base/ports.ts";

@@ -1,6 +1,10 @@
-/** Metrics of rebuilds, backups and restores, by kind. Pure. */
+/**
+ * Metrics of jobs by kind, and of point-in-time recovery, for which every member exports the
+ * leader's last report. Pure.
+ */
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { gauge, type Metric, type Sample } from "../../transport/http/exposition.ts";
+import type { BackupStatus } from "../../base/schemas/backup.ts";
 
 /** `jobs` is ordered newest first and has no dry runs. */
 export function jobMetrics(jobs: readonly JobSummary[]): readonly Metric[] {
@@ -28,6 +32,62 @@ export function jobMetrics(jobs: readonly JobSummary[]): readonly Metric[] {
         const endedAt = own.find(({ state }) => state === "done")?.endedAt ?? null;
         return endedAt === null ? null : Date.parse(endedAt) / 1_000;
       }),
+    ),
+  ];
+}
+
+export function backupMetrics({ repository, accessError }: BackupStatus): readonly Metric[] {
+  const overview = repository?.overview ?? null;
+  const drill = overview?.lastDrill ?? null;
+  const backup = overview?.backups.findLast(({ damaged }) => !damaged);
+  const seconds = (at: number | null | undefined) =>
+    typeof at === "number" ? Math.round(at / 1_000) : null;
+  return [
+    gauge(
+      "xenon_repository_usable",
+      "1 if archiving works and this node can use the backup repository.",
+      repository === null ? null : repository.error === null && accessError === null,
+    ),
+    gauge(
+      "xenon_repository_intact",
+      "0 if the archive has a gap after the newest backup, or objects are missing.",
+      overview === null ? null : overview.gap === "" && overview.missingObjects.length === 0,
+    ),
+    gauge(
+      "xenon_repository_maintenance_success",
+      "1 if the last run of retention and merging succeeded.",
+      repository?.maintenance === undefined ? null : repository.maintenance.error === null,
+    ),
+    gauge(
+      "xenon_archive_lag_seconds",
+      "Age of the oldest committed transaction that is not archived.",
+      repository?.lagSeconds ?? null,
+    ),
+    gauge(
+      "xenon_archive_history",
+      "Number of the current history.",
+      overview?.history.number ?? null,
+    ),
+    gauge(
+      "xenon_backup_timestamp_seconds",
+      "When the newest backup was taken.",
+      seconds(backup?.takenAt),
+    ),
+    gauge(
+      "xenon_backup_due_timestamp_seconds",
+      "When a backup that is still missing was due.",
+      seconds(repository?.backupDueAt),
+    ),
+    gauge("xenon_drill_success", "1 if the last restore drill succeeded.", drill?.ok ?? null),
+    gauge(
+      "xenon_drill_timestamp_seconds",
+      "When the last restore drill ended.",
+      seconds(drill?.endedAt),
+    ),
+    gauge(
+      "xenon_drill_duration_seconds",
+      "Duration of the last restore drill.",
+      drill?.seconds ?? null,
     ),
   ];
 }

@@ -1,9 +1,8 @@
 /** Metrics of a node: its role, the cluster's failure tolerance, and its server. Pure. */
 import type { State } from "../../../raft/state.ts";
-import { type NodeStatus, roles } from "../../base/schemas/status.ts";
+import { type NodeStatus, type PublishStatus, roles } from "../../base/schemas/status.ts";
 import { counter, gauge, type Metric, oneOf, present } from "../../transport/http/exposition.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
-import { publishMetrics } from "./publish_metrics.ts";
 
 export interface NodeFacts {
   readonly status: NodeStatus;
@@ -191,6 +190,21 @@ function errantMetrics({ server: { errants } }: State): readonly Metric[] {
       "xenon_diverged",
       "1 while errant transactions may have changed data on this server.",
       (errants?.diverged ?? "") !== "",
+    ),
+  ];
+}
+
+/** The metrics of `[publish] command`. Only a leader that has such a command reports them. */
+function publishMetrics(publish: PublishStatus | undefined): readonly Metric[] {
+  if (publish === undefined) return [];
+  const { state, failures, tookMs } = publish;
+  return [
+    gauge("xenon_published", "1 if the last publish command succeeded.", state === "published"),
+    counter("xenon_publish_failures_total", "Failed publish commands.", failures),
+    gauge(
+      "xenon_publish_seconds",
+      "Time from the election to the first successful publish command.",
+      tookMs === null ? [] : [{ value: tookMs / 1_000, labels: {} }],
     ),
   ];
 }

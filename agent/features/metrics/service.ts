@@ -1,11 +1,10 @@
 /** Collects this agent's metrics for `/metrics`. */
 import process from "node:process";
-import { backupMetrics } from "./backup_metrics.ts";
+import { backupMetrics, jobMetrics } from "./job_metrics.ts";
 import type { BackupService } from "../backup/service.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { ChangeCounts, type DisturbanceLengths, lastChangeMetrics } from "./change_metrics.ts";
 import { counter, expose, gauge, type Metric } from "../../transport/http/exposition.ts";
-import { jobMetrics } from "./job_metrics.ts";
 import { LoopDelay } from "./loop_delay.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import type { Clock } from "../../base/ports.ts";

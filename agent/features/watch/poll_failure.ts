@@ -1,6 +1,12 @@
-/** Classifies a failed poll: the server is shutting down, is hung, or only rejects the agent. */
+/**
+ * Explains why the server is unavailable: a failed poll, the end of its process, or a start that
+ * does not happen.
+ */
 import { slowLoginAdvice } from "../../../mysql/client/slow_logins.ts";
 import type { FailedPoll } from "../../../mysql/database_types.ts";
+import { messageOf } from "../../../lib/text.ts";
+import type { Server } from "../../base/ports.ts";
+import { StartError } from "../../../mysql/server/restart.ts";
 
 /** The context of a failed poll. */
 export interface Unresponsiveness {
@@ -25,6 +31,8 @@ export const loginDeadlock =
 const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slowLoginAdvice}`;
 
 /**
+ * Classifies a failed poll: the server is shutting down, is hung, or only rejects the agent.
+ *
  * Null if it is too early to tell. A "hung" or "slow" primary is fenced, and killed if necessary.
  */
 export function classifyPollFailure(
@@ -45,4 +53,70 @@ export function classifyPollFailure(
     health: "slow",
     reason: `the server has not answered for ${Math.round(unresponsiveMs)} ms`,
   };
+}
+
+/** Tracks the current mysqld process, and how the previous one ended. */
+export class ServerRun {
+  #state: "new" | "answered" | "closing" = "new";
+  #killed = false;
+
+  /** Whether it has responded. If so, a refused connection means that it is shutting down. */
+  get answered(): boolean {
+    return this.#state !== "new";
+  }
+
+  /**
+   * Whether the previous process ended abruptly, without a shutdown. False if this agent did not
+   * see it end.
+   */
+  get killed(): boolean {
+    return this.#killed;
+  }
+
+  answers(): void {
+    this.#state = "answered";
+  }
+
+  /** The server refused a connection. */
+  refuses(): void {
+    if (this.answered) this.#state = "closing";
+  }
+
+  ended(): void {
+    this.#killed = this.#state === "answered";
+    this.#state = "new";
+  }
+
+  /** Resets what is known about the current process. */
+  forget(): void {
+    this.#state = "new";
+  }
+}
+
+export const gone = "the server process has exited";
+
+export const restartDelayed =
+  "it crashed soon after starting, so the next restart is delayed by up to a minute: " +
+  '"xenon mysql start" starts it at once';
+
+/** Starting would fail and leave files behind. */
+export function noData(directory: string): string {
+  return `its data directory ${JSON.stringify(directory)} is empty: ` +
+    'rebuild it with "xenon mysql rebuildme"';
+}
+
+/**
+ * A server that starts on a full disk blocks, and takes up to a minute to notice free space. Null
+ * if there is space.
+ */
+export async function noSpace(server: Pick<Server, "fullDataDirectory">): Promise<string | null> {
+  const directory = await server.fullDataDirectory();
+  if (directory === null) return null;
+  return `the disk of its data directory ${JSON.stringify(directory)} is full: ` +
+    "free some space, and it will start";
+}
+
+/** Shortens a start error for the status. The error log lines go only to the agent's log. */
+export function noProcess(error: unknown): string {
+  return error instanceof StartError ? `${error.summary}: see its error log` : messageOf(error);
 }

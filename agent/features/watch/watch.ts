@@ -18,15 +18,19 @@ import { type ServerView, UNSEEN_SERVER } from "../../../raft/types.ts";
 import { BinlogProgress } from "./binlog_progress.ts";
 import {
   classifyPollFailure,
+  gone,
   loginDeadlock,
+  noData,
+  noProcess,
+  noSpace,
   pollTimeoutMsMax,
+  restartDelayed,
+  ServerRun,
   type Unhealthy,
 } from "./poll_failure.ts";
 import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
-import { gone, noData, noProcess, noSpace, restartDelayed } from "./not_started.ts";
 import type { ServerIdentity } from "../../base/ports.ts";
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
-import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
   type CatchUpMemory,
@@ -383,7 +387,7 @@ export class Watch {
     if (poll.deadlocked) return this.#fail("hung", loginDeadlock);
     const log = this.#log;
     // During a pause no node would take over, and a restarted server would wait for the same disk.
-    const stallMs = state().paused ? Infinity : config.mysql.stallMs;
+    const stallMs = state().paused ? Infinity : config.mysql.stillMs;
     const limits = { begun, now: clock.now(), timeoutMs, stallMs };
     const { stuck, news, waitedMs } = log.see(poll.facts, limits);
     if (stuck) this.#fail("slow", "its binary log is stalled: check its disk");

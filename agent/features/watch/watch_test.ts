@@ -31,7 +31,7 @@ class Stage {
   look: PollResult = { kind: "failed", reason: "timeout", message: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(null),
-    config: fakeConfig(() => ({ mysql: { stallMs: this.stallMs } })),
+    config: fakeConfig(() => ({ mysql: { stillMs: this.stallMs } })),
     clock: this.clock,
     database: {
       poll: async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { quorumOf } from "../../../raft/quorum.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { Gathered } from "./gather.ts";
-import { zoneAdvice, zoneLines, zoneLosses } from "./zones.ts";
+import { zoneAdvice, zoneLines, zoneLosses } from "./next_loss.ts";
 
 const [follower = "", , leader = ""] = guideNodes;
 

@@ -1,14 +1,23 @@
-/** `xenon why` for the whole cluster: the verdict, its causes, the next failover, and what to do. */
+/**
+ * `xenon why` for the cluster or one node: the verdict, its causes, the next failover, and what to
+ * do.
+ */
 import { plural } from "../../../lib/text.ts";
 import type { Change } from "../history/changes.ts";
 import { type Advice, adviceFor, remedy } from "./advice.ts";
-import { lacksServers } from "./conditions.ts";
+import { lacksServers, unhealthy } from "./conditions.ts";
 import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
-import { type Loss, nextLosses, unavailableVoters } from "./next_loss.ts";
+import {
+  type Loss,
+  nextLosses,
+  unavailableVoters,
+  zoneAdvice,
+  zoneLines,
+  zoneLosses,
+} from "./next_loss.ts";
 import { describeChange, type Line, oneLine, type Section, sentenceOf, timeOf } from "./text.ts";
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
-import { zoneAdvice, zoneLines, zoneLosses } from "./zones.ts";
 
 /** With fewer voters, the loss of a host stops writes or replication is asynchronous. */
 const recommendedVoters = 3;
@@ -153,7 +162,7 @@ function candidateLine(
 }
 
 /** `unavailable` is the number of voters that are down already. */
-export function lossLine({ node, then, successor, doubt }: Loss, unavailable: number): Line {
+function lossLine({ node, then, successor, doubt }: Loss, unavailable: number): Line {
   const until = unavailable === 0 ? "until it is back" : "until it or another voter is back";
   const impact = {
     writes_go_on: "writes continue",
@@ -167,11 +176,68 @@ export function lossLine({ node, then, successor, doubt }: Loss, unavailable: nu
 }
 
 /** One element of `nodes` in the JSON output. */
-export function nodeJson(node: StatusResult): Readonly<Record<string, unknown>> {
+function nodeJson(node: StatusResult): Readonly<Record<string, unknown>> {
   const { id } = node;
   if ("failed" in node) {
     return { id, answered: false, how: failureName(node.failed), sentence: sentenceOf(node) };
   }
   const { role, reasons, unfit, troubles } = node.ok;
   return { id, answered: true, role, sentence: sentenceOf(node), reasons, unfit, troubles };
+}
+
+/** The names appear in JSON output and must not change. */
+interface NodeVerdict {
+  readonly name: "node_silent" | "node_leads" | "node_well" | "node_unwell" | "node_unfit";
+  readonly sentence: string;
+}
+
+/** `xenon why NODE`: one node's state, whether it could be promoted, and what to do about it. */
+export function explainNode(seen: ClusterView, node: StatusResult): Explained<NodeVerdict> {
+  const verdict = assessNode(seen, node);
+  const advice = adviceFor(node);
+  const losses = seen.view === null ? [] : nextLosses(seen);
+  const unavailable = seen.view === null ? 0 : unavailableVoters(seen);
+  const own = losses.filter((loss) => loss.node === node.id);
+  const whole = assessCluster(seen);
+  const remedies = advice.length === 0
+    ? [{ node: "", sentence: "Nothing: it is healthy" }]
+    : advice;
+  return {
+    verdict,
+    sections: [
+      { title: "Status", lines: [{ node: "", sentence: sentenceOf(node) }] },
+      {
+        title: "If it fails",
+        lines: own.map((loss) => ({ ...lossLine(loss, unavailable), node: "" })),
+      },
+      { title: "Cluster", lines: [{ node: "", sentence: whole.sentence }] },
+      { title: "What to do", lines: remedies.map(({ sentence }) => ({ node: "", sentence })) },
+    ],
+    value: { verdict, cluster: whole, advice, nodes: [nodeJson(node)], losses: own },
+  };
+}
+
+function assessNode(seen: ClusterView, node: StatusResult): NodeVerdict {
+  const { id } = node;
+  if ("failed" in node || seen.view === null) {
+    const because = "failed" in node ? oneLine(node.failed.because) : "";
+    return { name: "node_silent", sentence: `${id} is unreachable: ${because}` };
+  }
+  const { view } = seen;
+  if (id === view.id && view.role === "LEADER") {
+    return { name: "node_leads", sentence: assessCluster(seen).sentence };
+  }
+  const leads = view.role === "LEADER";
+  const missing = leads ? unhealthy(node, view) : null;
+  if (missing !== null) return { name: "node_unwell", sentence: oneLine(missing) };
+  if (id === view.witness) return { name: "node_well", sentence: `${id} is a voting witness` };
+  const { chances } = nextLeader(seen, leads ? [view.id] : []);
+  const hindrance = chances.find((chance) => chance.id === id)?.hindrance ?? null;
+  const role = leads ? `is a replica of ${view.id}` : "has no primary to replicate from";
+  if (hindrance !== null) {
+    const sentence = `${id} ${role} and cannot be promoted: ${hindrance.sentence}`;
+    return { name: "node_unfit", sentence };
+  }
+  const votes = view.voters.includes(id) ? "can be promoted" : "is not a voter";
+  return { name: "node_well", sentence: `${id} ${role} and ${votes}` };
 }

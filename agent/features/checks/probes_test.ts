@@ -1,12 +1,60 @@
 import assert from "node:assert/strict";
 import type { State } from "../../../raft/state.ts";
 import type { Config, NodeId } from "../../../raft/types.ts";
-import { FakeClock } from "../../../tests/fakes/clock.ts";
+import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import type { Store } from "../../base/state/store.ts";
-import { MemberProbes } from "./member_probes.ts";
+import { LoginProbes, MemberProbes, ReadLockCheck } from "./probes.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
+import { followerFacts } from "../../../tests/fakes/mysql_server.ts";
+import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
+import { fakeStatus } from "../../../tests/fakes/status.ts";
+
+const well: LoginProbeResult = {
+  kind: "in",
+  serverUuid: "u",
+  serverId: 1,
+  greetingMs: 1,
+  loggedInMs: 5,
+};
+const members = ["a:1", "b:1", "c:1"].map((id) => ({ id, member: id, kind: "voter" }));
+Deno.test("login probes rotate, one at a time, and skip a member whose MySQL is down", async () => {
+  const clock = new FakeClock();
+  const seen: string[] = [];
+  let under = 0;
+  const login = async (where: string) => {
+    assert.equal(++under, 1, "one at a time");
+    seen.push(where);
+    await settle(5);
+    under--;
+    return well;
+  };
+  const probes = new LoginProbes({
+    protocol: { id: "b:1" as NodeId } as Config,
+    clock,
+    peers: {
+      call: (id: string) => {
+        const state = id === "c:1" ? "DEAD" : "ALIVE";
+        const endpoint = id.replace(":1", ":3306");
+        return Promise.resolve({ ok: fakeStatus(id, { state, endpoint }) });
+      },
+    } as Peers,
+    logins: {
+      agent: () => login("agent"),
+      replica: ({ source, user }) => login(`${user} at ${source?.host}:${source?.port}`),
+    },
+    state: () =>
+      ({ durable: { membership: { cluster: "c", epoch: 1, members } } }) as unknown as State,
+    facts: () => followerFacts,
+  });
+  for (let run = 0; run < 7; run++) {
+    assert.equal(await probes.run((findings) => assert.deepEqual(findings, [])), 5_000);
+  }
+  const user = followerFacts.replication?.user;
+  const member = `${user} at a:3306`;
+  assert.deepEqual(seen, ["agent", member, "agent", "agent", member, "agent"]);
+});
 
 const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
 
@@ -98,4 +146,14 @@ Deno.test("the leader reports an unmanaged semi-sync replica while it is connect
   assert.deepEqual(await round(), ["outsider_acknowledges"]);
   sessions = [session(1, "uuid of b:1")];
   assert.deepEqual(await round(), []);
+});
+
+Deno.test("only a lasting read lock is reported, also if its session is unknown", () => {
+  const check = new ReadLockCheck();
+  const probes = [[7], null, [7], [8], [8], null, [], []];
+  const kills = probes.map((ids) => {
+    const [found] = check.next(ids && { sessions: ids.map((id) => ({ id, account: "a@b" })) });
+    return found?.fix?.replace(/.*, or /, "") ?? "";
+  });
+  assert.deepEqual(kills, ["", "", "", "", "KILL 8", "", "", "kill it"]);
 });
