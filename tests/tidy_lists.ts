@@ -45,7 +45,6 @@ export const agentForCommands = {
   local: {
     "cmd/backup": ["agent/features/backup/overview.ts"],
     "cmd/cluster/readdress": ["agent/features/members/readdress.ts"],
-    "cmd/cluster/release": ["agent/features/release/release_guard.ts"],
     "cmd/doctor": ["agent/features/checks/"],
     "cmd/init": ["agent/features/vip/vip_commands.ts"],
     "cmd/restore": [
