@@ -31,7 +31,7 @@ export function parseVersion(text: string): VersionRead {
     major: Number(match[1]),
     minor: Number(match[2]),
     patch: Number(match[3]),
-    text: shown,
+    text: text.trim().slice(0, match.index + 80),
   };
   if (!atLeast(version, ...oldest)) {
     return refuse(`MySQL "${shown}" is too old: ${oldest.join(".")} or newer is needed`);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { atLeast, parseVersion, type Version } from "./version.ts";
+import { atLeast, parseVersion, requireVersion, type Version } from "./version.ts";
 
 const read: readonly (readonly [string, string])[] = [
   ["9.7.4-2", "9.7.4"],
@@ -9,6 +9,11 @@ const read: readonly (readonly [string, string])[] = [
   ["5.7.44-log", "5.7.44"],
   ["/usr/sbin/mysqld  Ver 8.0.36-28 for Linux on x86_64 (Percona Server (GPL))", "8.0.36"],
 ];
+
+Deno.test("the text of a version can be parsed again, even after a long program path", () => {
+  const version = requireVersion(`${"/directory".repeat(12)}/mysqld  Ver 8.4.6 for Linux`);
+  assert.deepEqual(requireVersion(version.text), version);
+});
 
 for (const [text, wanted] of read) {
   Deno.test(`parseVersion() reads "${text}"`, () => {
