@@ -95,7 +95,8 @@ export class Reconciler {
     if (this.#options.interpreter.busy || state.role === "fencing" || view.superWritable) {
       return null;
     }
-    if (this.#source.isGone(state, facts)) return await this.#stopReceiver(facts);
+    const { following = null } = this.#options.interpreter;
+    if (this.#source.isGone(state, following, facts)) return await this.#stopReceiver(facts);
     if (state.role !== "follower") return null;
     const run = view.incarnation?.process ?? "";
     if (run !== this.#prepared) {

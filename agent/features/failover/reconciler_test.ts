@@ -4,7 +4,8 @@ import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
-import { fakeStore } from "../../../tests/fakes/context.ts";
+import { UNSEEN_SERVER } from "../../../raft/types.ts";
+import { fakeStore, memberState } from "../../../tests/fakes/context.ts";
 
 const lookMs = 200;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
@@ -145,4 +146,35 @@ Deno.test("an interim leader maintains the accounts, but a promoting leader does
     await stage.pass(lookMs / 1_000);
     assert.deepEqual(stage.wishes, wishes, name);
   }
+});
+
+Deno.test("a voter does not reconnect to an unreachable primary while its term is being written", async () => {
+  const replication = { ...followerWith({}).replication!, receiver: "stopped" } as const;
+  const following = { source: { host: replication.sourceHost, port: replication.sourcePort } };
+  const server = { ...UNSEEN_SERVER, superWritable: false };
+  const state = { ...memberState({ members: [] }), role: "follower", leaderHeardAt: null, server };
+  const sources: unknown[] = [];
+  let voting = false;
+  const reconciler = new Reconciler({
+    clock: new FakeClock(),
+    protocol: { heartbeatMs: 200 },
+    takesConnections: () => Promise.resolve(false),
+    database: {
+      follow: ({ source }: { readonly source: unknown }) => {
+        sources.push(source);
+        return Promise.resolve({ settled: false, reason: null });
+      },
+    },
+    log: { write: () => {} },
+    throttle: { adjust: () => null },
+    applier: { seen: () => Promise.resolve(false) },
+    // The effect that stops the receiver reaches the interpreter only after the write.
+    interpreter: { busy: false, following },
+    state: () => ({ ...state, following: voting ? null : following }),
+  } as unknown as ReconcilerOptions);
+  for (voting of [false, false, true]) {
+    reconciler.seen(server, followerWith({ replication }));
+    await settle();
+  }
+  assert.deepEqual(sources, [following.source, null, null]);
 });

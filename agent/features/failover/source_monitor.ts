@@ -5,6 +5,7 @@
  * immediate.
  */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import type { Following } from "../../../raft/effect.ts";
 import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import type { Clock, TakesConnections } from "../../base/ports.ts";
@@ -43,8 +44,11 @@ export class SourceMonitor {
     this.#options = options;
   }
 
-  /** True while both the leader's agent and the source are unreachable. Call it at every poll. */
-  isGone(state: State, { replication }: ServerFacts): boolean {
+  /**
+   * True while both the leader's agent and the source are unreachable. Call it at every poll.
+   * `following` is the interpreter's source, which trails the state while the state file is written.
+   */
+  isGone(state: State, following: Following | null, { replication }: ServerFacts): boolean {
     const { protocol, clock } = this.#options;
     const { leaderHeardAt: heardAt } = state;
     const silentMs = clock.now() - (heardAt ?? -Infinity);
@@ -60,12 +64,12 @@ export class SourceMonitor {
     const silence = this.#silence;
     const source = { host: replication.sourceHost, port: replication.sourcePort };
     // After a vote the receiver is pointed at a candidate, to which these probes do not apply.
-    const { host, port } = state.following?.source ?? source;
+    const { host, port } = following?.source ?? source;
     if (host !== source.host || port !== source.port) {
       this.#silence = null;
       return false;
     }
-    const wanted = replication.receiver !== "stopped" || state.following !== null;
+    const wanted = replication.receiver !== "stopped" || following !== null;
     if (wanted && clock.now() >= silence.probeAt) void this.#probe(silence, source);
     return wanted && silence.failed >= failuresNeeded;
   }
