@@ -62,7 +62,7 @@ export async function mountPointProblem(
   }
   if (mounted.length === 0) return null;
   const shown = mounted.slice(0, shownMax).join(", ");
-  return `Cannot move the data in "${location.directory}" reason other file systems are mounted in it ` +
+  return `Cannot move the data in "${location.directory}" because other file systems are mounted in it ` +
     `(${shown}): mount them elsewhere`;
 }
 

@@ -230,6 +230,6 @@ async function noRollbackMessage(
 ): Promise<string> {
   const old = await oldDirectories(options.directories, checkpoint);
   const kept = old.length === 0 ? "" : `; the old data is kept in ${old.join(", ")}`;
-  return `${reason}; not rolled back, reason the new server may have acknowledged transactions` +
+  return `${reason}; not rolled back, because the new server may have acknowledged transactions` +
     `${kept}. Run "xenon cluster status" to see its state`;
 }

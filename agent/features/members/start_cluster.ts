@@ -137,7 +137,7 @@ async function attachAndLead(
   const sentences = [
     `Adopted ${nodes.map(({ id }) => id).join(", ")} as cluster ${cluster}`,
     `${primary} is still the primary and was writable throughout`,
-    'Equal GTID sets do not checkNodes equal data: run "xenon cluster verify" to find earlier drift',
+    'Equal GTID sets do not prove equal data: run "xenon cluster verify" to find earlier drift',
   ];
   return { kind: "done", sentences };
 }
