@@ -10,9 +10,8 @@ import {
   tokenPattern,
   tokenPrefix,
   tokenRoles,
-} from "../agent/base/schemas/auth.ts";
-import { statusesOf } from "../agent/features/cluster/gather.ts";
-import { listed, timeOf } from "../agent/features/cluster/text.ts";
+} from "../agent/exports/client.ts";
+import { listed, statusesOf, timeOf } from "../agent/exports/cluster.ts";
 import { outputOption, parseSpan, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";

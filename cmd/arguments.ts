@@ -1,6 +1,6 @@
 /** Options and argument parsers that several commands share. */
 import { Argument, InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { withPort } from "../agent/base/config/endpoint.ts";
+import { withPort } from "../agent/exports/config.ts";
 import type { CommandLine } from "./command.ts";
 import { outputFormats } from "./output/output.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";

@@ -1,8 +1,7 @@
 /** `xenon audit`: the merged audit logs of all members. */
 import { Option } from "@commander-js/extra-typings";
-import { auditEntriesMax, type AuditEntry } from "../agent/base/schemas/auth.ts";
-import { askAudit } from "../agent/features/cluster/history.ts";
-import { oneLine, timeOf } from "../agent/features/cluster/text.ts";
+import { auditEntriesMax, type AuditEntry } from "../agent/exports/client.ts";
+import { askAudit, oneLine, timeOf } from "../agent/exports/cluster.ts";
 import { integerBetween, outputOption, parseTime } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";

@@ -3,16 +3,17 @@ import {
   type Disturbance,
   type DisturbanceKind,
   disturbanceKinds,
-} from "../agent/base/schemas/history.ts";
-import { askHistory, type ClusterHistory } from "../agent/features/cluster/history.ts";
+} from "../agent/exports/client.ts";
 import {
+  askHistory,
+  type Change,
+  type ClusterHistory,
   describeChange,
   downtimeOf,
   oneLine,
   type Section,
   timeOf,
-} from "../agent/features/cluster/text.ts";
-import type { Change } from "../agent/features/history/changes.ts";
+} from "../agent/exports/cluster.ts";
 import { plural } from "../lib/text.ts";
 import { count, parse, subtract } from "../mysql/gtid.ts";
 import { integerBetween, outputOption, withOutput } from "./arguments.ts";

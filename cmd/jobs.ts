@@ -1,7 +1,13 @@
 /** Runs `xenon jobs`, and follows the jobs that other commands submit. */
-import { type AgentCall, callPeer, isUnreachable } from "../agent/base/schemas/calls.ts";
-import type { JobPage, JobSummary } from "../agent/base/schemas/jobs.ts";
-import type { MethodName, Result } from "../agent/base/schemas/methods.ts";
+import {
+  type AgentCall,
+  callPeer,
+  isUnreachable,
+  type JobPage,
+  type JobSummary,
+  type MethodName,
+  type Result,
+} from "../agent/exports/client.ts";
 import { integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { callError, callLocal, callOrThrow } from "./calls/request.ts";

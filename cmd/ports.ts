@@ -1,11 +1,9 @@
 /** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
 
-import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
-import type { Config } from "../agent/base/config/config_shape.ts";
-import type { NodeReplication } from "../agent/base/schemas/replication.ts";
-import type { HostFacts } from "../agent/features/checks/host_facts.ts";
-import type { Cluster, KnownMembers } from "../agent/features/cluster/agents.ts";
-import type { ListedAddress } from "../agent/features/vip/vip_commands.ts";
+import type { Config, FileFindings, FoundConfig } from "../agent/exports/config.ts";
+import type { NodeReplication } from "../agent/exports/client.ts";
+import type { HostFacts, ListedAddress } from "../agent/exports/checks.ts";
+import type { Cluster, KnownMembers } from "../agent/exports/cluster.ts";
 import type * as authority from "../agent/transport/tls/authority.ts";
 import type * as repository from "./backup/repository.ts";
 import type { RemoteAccess } from "./calls/connect.ts";

@@ -1,16 +1,15 @@
 /** Runs `xenon secret rotate`. agent/base/credentials/secret_ring.ts explains the steps. */
 import * as v from "valibot";
-import { parseConfig } from "../agent/base/config/config.ts";
-import { Secret } from "../agent/base/config/secret.ts";
+import { parseConfig, Secret } from "../agent/exports/config.ts";
 import {
   afterStep,
+  callPeer,
+  CLONE_USER,
   formatRing,
   otherSecretsIn,
   type RotationStep,
-} from "../agent/base/credentials/secret_ring.ts";
-import { callPeer } from "../agent/base/schemas/calls.ts";
-import { secretStepParams } from "../agent/base/schemas/tls.ts";
-import { CLONE_USER } from "../agent/features/jobs/copy_calls.ts";
+  secretStepParams,
+} from "../agent/exports/client.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { nodesOf } from "./calls/gather.ts";
 import { callEachMember } from "./calls/request.ts";

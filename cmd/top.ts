@@ -1,9 +1,14 @@
 /** `xenon top`: live status and events. Works on any member, even if the local agent is down. */
-import type { Gathered, Unanswered } from "../agent/features/cluster/gather.ts";
-import { askHistory } from "../agent/features/cluster/history.ts";
-import { describeChange, oneLine, sentenceOf } from "../agent/features/cluster/text.ts";
-import { assessCluster } from "../agent/features/cluster/verdict.ts";
-import type { Change } from "../agent/features/history/changes.ts";
+import {
+  askHistory,
+  assessCluster,
+  type Change,
+  describeChange,
+  type Gathered,
+  oneLine,
+  sentenceOf,
+  type Unanswered,
+} from "../agent/exports/cluster.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";
 import { nodeLines } from "./cluster/brief.ts";

@@ -1,7 +1,10 @@
 /** Runs `xenon webhook test`: each agent posts a test event and reports the result. */
-import { callEach, type NodeResult } from "../agent/base/schemas/calls.ts";
-import type { Result } from "../agent/base/schemas/methods.ts";
-import type { WebhookTestResults } from "../agent/base/schemas/node.ts";
+import {
+  callEach,
+  type NodeResult,
+  type Result,
+  type WebhookTestResults,
+} from "../agent/exports/client.ts";
 import { outputOption, parseNodes } from "./arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { nodesOf } from "./calls/gather.ts";

@@ -1,8 +1,12 @@
 /** Runs `xenon why`. It also works if the local agent is down or the quorum is lost. */
-import type { NodeReplication } from "../agent/base/schemas/replication.ts";
-import { explainCluster, type Explained, explainNode } from "../agent/features/cluster/explain.ts";
-import type { ClusterView } from "../agent/features/cluster/gather.ts";
-import { askHistory } from "../agent/features/cluster/history.ts";
+import type { NodeReplication } from "../agent/exports/client.ts";
+import {
+  askHistory,
+  type ClusterView,
+  explainCluster,
+  type Explained,
+  explainNode,
+} from "../agent/exports/cluster.ts";
 import { outputOption, parseNode } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { askLocal, gatherAnywhere } from "./calls/gather.ts";

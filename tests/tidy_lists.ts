@@ -28,50 +28,28 @@ export const agentDirectories: readonly string[] = Object.entries({
     adoption checks cluster operations failover members jobs release backup verify doctor metrics
     reload auth dashboard api`,
   assembly: ".",
+  exports: ".",
 }).flatMap(([layer, names]) =>
   names.split(/\s+/).map((name) => name === "." ? `agent/${layer}/` : `agent/${layer}/${name}/`)
 );
 
-/** What cmd/ may import from agent/. An entry that ends in a slash is a whole directory. */
+/** The only files of agent/ that cmd/ may import. */
 export const agentForCommands = {
-  /** For every command: the data formats, and the cluster as a client sees it. */
-  shared: [
-    "agent/base/config/",
-    "agent/base/schemas/",
-    "agent/features/cluster/",
-    "agent/features/history/changes.ts",
+  atStartup: [
+    "agent/exports/checks.ts",
+    "agent/exports/client.ts",
+    "agent/exports/cluster.ts",
+    "agent/exports/config.ts",
+    "agent/exports/connection.ts",
   ],
-  /** For the commands that do part of their work without an agent, by path prefix. */
-  local: {
-    "cmd/backup": ["agent/features/backup/overview.ts"],
-    "cmd/cluster/readdress": ["agent/features/members/readdress.ts"],
-    "cmd/doctor": ["agent/features/checks/"],
-    "cmd/init": ["agent/features/vip/vip_commands.ts"],
-    "cmd/restore": [
-      "agent/features/backup/worker_tasks.ts",
-      "agent/features/jobs/job_meter.ts",
-      "agent/features/server/server.ts",
-    ],
-    "cmd/secret": ["agent/base/credentials/secret_ring.ts", "agent/features/jobs/copy_calls.ts"],
-  },
-  /** For cmd/ports.ts and its adapters in cmd/real/: access to this host and to the agents. */
-  adapters: [
+  /** Loaded through `import()`, so that they do not slow down the other commands. */
+  onDemand: [
     "agent/assembly/run.ts",
-    "agent/base/",
-    "agent/features/adoption/replication.ts",
-    "agent/features/api/client.ts",
-    "agent/features/api/schemas.ts",
+    "agent/exports/backup.ts",
+    "agent/exports/host.ts",
     "agent/features/backup/worker_main.ts",
-    "agent/features/checks/",
-    "agent/features/doctor/",
-    "agent/features/history/history.ts",
-    "agent/features/members/readdress.ts",
-    "agent/features/reload/check_files.ts",
-    "agent/features/server/",
-    "agent/features/vip/kernel_address.ts",
-    "agent/features/vip/vip_commands.ts",
-    "agent/transport/rpc/peers.ts",
-    "agent/transport/tls/",
+    "agent/features/server/fence_without_agent.ts",
+    "agent/transport/tls/authority.ts",
   ],
 };
 
@@ -86,6 +64,9 @@ export const impureFiles: readonly string[] = [
   "agent/base/host/",
   "agent/features/log/logger.ts",
   "agent/base/state/lock.ts",
+  "agent/exports/backup.ts",
+  "agent/exports/connection.ts",
+  "agent/exports/host.ts",
   "agent/features/adoption/gtid_mode.ts",
   "agent/features/adoption/replication.ts",
   "agent/features/api/client.ts",

@@ -54,6 +54,7 @@ const files = listFiles(root);
 const sources = files.filter(isSource);
 const productSources = sources.filter((path) => !/^tests\/|_test\.ts$/.test(path));
 const agentSources = productSources.filter((path) => path.startsWith("agent/"));
+const commandSources = productSources.filter((path) => path.startsWith("cmd/"));
 const texts = new Map(files.filter(isText).map((path) => [path, read(path)]));
 
 Deno.test("every import points to a lower layer", () => {
@@ -89,20 +90,34 @@ Deno.test("the files of agent/ form no import cycle", () => {
 });
 
 Deno.test("cmd/ imports only the named part of agent/", () => {
-  const { shared, local, adapters } = agentForCommands;
+  const allowed = Object.values(agentForCommands).flat();
   refuseAny(
-    productSources.filter((path) => path.startsWith("cmd/")).flatMap((path) => {
-      const allowed = [
-        ...shared,
-        ...Object.entries(local).flatMap(([prefix, paths]) => path.startsWith(prefix) ? paths : []),
-        ...path.startsWith("cmd/real/") || path === "cmd/ports.ts" ? adapters : [],
-      ];
-      return agentImportsOf(path).filter((target) =>
-        !allowed.some((entry) => target.startsWith(entry))
-      )
-        .map((target) => `${path} imports ${target}, which is not in agentForCommands`);
-    }),
+    commandSources.flatMap((path) =>
+      agentImportsOf(path).filter((target) => !allowed.includes(target))
+        .map((target) => `${path} imports ${target}, use a file of agent/exports/`)
+    ),
   );
+});
+
+Deno.test("agent/exports/ exports by name, and only what cmd/ imports", () => {
+  const commands = commandSources.map(read).join("");
+  for (const path of agentSources.filter((path) => path.startsWith("agent/exports/"))) {
+    const text = withoutComments(read(path));
+    assert.doesNotMatch(text, /\*/, path);
+    const imports = commands.match(new RegExp(`\\{[^{}]*\\}(?= from "[./]*${path}")`, "g"));
+    const used = new Set(imports?.join().match(/\w+/g));
+    const unused = (text.match(/\w+(?=,| \})/g) ?? []).filter((name) => !used.has(name));
+    refuseAny(unused.map((name) => `${path} exports ${name}, which cmd/ does not import`));
+  }
+});
+
+Deno.test("the CLI starts without loading the agent or the MySQL client", () => {
+  const loaded = new Set(["main.ts"]);
+  for (const path of loaded) {
+    for (const target of importsOf(path, { dynamic: false })) loaded.add(target);
+  }
+  const watched = [...Object.values(agentForCommands).flat(), "mysql/client/driver.ts"];
+  assert.deepEqual(watched.filter((path) => loaded.has(path)), agentForCommands.atStartup);
 });
 
 Deno.test("a pure file imports only pure files and libraries that compute", () => {
@@ -222,11 +237,11 @@ function isPureImport(path: string, target: string): boolean {
 }
 
 /** What a file imports at run time: paths from the root for our files, bare names otherwise. */
-function importsOf(path: string): readonly string[] {
+function importsOf(path: string, { dynamic = true } = {}): readonly string[] {
   const code = withoutComments(texts.get(path) ?? "");
   const statements =
     /^\s*(?:import|export)\s(?!type\b)[^;"']*?from\s+"([^"]+)"|^import\s+"([^"]+)"|\bimport\(\s*"([^"]+)"/gm;
-  return [...code.matchAll(statements)].map((match) => {
+  return [...code.matchAll(statements)].filter((match) => dynamic || !match[3]).map((match) => {
     const target = match[1] ?? match[2] ?? match[3] ?? "";
     return target.startsWith(".") ? new URL(target, `file:///${path}`).pathname.slice(1) : target;
   });

@@ -1,7 +1,6 @@
 /** The `xenon backup` commands that open the repository themselves, so they work when the cluster is gone. */
-import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { contentsOf } from "../../agent/features/backup/overview.ts";
+import { callPeer, type RepositoryStatus } from "../../agent/exports/client.ts";
+import { contentsOf } from "../../agent/exports/backup.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
 import { findTransactions, type Found } from "../../backup/archive/find.ts";
 import { formatTime } from "../../backup/recovery/target.ts";

@@ -1,7 +1,11 @@
 /** Finds the repository of a command, from its options and from the configuration if there is one. */
 import { type Command, InvalidArgumentError, type OptionValues } from "@commander-js/extra-typings";
-import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
-import { type Config, repositorySettings } from "../../agent/base/config/config_shape.ts";
+import {
+  type Config,
+  describeConfigMessage,
+  parseConfig,
+  repositorySettings,
+} from "../../agent/exports/config.ts";
 import { parseZonedTime } from "../../backup/recovery/target.ts";
 import {
   optionsProblem,

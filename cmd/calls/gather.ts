@@ -1,16 +1,15 @@
 /** Collects the cluster's status for a command, once or until a condition holds (`--wait`). */
-import { isUnreachable } from "../../agent/base/schemas/calls.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { Condition } from "../../agent/features/cluster/conditions.ts";
+import { isUnreachable, type NodeStatus } from "../../agent/exports/client.ts";
 import {
   askStatus,
   type ClusterView,
+  type Condition,
   gatherCluster,
   type Gathered,
   type MissingNode,
   newestOf,
   roundDeadlineMs,
-} from "../../agent/features/cluster/gather.ts";
+} from "../../agent/exports/cluster.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, Environment } from "../ports.ts";
 import { callError } from "./request.ts";

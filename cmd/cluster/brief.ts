@@ -1,13 +1,19 @@
 /** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
-import type { ClusterView, Gathered, StatusResult } from "../../agent/features/cluster/gather.ts";
+import {
+  type ClusterView,
+  type Gathered,
+  needsAttention,
+  oneLine,
+  rateMember,
+  sentenceOf,
+  type StatusResult,
+  verdictOf,
+  verificationLines,
+  zoneLines,
+} from "../../agent/exports/cluster.ts";
 import { repositoryLines } from "../backup/command.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
-import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
-import { verdictOf } from "../../agent/features/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
-import { zoneLines } from "../../agent/features/cluster/next_loss.ts";
-import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
-import { needsAttention, rateMember } from "../../agent/features/cluster/rating.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;

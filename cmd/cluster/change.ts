@@ -5,13 +5,13 @@ import {
   isError,
   isUnreachable,
   reasonsOf,
-} from "../../agent/base/schemas/calls.ts";
+} from "../../agent/exports/client.ts";
 import {
   type Condition,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
-} from "../../agent/features/cluster/conditions.ts";
+} from "../../agent/exports/cluster.ts";
 import { parseNode, parseNodes } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/connect.ts";
 import { waitUntil } from "../calls/gather.ts";

@@ -3,12 +3,18 @@
  * The first run only turns warnings on. Every step is complete on all servers before the next one begins.
  */
 import {
+  channelSummary,
   collectTopology,
   type Topology,
   type TopologyServer,
-} from "../../agent/features/cluster/topology.ts";
-import { channelSummary } from "../../agent/features/cluster/topology_text.ts";
-import type { ChangeReport } from "../../agent/base/schemas/release.ts";
+} from "../../agent/exports/cluster.ts";
+import {
+  callPeer,
+  type ChangeReport,
+  type MethodCall,
+  type MethodName,
+  type Result,
+} from "../../agent/exports/client.ts";
 import { formatAddress, plural } from "../../lib/text.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/facts/facts.ts";
@@ -16,8 +22,6 @@ import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
 import { reportLines } from "../calls/request.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
 import { requireConfirmation } from "../confirm.ts";
 
 export interface EnableGtidRequest {

@@ -3,16 +3,26 @@
  * reachable, it holds a normal election. If a majority is permanently lost, it evicts the lost
  * members, after the operator has confirmed the possible data loss.
  */
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
-import type { MethodCall } from "../../agent/base/schemas/methods.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { lacksServers, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
-import type { Gathered, Unanswered } from "../../agent/features/cluster/gather.ts";
-import { nextLeader } from "../../agent/features/cluster/next_leader.ts";
-import { type Line, listed, oneLine, type Section } from "../../agent/features/cluster/text.ts";
-import { assessCluster, pauseOf } from "../../agent/features/cluster/verdict.ts";
-import { seconds } from "../../agent/features/history/changes.ts";
+import {
+  callPeer,
+  type FailoverSurvey,
+  type MethodCall,
+  type NodeStatus,
+} from "../../agent/exports/client.ts";
+import {
+  assessCluster,
+  type Gathered,
+  lacksServers,
+  type Line,
+  listed,
+  nextLeader,
+  oneLine,
+  pauseOf,
+  primaryIsWritable,
+  seconds,
+  type Section,
+  type Unanswered,
+} from "../../agent/exports/cluster.ts";
 import { outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";

@@ -2,11 +2,13 @@
  * The per-node tables and JSON. Titles, keys and cell formats are those of radondb/xenon, because
  * scripts parse them.
  */
-import { readerName } from "../../agent/base/schemas/readers.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { applierRuns, receiverRuns } from "../../agent/features/cluster/conditions.ts";
-import type { StatusResult } from "../../agent/features/cluster/gather.ts";
-import { sentenceOf } from "../../agent/features/cluster/text.ts";
+import { type NodeStatus, readerName } from "../../agent/exports/client.ts";
+import {
+  applierRuns,
+  receiverRuns,
+  sentenceOf,
+  type StatusResult,
+} from "../../agent/exports/cluster.ts";
 import type { Table } from "../output/table.ts";
 
 /** The cell of an unreachable node. The misspelling is radondb/xenon's. */

@@ -1,9 +1,6 @@
 /** Shows the existing replication of a server whose agent is not in a cluster. */
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { topologyOf } from "../../agent/features/cluster/topology.ts";
-import { topologyLines } from "../../agent/features/cluster/topology_text.ts";
+import { callPeer, type NodeReplication, type NodeStatus } from "../../agent/exports/client.ts";
+import { topologyLines, topologyOf } from "../../agent/exports/cluster.ts";
 import type { Output } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
 

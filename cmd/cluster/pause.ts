@@ -6,7 +6,7 @@ import {
   pauseMsMax,
   type PauseResult,
   startPause,
-} from "../../agent/features/cluster/pause.ts";
+} from "../../agent/exports/cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseReason, parseSpan, parseTime, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";

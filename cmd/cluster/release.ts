@@ -5,20 +5,23 @@
  * 2. The agents leave the cluster, the primary's first. Each stores the plan.
  * 3. Only then semi-sync is relaxed, because an election would lose asynchronous commits.
  */
-import type {
-  ChangeReport,
-  Inspection,
-  ReleasePlan,
-  StepParams,
-} from "../../agent/base/schemas/release.ts";
+import {
+  callEach,
+  type ChangeReport,
+  type Input,
+  type Inspection,
+  type MethodCall,
+  type MethodName,
+  type NodeResult,
+  type ReleasePlan,
+  type StepParams,
+} from "../../agent/exports/client.ts";
 import { askLocal } from "../calls/gather.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { failuresIn, reportLines, valuesIn } from "../calls/request.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import type { Input, MethodCall, MethodName } from "../../agent/base/schemas/methods.ts";
 import { quorumRefusal } from "../../raft/release.ts";
-import { callEach, type NodeResult } from "../../agent/base/schemas/calls.ts";
 import { command, type CommandLine, type OptionsOf } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 

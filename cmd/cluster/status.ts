@@ -1,11 +1,18 @@
 /** The read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
 import { Option } from "@commander-js/extra-typings";
-import { healthyAndCaughtUp, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
-import type { Gathered, StatusResult } from "../../agent/features/cluster/gather.ts";
-import { oneLine, sentenceOf } from "../../agent/features/cluster/text.ts";
-import { pauseOf, verdictOf } from "../../agent/features/cluster/verdict.ts";
-import { verificationLines } from "../../agent/features/cluster/verify_report.ts";
-import { zoneLines, zoneLosses } from "../../agent/features/cluster/next_loss.ts";
+import {
+  type Gathered,
+  healthyAndCaughtUp,
+  oneLine,
+  pauseOf,
+  primaryIsWritable,
+  sentenceOf,
+  type StatusResult,
+  verdictOf,
+  verificationLines,
+  zoneLines,
+  zoneLosses,
+} from "../../agent/exports/cluster.ts";
 import { jsonArgument, outputOption, watchOption, withOutput } from "../arguments.ts";
 import { repositoryLines } from "../backup/command.ts";
 import { openCluster, readDeadlineMs, roundDeadlineMs, waitMs } from "../calls/connect.ts";

@@ -3,9 +3,8 @@
  * fenced, usually by killing mysqld, and is restarted only once a new leader is known. If there
  * will be no such leader, the server must be started so that its GTID set can be read.
  */
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { FailoverSurvey } from "../../agent/base/schemas/cluster.ts";
-import { askStatus } from "../../agent/features/cluster/gather.ts";
+import { callPeer, type FailoverSurvey } from "../../agent/exports/client.ts";
+import { askStatus } from "../../agent/exports/cluster.ts";
 import { roundDeadlineMs } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, Environment } from "../ports.ts";

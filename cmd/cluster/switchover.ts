@@ -1,14 +1,15 @@
 /** `xenon cluster switchover`: confirmation and output. The procedure is in agent/features/cluster/switchover.ts. */
 import { Option } from "@commander-js/extra-typings";
-import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
+import type { SuccessorsAnswer } from "../../agent/exports/client.ts";
 import {
   askCandidates,
   describePlan,
+  oneLine,
   planSwitchover,
   runSwitchover,
   type SwitchoverPlan,
-} from "../../agent/features/cluster/switchover.ts";
-import { oneLine, timeOf } from "../../agent/features/cluster/text.ts";
+  timeOf,
+} from "../../agent/exports/cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseNode, parseTime } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";

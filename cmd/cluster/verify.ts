@@ -1,15 +1,14 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { callEach } from "../../agent/base/schemas/calls.ts";
-import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
-import { createCluster } from "../../agent/features/cluster/agents.ts";
-import type { Gathered } from "../../agent/features/cluster/gather.ts";
-import { primaryOf } from "../../agent/features/cluster/verify_members.ts";
+import { callEach, type VerifyReport, type VerifySummary } from "../../agent/exports/client.ts";
 import {
+  createCluster,
   describeSummary,
   differenceLabels,
+  type Gathered,
+  primaryOf,
   summarize,
-} from "../../agent/features/cluster/verify_report.ts";
+} from "../../agent/exports/cluster.ts";
 import { outputOption, parseNodes, parseTimeout } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";

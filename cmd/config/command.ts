@@ -3,16 +3,14 @@ import {
   countProblems,
   describeConfigMessage,
   describeFinding,
-  findingsOf,
-  readConfigText,
-} from "../../agent/base/config/config.ts";
-import { displayName } from "../../agent/base/config/config_schema.ts";
-import { hasReplacementCharacters } from "../../agent/base/config/file_text.ts";
-import {
+  displayName,
   type EffectiveSetting,
   effectiveSettings,
-} from "../../agent/base/config/running_config.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
+  findingsOf,
+  hasReplacementCharacters,
+  readConfigText,
+} from "../../agent/exports/config.ts";
+import { callPeer } from "../../agent/exports/client.ts";
 import { withOutput } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";

@@ -1,13 +1,15 @@
 /** Converts a radondb/xenon JSON configuration to TOML, and lists every difference. */
-import { describeConfigMessage, nearestName, parseConfig } from "../../agent/base/config/config.ts";
 import {
+  describeConfigMessage,
   findSetting,
   keyNames,
+  nearestName,
+  parseConfig,
+  parseEndpoint,
+  readValue,
   retiredKeys,
   sectionNames,
-} from "../../agent/base/config/config_schema.ts";
-import { readValue } from "../../agent/base/config/config_typing.ts";
-import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
+} from "../../agent/exports/config.ts";
 import { renderSettings, type TomlValue } from "./toml_text.ts";
 import { findVip } from "./vip_hooks.ts";
 import { isRecord } from "../../lib/json.ts";

@@ -1,12 +1,12 @@
 /** `config reload`: makes agents reread their files, and prints what changed. */
-import { countProblems, describeFinding } from "../../agent/base/config/config.ts";
 import {
+  countProblems,
   describeChange,
   describeEffect,
+  describeFinding,
   describeWaiting,
-} from "../../agent/base/config/running_config.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { Reloaded } from "../../agent/base/schemas/node.ts";
+} from "../../agent/exports/config.ts";
+import { callPeer, type Reloaded } from "../../agent/exports/client.ts";
 import { outputOption, parseNodes } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { nodesOf } from "../calls/gather.ts";

@@ -2,11 +2,18 @@
  * `config set`: writes a shared setting into the configuration of each node. All agents validate it
  * first, so nothing is written if any of them would refuse it.
  */
-import { readWanted } from "../../agent/base/config/config_edit.ts";
-import { displayName } from "../../agent/base/config/config_schema.ts";
-import { describeChange, describeWaiting } from "../../agent/base/config/running_config.ts";
-import { type AgentCall, callEach, callPeer } from "../../agent/base/schemas/calls.ts";
-import type { SettingAnswer } from "../../agent/base/schemas/node.ts";
+import {
+  describeChange,
+  describeWaiting,
+  displayName,
+  readWanted,
+} from "../../agent/exports/config.ts";
+import {
+  type AgentCall,
+  callEach,
+  callPeer,
+  type SettingAnswer,
+} from "../../agent/exports/client.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { nodesOf } from "../calls/gather.ts";
 import { failuresIn, valuesIn } from "../calls/request.ts";

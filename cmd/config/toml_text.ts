@@ -1,5 +1,5 @@
 /** Renders settings as the text of a configuration file. */
-import { sectionNames, settings as declared } from "../../agent/base/config/config_schema.ts";
+import { sectionNames, settings as declared } from "../../agent/exports/config.ts";
 
 export type TomlValue = string | number | boolean;
 

@@ -1,16 +1,17 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
-import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { callPeer } from "../../agent/exports/client.ts";
 import {
   backupCheckNames,
   type Checkup,
+  compareCheckups,
   type Finding,
   fromJson,
+  isTiming,
   lastChoices,
+  type Member,
   passed,
-} from "../../agent/base/schemas/checks.ts";
-import { compareCheckups, isTiming, type Member } from "../../agent/features/checks/members.ts";
-import { adviceFor } from "../../agent/features/cluster/advice.ts";
-import type { StatusResult } from "../../agent/features/cluster/gather.ts";
+} from "../../agent/exports/checks.ts";
+import { adviceFor, type StatusResult } from "../../agent/exports/cluster.ts";
 import { repositoryLines } from "../backup/command.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";

@@ -3,17 +3,24 @@
  * cluster.
  */
 import {
+  agentPort,
+  type Config,
   describeConfigMessage,
   findingsOf,
+  formatEndpoint,
+  isLoopback,
   parseConfig,
   readConfigText,
-} from "../../agent/base/config/config.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
-import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
-import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
-import { checkHost, checkupOf } from "../../agent/features/checks/host.ts";
-import type { HostFacts } from "../../agent/features/checks/host_facts.ts";
-import { lacksStopHook, stopHookPath } from "../../agent/features/checks/stop_hook.ts";
+} from "../../agent/exports/config.ts";
+import {
+  checkHost,
+  checkupOf,
+  type Finding,
+  type HostFacts,
+  lacksStopHook,
+  passed,
+  stopHookPath,
+} from "../../agent/exports/checks.ts";
 import { ownFileText } from "../../mysql/server/option_files.ts";
 import { outputOption } from "../arguments.ts";
 import { readDeadlineMs } from "../calls/connect.ts";

@@ -1,9 +1,6 @@
 /** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
-import type * as wire from "../../agent/base/schemas/errant.ts";
-import { minus } from "../../agent/base/schemas/errant_record.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { remoteServer } from "../../agent/features/cluster/remote_server.ts";
-import { differenceLabels } from "../../agent/features/cluster/verify_report.ts";
+import { type ErrantReport, minus, type NodeStatus } from "../../agent/exports/client.ts";
+import { differenceLabels, remoteServer } from "../../agent/exports/cluster.ts";
 import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
@@ -84,7 +81,7 @@ async function commitAll({ cluster, env, replica, primary }: Pair, all: string):
 }
 
 /** Returns the line that reports matching checksums. Throws if they differ. */
-async function verify(pair: Pair, report: wire.Report, done: readonly string[]): Promise<string> {
+async function verify(pair: Pair, report: ErrantReport, done: readonly string[]): Promise<string> {
   const { id } = pair.replica;
   const others = `rebuild it with xenon errant rebuild ${id}, or keep its data with --force`;
   if (report.scope === "none") {
@@ -105,7 +102,7 @@ async function verify(pair: Pair, report: wire.Report, done: readonly string[]):
 }
 
 /** Lists the tables of both servers, because a table may exist on only one. */
-async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly TableName[]> {
+async function tablesOf(pair: Pair, report: ErrantReport): Promise<readonly TableName[]> {
   const params = { names: report.tables, all: report.scope === "all" };
   const call = { method: "errant.tables", params, action: "list tables" } as const;
   const lists = await Promise.all(

@@ -1,9 +1,6 @@
 /** Runs `xenon errant ...`, from any member. */
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { createCluster } from "../../agent/features/cluster/agents.ts";
-import type { Gathered } from "../../agent/features/cluster/gather.ts";
-import { collectTopology } from "../../agent/features/cluster/topology.ts";
+import type { NodeReplication, NodeStatus } from "../../agent/exports/client.ts";
+import { collectTopology, createCluster, type Gathered } from "../../agent/exports/cluster.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";

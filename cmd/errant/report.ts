@@ -1,10 +1,15 @@
 /** Reads the agents' reports of errant transactions, and formats them. */
-import { both, minus } from "../../agent/base/schemas/errant_record.ts";
-import type { Report } from "../../agent/base/schemas/errant.ts";
+import {
+  both,
+  type ErrantReport,
+  type MethodCall,
+  type MethodName,
+  minus,
+  type Result,
+} from "../../agent/exports/client.ts";
 import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
 import { callOrThrow } from "../calls/request.ts";
 import type { Output } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
@@ -30,7 +35,7 @@ export async function ask<M extends MethodName>(
 }
 
 /** A node's report of its errant transactions, or the details of `gtids` from its binary log. */
-export function askReport(cluster: Cluster, node: string, gtids?: string): Promise<Report> {
+export function askReport(cluster: Cluster, node: string, gtids?: string): Promise<ErrantReport> {
   const params = gtids === undefined ? {} : { gtids };
   const action = "read the errant transactions";
   return ask(cluster, node, { method: "errant.report", params, action });
@@ -38,7 +43,7 @@ export function askReport(cluster: Cluster, node: string, gtids?: string): Promi
 
 export interface NodeReport {
   readonly node: string;
-  readonly report: Report;
+  readonly report: ErrantReport;
   /** False for a server that is not in a cluster yet. */
   readonly member: boolean;
 }
@@ -47,7 +52,7 @@ export interface NodeReport {
 interface Entry {
   readonly node: string;
   readonly gtid: string;
-  readonly class: Report["classes"][number]["kind"];
+  readonly class: ErrantReport["classes"][number]["kind"];
   /** errant: the primary lacks it. unverified: the primary has the GTID, and the data has not been compared. */
   readonly state: "errant" | "unverified";
   readonly time: string | null;

@@ -1,9 +1,15 @@
 /** Runs `xenon init`: writes the configuration for this host. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
-import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/config_shape.ts";
-import { formatEndpoint, isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import { type ListedAddress, sameAddress } from "../../agent/features/vip/vip_commands.ts";
+import {
+  describeConfigMessage,
+  fastElectionMsWithVip,
+  formatEndpoint,
+  isIpv4,
+  isIpv6,
+  parseConfig,
+  standardTiming,
+} from "../../agent/exports/config.ts";
+import { type ListedAddress, sameAddress } from "../../agent/exports/checks.ts";
 import { messageOf } from "../../lib/text.ts";
 import { integerBetween } from "../arguments.ts";
 import { command, type CommandLine, type OptionsOf } from "../command.ts";

@@ -1,5 +1,5 @@
 /** `xenon mysql`, and its read-only commands. */
-import { readersWarning } from "../../agent/base/schemas/node.ts";
+import { readersWarning } from "../../agent/exports/client.ts";
 import { withOutput } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { askLocal } from "../calls/gather.ts";

@@ -1,7 +1,6 @@
 /** The commands of `xenon mysql` that start, stop and adjust the local server. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
-import type { Input, Result } from "../../agent/base/schemas/methods.ts";
+import { callPeer, type Input, isUnreachable, type Result } from "../../agent/exports/client.ts";
 import { integerBetween, parseReason, parseSpan } from "../arguments.ts";
 import { openCluster, workDeadlineMs } from "../calls/connect.ts";
 import { callError, callOrThrow, printReport, requestChange, setSwitch } from "../calls/request.ts";

@@ -1,7 +1,12 @@
 /** Calls the agents with a token, through the HTTP API of one member. */
-import { type ApiClient, ApiError, createApiClient } from "../../agent/features/api/client.ts";
-import type { Cluster } from "../../agent/features/cluster/agents.ts";
-import { readSecretFile } from "../../agent/base/credentials/secrets.ts";
+import {
+  type ApiClient,
+  ApiError,
+  createApiClient,
+  decodeRelayed,
+  readSecretFile,
+} from "../../agent/exports/connection.ts";
+import type { Cluster } from "../../agent/exports/cluster.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { RemoteAccess } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
@@ -10,8 +15,7 @@ import {
   type CallResult,
   errorResult,
   type RpcRequest,
-} from "../../agent/base/schemas/calls.ts";
-import { decodeRelayed } from "../../agent/features/api/schemas.ts";
+} from "../../agent/exports/client.ts";
 import { isRecord } from "../../lib/json.ts";
 
 const connectMs = 5_000;

@@ -1,7 +1,6 @@
 /** What `xenon init` needs from this host: prompts, IP addresses, MySQL probes and randomness. */
-import { describe } from "../../agent/base/schemas/checks.ts";
-import { loopbackOnly } from "../../agent/features/checks/remedies.ts";
-import { hostAddresses } from "../../agent/features/vip/kernel_address.ts";
+import { describe, loopbackOnly } from "../../agent/exports/checks.ts";
+import { chooseRunning, hostAddresses } from "../../agent/exports/host.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import { messageOf } from "../../lib/text.ts";
@@ -13,7 +12,6 @@ import { parseVersion, type VersionRead } from "../../mysql/version.ts";
 import { probeLogin } from "../../mysql/client/login_probe.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundServer, LoginResult, MysqlLocation, MysqlLogin, Setup } from "../ports.ts";
-import { chooseRunning } from "../../agent/features/server/server.ts";
 import { escapeControls } from "../output/escape.ts";
 
 const answerBytesMax = 1_024;

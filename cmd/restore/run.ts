@@ -1,9 +1,13 @@
 /** Runs `xenon restore` in this process. It needs no agent and changes no cluster member. */
 import { resolve } from "node:path";
-import { type Config, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
-import { temporaryServerMemoryBytes } from "../../agent/features/backup/worker_tasks.ts";
-import { advance, type Meter, shown } from "../../agent/features/jobs/job_meter.ts";
-import { readServerLocation } from "../../agent/features/server/server.ts";
+import { type Config, workDirectoryOf } from "../../agent/exports/config.ts";
+import {
+  advance,
+  type Meter,
+  shown,
+  temporaryServerMemoryBytes,
+} from "../../agent/exports/backup.ts";
+import { readServerLocation } from "../../agent/exports/host.ts";
 import {
   type Plan,
   type PlanRequest,
@@ -30,7 +34,7 @@ import { formatBytes, progressLine } from "../jobs.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import type { RestoreOptions } from "./command.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { callPeer } from "../../agent/exports/client.ts";
 import { formatTime, type Target } from "../../backup/recovery/target.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";

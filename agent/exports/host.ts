@@ -1,0 +1,10 @@
+/** This host's server, files and stopped agent. It includes the MySQL client: load it only on demand. */
+export { read, writeDurably } from "../base/host/files.ts";
+export { lockDirectory } from "../base/state/lock.ts";
+export { Store } from "../base/state/store.ts";
+export { readNodeReplication } from "../features/adoption/replication.ts";
+export { readHostFacts } from "../features/doctor/host_facts.ts";
+export { checkFiles } from "../features/reload/check_files.ts";
+export { connectAsAgent } from "../features/server/database.ts";
+export { chooseRunning, openServer, readServerLocation } from "../features/server/server.ts";
+export { hostAddresses } from "../features/vip/kernel_address.ts";
