@@ -1,4 +1,5 @@
 /** Reads the end of the error log to explain a failed start. */
+import { quoteErrorLog } from "../row_values.ts";
 
 /** A harmless error: the option file and the agent both load a semi-sync plugin. */
 const pluginLoadedTwice = /'rpl_semi_sync_\w+' (already exists|with soname)/;
@@ -15,7 +16,7 @@ export function explainEnd(errorLog: string, begin: number): string {
   }
   const errors = lines.filter((line) => /\[ERROR\]/.test(line));
   const shown = (errors.length > 0 ? errors : lines).slice(-logTailLinesMax);
-  return `the last lines of its error log "${errorLog}" are:\n${shown.join("\n")}`;
+  return quoteErrorLog(errorLog, shown);
 }
 
 /** The current size in bytes. */

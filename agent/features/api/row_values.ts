@@ -4,29 +4,12 @@
  */
 import { isRecord } from "../../../lib/json.ts";
 import { redacted } from "../status/redact.ts";
+import { rowValuesStart } from "../../../mysql/row_values.ts";
 
 /** Fields that consist of row values. */
 const valueKeys = new Set(["keyRange", "firstKey", "lastKey"]);
 
-/**
- * What precedes the part of an applier error or crash report that may quote rows or SQL. MySQL does
- * not escape values, so their end cannot be found, and the rest of the text is removed.
- */
-const beforeValues = new RegExp(
-  [
-    /Could not execute \w+ event on table [^;]*; /,
-    /failed executing transaction [^;]*end_log_pos \d+; /,
-    /the applier stopped \(\d+: (?!Could not execute \w+ event on table )/,
-    /Error (?=')/,
-    /Error executing row event: /,
-    /Query caused different errors/,
-    /Query(?: \(\w+\))?: /,
-    /Duplicate entry /,
-    /its error log .* are:/,
-  ].map(({ source }) => source).join("|"),
-);
-
-/** The summary of a transaction without SQL text. */
+/** The summary of a transaction without SQL text. Any other summary is redacted. */
 const onlyTables =
   /^(?:(?:INSERT|UPDATE|DELETE) rows of [\w$.]+(?:; |$))+$|^\(empty transaction\)$/;
 
@@ -46,6 +29,6 @@ function redactText(text: string, key: string): string {
     const [verb = ""] = /^[a-z]+ /i.exec(text) ?? [];
     return onlyTables.test(text) ? text : verb + redacted;
   }
-  const match = beforeValues.exec(text);
-  return match === null ? text : text.slice(0, match.index + match[0].length) + redacted;
+  const start = rowValuesStart(text);
+  return start === null ? text : text.slice(0, start) + redacted;
 }

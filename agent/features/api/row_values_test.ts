@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { withoutRowValues } from "./row_values.ts";
+import { quoteErrorLog } from "../../../mysql/row_values.ts";
+import { followerFacts, followerWith } from "../../../tests/fakes/mysql_server.ts";
+import { ReplicationChecks } from "../checks/replication.ts";
 
+/** The literal texts come from MySQL and from released agents: never reword them. */
 const quoting = [
   "Could not execute Write_rows event on table a.t; Duplicate entry 'it's 4711' for key 'PRIMARY'",
   "Error 'Incorrect integer value: '4711'' on query. Default database: 'a'. Query: 'DO 4711'",
@@ -9,6 +13,9 @@ const quoting = [
   "Query caused different errors on master and slave. Actual message='4711'",
   'the last lines of its error log "/e" are:\n0: len 4; asc 4711;',
   "Query (7f3a): SELECT 4711",
+  // The agent's log joins the lines, and a value may repeat the end of the prefix.
+  'the last lines of its error log "/e" are: | asc 4711 "these" are: a, b;',
+  quoteErrorLog("/e", ["0: len 4; asc 4711;"]),
 ];
 
 Deno.test("values in MySQL's errors are removed, wherever the text was truncated", () => {
@@ -29,4 +36,20 @@ Deno.test("SQL is reduced to its verb, and other texts stay", () => {
     others: [1, null, true],
   };
   assert.deepEqual(withoutRowValues(harmless), harmless);
+});
+
+Deno.test("the warning about a stopped applier keeps only its error number", () => {
+  const facts = followerWith({
+    replication: {
+      ...followerFacts.replication!,
+      applier: "stopped",
+      applierErrorNumber: 1526,
+      applierError: "Table has no partition for value 4711",
+    },
+  });
+  const findings = [...new ReplicationChecks().threads(facts, 0, "b:1")];
+  assert.match(JSON.stringify(findings), /4711/);
+  const visible = JSON.stringify(withoutRowValues(findings));
+  assert.match(visible, /1526/);
+  assert.doesNotMatch(visible, /4711/);
 });

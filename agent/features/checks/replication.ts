@@ -13,6 +13,7 @@ import { Durations } from "./durations.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
+import { quoteApplierError } from "../../../mysql/row_values.ts";
 
 /** A receiver may be down this long for an ordinary reconnect. */
 const reconnectMs = 3_000;
@@ -52,9 +53,7 @@ export class ReplicationChecks {
     }
     if (primary === null || replication === null || !applierHasFailed(replication)) return;
     const { applierErrorNumber, applierError, workerError } = replication;
-    const message = `the applier stopped (${
-      shown(applierErrorNumber, workerError || applierError)
-    })`;
+    const message = quoteApplierError(applierErrorNumber, causeOf(workerError || applierError));
     const start = dialectOfFacts(facts).startReplica.replace(/ FOR .*/, "");
     yield { name: "applier_stopped", message, fix: applierFix(replication, start) };
   }
@@ -90,7 +89,7 @@ const sendingFailed = new Set([1236, 13114]);
 function receiverError(replication: ReplicationFacts, primary: string): Finding | null {
   const { receiverErrorNumber: number, sourceHost, sourcePort, user } = replication;
   if (number === 0) return null;
-  const error = shown(number, replication.receiverError);
+  const error = `${number}: ${causeOf(replication.receiverError)}`;
   const source = formatEndpoint({ host: sourceHost, port: sourcePort });
   const found = (name: Finding["name"], what: string, fix: string) => {
     return { name, message: `${what} (${error})`, fix };
@@ -144,9 +143,9 @@ function applierFix(replication: ReplicationFacts, start: string): string {
 }
 
 /** MySQL's error on one line, without the statement, which may contain secrets. */
-function shown(number: number, text: string): string {
+function causeOf(text: string): string {
   const line = text.replace(/\s+/g, " ").trim().replace(/\.? (?:Default database|Query): '.*$/, "");
   // The cause follows the log position or the attempt count.
   const cause = /\b(?:Message: |end_log_pos \d+; )(.+)$/.exec(line)?.[1] ?? line;
-  return `${number}: ${cause.length > 200 ? `${cause.slice(0, 200)}...` : cause}`;
+  return cause.length > 200 ? `${cause.slice(0, 200)}...` : cause;
 }
