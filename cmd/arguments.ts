@@ -1,9 +1,16 @@
 /** Options and argument parsers that several commands share. */
-import { Argument, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { Argument, type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { withPort } from "../agent/exports/config.ts";
-import type { CommandLine } from "./command.ts";
-import { outputFormats } from "./output/output.ts";
+import { outputFormats } from "./output/formats.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
+
+/** A command that has no options or arguments yet. */
+export type CommandLine = Command;
+
+/** The parsed values of the options that a function adds. */
+export type OptionsOf<Add extends (line: CommandLine) => { opts(): unknown }> = ReturnType<
+  ReturnType<Add>["opts"]
+>;
 
 const timeoutSecondsMax = 600;
 const watchSecondsMin = 0.2;

@@ -1,19 +1,13 @@
 /** How a command is declared: its help, its typed options and its handler, in one place. */
 import type { Command, CommandUnknownOpts, OptionValues } from "@commander-js/extra-typings";
 import type { Outcome } from "./exit.ts";
-import { type Output, type OutputFormat, render } from "./output/output.ts";
+import type { Output, OutputFormat } from "./output/formats.ts";
+import { render } from "./output/output.ts";
 import type { CommandContext, CommonOptions } from "./ports.ts";
+import type { CommandLine } from "./arguments.ts";
 
 /** A node of commander's command tree. */
 export type Tree = CommandUnknownOpts;
-
-/** A command that has no options or arguments yet. */
-export type CommandLine = Command;
-
-/** The parsed values of the options that a function adds. */
-export type OptionsOf<Add extends (line: CommandLine) => { opts(): unknown }> = ReturnType<
-  ReturnType<Add>["opts"]
->;
 
 /** A handler, bound to the options and arguments of one command line. */
 export type Invocation = (context: CommandContext) => Promise<Outcome>;

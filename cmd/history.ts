@@ -22,7 +22,7 @@ import { gatherAnywhere } from "./calls/gather.ts";
 import { command, group } from "./command.ts";
 import { CommandError } from "./exit.ts";
 import { renderSections, wrap } from "./output/blocks.ts";
-import type { Output } from "./output/output.ts";
+import type { Output } from "./output/formats.ts";
 import type { Table } from "./output/table.ts";
 import type { CommandContext } from "./ports.ts";
 

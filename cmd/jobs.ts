@@ -2,16 +2,17 @@
 import {
   type AgentCall,
   callPeer,
+  encodeSubmitParams,
   isUnreachable,
   type JobPage,
   type JobSummary,
   type MethodName,
   type Result,
 } from "../agent/exports/client.ts";
-import { integerBetween, withOutput } from "./arguments.ts";
+import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { callError, callLocal, callOrThrow } from "./calls/request.ts";
-import { command, type CommandLine, group } from "./command.ts";
+import { command, group } from "./command.ts";
 import { exitCodes, failure, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
@@ -93,7 +94,7 @@ export async function submitJob(
 ): Promise<Outcome> {
   const { number } = await askJobs(cluster, {
     method: "jobs.submit",
-    params: { kind, wish: request },
+    params: encodeSubmitParams(kind, request),
     deadlineMs: submitMs,
   });
   return await followJob(cluster, { number, context });

@@ -3,7 +3,8 @@
  * and the default location.
  */
 import { CommandError } from "./exit.ts";
-import type { Environment, FoundConfig } from "./ports.ts";
+import type { CommandContext, Environment, FoundConfig } from "./ports.ts";
+import { type Config, describeConfigMessage, parseConfig } from "../agent/exports/config.ts";
 
 /** The default location. */
 export const packagedConfig = "/etc/xenon/xenon.toml";
@@ -115,4 +116,14 @@ export function invalidConfigError(
     next: "correct the file; config.example.toml documents every setting",
     details,
   });
+}
+
+/** Null on a host without a configuration. */
+export async function optionalConfig({ env, config }: CommandContext): Promise<Config | null> {
+  const { found } = await lookForConfig(env, config);
+  if (found === null) return null;
+  const read = parseConfig(found.text);
+  if (read.kind !== "wrong") return read.config;
+  const details = read.problems.map((problem) => describeConfigMessage(found.path, problem));
+  throw invalidConfigError(found.path, details.length, details);
 }

@@ -58,10 +58,3 @@ export const stackPrograms: readonly StackProgram[] = [
     command: (pid) => ["gdb", "-nx", "-batch", "-p", String(pid), "-ex", "thread apply all bt"],
   },
 ];
-
-/** Stack traces and the program that captured them. */
-export interface Stacks {
-  readonly program: string;
-  readonly pid: number;
-  readonly text: string;
-}

@@ -5,12 +5,10 @@ import type { NodeReplication } from "../agent/exports/client.ts";
 import type { HostFacts, ListedAddress } from "../agent/exports/checks.ts";
 import type { Cluster, KnownMembers } from "../agent/exports/cluster.ts";
 import type * as authority from "../agent/transport/tls/authority.ts";
-import type * as repository from "./backup/repository.ts";
-import type { RemoteAccess } from "./calls/connect.ts";
+import type { FindOptions, RepositoryFlags } from "./backup/repository_options.ts";
 import type { Outcome } from "./exit.ts";
-import type { OutputFormat } from "./output/output.ts";
-import type { Stacks } from "./perf.ts";
-import type * as restore from "./restore/run.ts";
+import type { Output, OutputFormat } from "./output/formats.ts";
+import type { RestoreOptions } from "./restore/options.ts";
 
 export type { Cluster, FileFindings, FoundConfig, KnownMembers };
 
@@ -59,8 +57,34 @@ export interface Services {
   /** Runs the demo and returns the exit code. */
   runDemo(options: DemoOptions, env: Environment): Promise<number>;
   /** Loads the code that opens the backup repository, which would slow down other commands. */
-  loadRepository(): Promise<typeof repository>;
-  loadRestore(): Promise<typeof restore>;
+  loadRepository(): Promise<RepositoryCommands>;
+  loadRestore(): Promise<RestoreCommand>;
+}
+
+export interface RepositoryCommands {
+  list(context: CommandContext, flags: RepositoryFlags): Promise<Output>;
+  find(context: CommandContext, options: FindOptions): Promise<Output>;
+  verify(context: CommandContext, flags: RepositoryFlags): Promise<Outcome>;
+  claim(context: CommandContext, flags: RepositoryFlags, cluster: string): Promise<Outcome>;
+}
+
+export interface RestoreCommand {
+  restore(context: CommandContext, options: RestoreOptions): Promise<Outcome>;
+}
+
+export interface RemoteAccess {
+  /** Addresses of members; the first one that responds relays all calls. */
+  readonly agents: readonly string[];
+  /** A token is never taken from the command line, which other users can see. */
+  readonly token: { readonly text: string } | { readonly file: string };
+  readonly caFile: string | undefined;
+}
+
+/** Stack traces and the program that captured them. */
+export interface Stacks {
+  readonly program: string;
+  readonly pid: number;
+  readonly text: string;
 }
 
 /** The state of a stopped agent. The agent cannot start until this is disposed of. */

@@ -5,7 +5,7 @@ import { askLocal } from "./calls/gather.ts";
 import { requestChange, setSwitch } from "./calls/request.ts";
 import { membershipCommand } from "./cluster/change.ts";
 import { command, group } from "./command.ts";
-import type { Output } from "./output/output.ts";
+import type { Output } from "./output/formats.ts";
 import type { Cluster } from "./ports.ts";
 
 const next = "check each node's message in xenon cluster status";

@@ -11,7 +11,8 @@ import { nodesOf } from "./calls/gather.ts";
 import { callError } from "./calls/request.ts";
 import { command, group } from "./command.ts";
 import { CommandError, withFailure } from "./exit.ts";
-import { type Output, render } from "./output/output.ts";
+import type { Output } from "./output/formats.ts";
+import { render } from "./output/output.ts";
 
 interface WebhookTest {
   readonly id: string;

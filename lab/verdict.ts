@@ -1,8 +1,12 @@
 /** Verifies that every acknowledged write is on the primary and on every replica. */
-import type { Cluster } from "./cluster.ts";
 import type { ClusterNode } from "./cluster_node.ts";
 import type { Ledger } from "./ledger.ts";
 import { tableName } from "./workload.ts";
+
+interface Cluster {
+  readonly nodes: readonly ClusterNode[];
+  waitForPrimary(): Promise<ClusterNode>;
+}
 
 export interface Verdict {
   readonly acknowledged: number;

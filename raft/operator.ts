@@ -52,7 +52,7 @@ function disable(config: Config, state: State, event: OperatorRequest): Step {
   const found = transferCandidate(config, state, at);
   if ("because" in found) {
     const { because } = found;
-    return refuse(state, request, { name: "successor_missing", because, wish: "disable" });
+    return refuse(state, request, { name: "successor_missing", because, request: "disable" });
   }
   const pendingRequest = {
     kind: "disable",

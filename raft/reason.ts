@@ -105,7 +105,7 @@ export interface Facts {
   fence_failed: Because;
   // Loss of leadership.
   quorum_silent: { readonly ms: Millis };
-  successor_missing: Because & { readonly wish: "leave" | "disable" };
+  successor_missing: Because & { readonly request: "leave" | "disable" };
   leader_resigned: Because;
   later_term: Node & Term;
   later_leader: Node & Term;
@@ -215,7 +215,18 @@ export interface Link {
 /** Flattens a reason and its nested causes, outermost first. */
 export function chain(cause: Cause): readonly Link[] {
   if (typeof cause === "string") return [];
-  const { because = [], causes = [], ...own } = { because: [], causes: [], ...cause };
+  const { because = [], causes = [], ...own } = {
+    because: [],
+    causes: [],
+    ...withReleasedKeys(cause),
+  };
   const link = typeof because === "string" ? { ...own, because } : own;
   return [link, ...[because, causes].flat().flatMap(chain)];
+}
+
+/** Links are stored in the history and appear in JSON output, so their keys must not change. */
+function withReleasedKeys(reason: Reason) {
+  if (reason.name !== "successor_missing") return reason;
+  const { request, ...rest } = reason;
+  return { ...rest, wish: request };
 }

@@ -87,9 +87,9 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   fence_failed: ({ because }) => reasonMessage(because),
 
   quorum_silent: ({ ms }) => `no quorum answered for ${ms} ms`,
-  successor_missing: ({ because, wish }) =>
+  successor_missing: ({ because, request }) =>
     `${
-      wish === "leave" ? "the agent is stopping" : "the node is the leader"
+      request === "leave" ? "the agent is stopping" : "the node is the leader"
     } and no other node can take over: ${reasonMessage(because)}`,
   leader_resigned: ({ because }) => `the leader resigned: ${reasonMessage(because)}`,
   later_term: ({ node, term }) => `${node} is in term ${term}`,

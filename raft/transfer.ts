@@ -392,7 +392,10 @@ export function leaveDemoted(
   state: Leader,
   { at, because }: { readonly at: Millis; readonly because: Cause },
 ): Step {
-  return resign(config, state, { at, why: { name: "successor_missing", because, wish: "leave" } });
+  return resign(config, state, {
+    at,
+    why: { name: "successor_missing", because, request: "leave" },
+  });
 }
 
 function cancel(

@@ -8,7 +8,7 @@ import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "./fakes/
 import { createFakePages } from "./fakes/pages.ts";
 import { createFakeScreen } from "./fakes/screen.ts";
 import { createFakeEnvironment } from "./fakes/environment.ts";
-import { outputFormats } from "../cmd/output/output.ts";
+import { outputFormats } from "../cmd/output/formats.ts";
 import { buildTree, run } from "../cmd/program.ts";
 import type { Environment } from "../cmd/ports.ts";
 

@@ -27,7 +27,7 @@ Deno.test("each ineligible node has its own reason", () => {
     { name: "successor_behind", node: "c:8801" as NodeId, unapplied: 30_000 },
   ];
   const because = { name: "successors_refused", causes } as const;
-  assert.deepEqual(chain({ name: "successor_missing", wish: "disable", because }), [
+  assert.deepEqual(chain({ name: "successor_missing", request: "disable", because }), [
     { name: "successor_missing", wish: "disable" },
     { name: "successors_refused" },
     ...causes,

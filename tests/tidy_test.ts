@@ -77,16 +77,16 @@ Deno.test("imports in agent/, also of types, point to the same or an earlier dir
   );
 });
 
-Deno.test("the files of agent/ form no import cycle", () => {
+Deno.test("the files outside raft/ form no import cycle, not even of types", () => {
   const checked = new Set<string>();
   function visit(path: string, importers: readonly string[]): void {
-    if (checked.has(path)) return;
+    if (checked.has(path) || path.startsWith("raft/")) return;
     const chain = [...importers, path];
     assert.ok(!importers.includes(path), chain.slice(chain.indexOf(path)).join(" imports "));
-    for (const target of agentImportsOf(path)) visit(target, chain);
+    for (const target of fileImportsOf(path)) visit(target, chain);
     checked.add(path);
   }
-  for (const path of agentSources) visit(path, []);
+  for (const path of productSources) visit(path, []);
 });
 
 Deno.test("cmd/ imports only the named part of agent/", () => {
@@ -247,11 +247,14 @@ function importsOf(path: string, { dynamic = true } = {}): readonly string[] {
   });
 }
 
-/** The files of agent/ that a file imports, at run time or for their types. */
-function agentImportsOf(path: string): readonly string[] {
+/** The project files that a file imports, at run time or for their types. */
+function fileImportsOf(path: string): readonly string[] {
   return [...(texts.get(path) ?? "").matchAll(/\b(?:from |import\(?\s*)"(\.[^"]+)"/g)]
-    .map(([, target = ""]) => new URL(target, `file:///${path}`).pathname.slice(1))
-    .filter((target) => target.startsWith("agent/"));
+    .map(([, target = ""]) => new URL(target, `file:///${path}`).pathname.slice(1));
+}
+
+function agentImportsOf(path: string): readonly string[] {
+  return fileImportsOf(path).filter((target) => target.startsWith("agent/"));
 }
 
 function withoutComments(text: string): string {

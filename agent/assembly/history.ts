@@ -61,7 +61,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
       rewound: (before, held) => recorder.rewound(before, held),
     }, log),
     methods: serve({
-      "node.history": () => ({ parts: history.parts, disturbances: history.disturbances }),
+      "node.history": () => history.encode(),
       "node.tryWebhooks": async () => ({ tried: await webhooks.test() }),
     }),
     parts,

@@ -41,7 +41,7 @@ export {
   disturbanceKinds,
   type Part,
 } from "../base/schemas/history.ts";
-export type { JobPage, JobSummary } from "../base/schemas/jobs.ts";
+export { encodeSubmitParams, type JobPage, type JobSummary } from "../base/schemas/jobs.ts";
 export { membershipSchema } from "../base/schemas/membership.ts";
 export type {
   Input,

@@ -2,14 +2,14 @@
 import type { NodeStatus } from "../../agent/exports/client.ts";
 import { createCluster } from "../../agent/exports/cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
-import { integerBetween, outputOption, withOutput } from "../arguments.ts";
+import { withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { callOrThrow } from "../calls/request.ts";
-import { command, type CommandLine, group, type OptionsOf } from "../command.ts";
+import { command, group } from "../command.ts";
 import type { Outcome } from "../exit.ts";
 import { followJob } from "../jobs.ts";
 import type { CommandContext } from "../ports.ts";
-import { parseTimeOrAge, withRepositoryOptions } from "./repository_options.ts";
+import { findOptions, withRepositoryOptions } from "./repository_options.ts";
 
 export const backupCommand = group({
   name: "backup",
@@ -68,18 +68,6 @@ export const backupCommand = group({
     }),
   ],
 });
-
-function findOptions(line: CommandLine) {
-  const own = line.option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
-    .option("--text <text>", "Statements that contain this text")
-    .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
-    .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
-    .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
-    .addOption(outputOption());
-  return withRepositoryOptions(own);
-}
-
-export type FindOptions = OptionsOf<typeof findOptions>;
 
 async function startJob(context: CommandContext, kind: "backup" | "drill"): Promise<Outcome> {
   const cluster = await openCluster(context);

@@ -25,11 +25,11 @@ import { formatLine } from "../../mysql/gtid.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { formatBytes } from "../jobs.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
-import type { FindOptions } from "./command.ts";
-import { optionalConfig, type RepositoryFlags, settingsFor } from "./repository_options.ts";
+import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
+import { optionalConfig } from "../lookup.ts";
 
 const progressEveryMs = 5_000;
 

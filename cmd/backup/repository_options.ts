@@ -1,11 +1,6 @@
 /** Finds the repository of a command, from its options and from the configuration if there is one. */
 import { type Command, InvalidArgumentError, type OptionValues } from "@commander-js/extra-typings";
-import {
-  type Config,
-  describeConfigMessage,
-  parseConfig,
-  repositorySettings,
-} from "../../agent/exports/config.ts";
+import { type Config, repositorySettings } from "../../agent/exports/config.ts";
 import { parseZonedTime } from "../../backup/recovery/target.ts";
 import {
   optionsProblem,
@@ -14,9 +9,8 @@ import {
   settingsOf,
 } from "../../backup/repository/settings.ts";
 import { CommandError, exitCodes } from "../exit.ts";
-import { invalidConfigError, lookForConfig } from "../lookup.ts";
-import type { CommandContext } from "../ports.ts";
 import { parseWhen, type When } from "../when.ts";
+import { type CommandLine, integerBetween, type OptionsOf, outputOption } from "../arguments.ts";
 
 /** The options that override [repository]. */
 export type RepositoryFlags = Partial<Omit<RepositoryOptions, "url">> & {
@@ -37,6 +31,18 @@ export function withRepositoryOptions<Args extends unknown[], Options extends Op
     .option("--key-file <file>", "The age key of an encrypted repository");
 }
 
+export function findOptions(line: CommandLine) {
+  const own = line.option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
+    .option("--text <text>", "Statements that contain this text")
+    .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
+    .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
+    .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
+    .addOption(outputOption());
+  return withRepositoryOptions(own);
+}
+
+export type FindOptions = OptionsOf<typeof findOptions>;
+
 export type TimeOrAge = Exclude<When, { readonly kind: "today" }>;
 
 export function parseTimeOrAge(argument: string): TimeOrAge {
@@ -48,16 +54,6 @@ export function parseTimeOrAge(argument: string): TimeOrAge {
     'Expected an unambiguous time with a zone, such as "2026-07-31 15:58:33Z", ' +
       '"2026-07-31 17:58:33+02:00" or "2026-07-31 17:58 Europe/Berlin", or an age such as "10m".',
   );
-}
-
-/** Null on a host without a configuration. */
-export async function optionalConfig({ env, config }: CommandContext): Promise<Config | null> {
-  const { found } = await lookForConfig(env, config);
-  if (found === null) return null;
-  const read = parseConfig(found.text);
-  if (read.kind !== "wrong") return read.config;
-  const details = read.problems.map((problem) => describeConfigMessage(found.path, problem));
-  throw invalidConfigError(found.path, details.length, details);
 }
 
 const unset = {

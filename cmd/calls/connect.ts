@@ -2,7 +2,13 @@
 import { roundDeadlineMs } from "../../agent/exports/cluster.ts";
 import { CommandError } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
-import type { Cluster, CommandContext, CommonOptions, Environment } from "../ports.ts";
+import type {
+  Cluster,
+  CommandContext,
+  CommonOptions,
+  Environment,
+  RemoteAccess,
+} from "../ports.ts";
 
 export { roundDeadlineMs };
 /** A change waits for other nodes' servers too, not only for agents. */
@@ -45,14 +51,6 @@ export function waitMs({ timeoutMs }: CommonOptions): number {
 /** How long a command follows an operation that continues without it. */
 export function workDeadlineMs({ timeoutMs }: CommonOptions): number {
   return timeoutMs ?? defaultWorkMs;
-}
-
-export interface RemoteAccess {
-  /** Addresses of members; the first one that responds relays all calls. */
-  readonly agents: readonly string[];
-  /** A token is never taken from the command line, which other users can see. */
-  readonly token: { readonly text: string } | { readonly file: string };
-  readonly caFile: string | undefined;
 }
 
 /** Null if the environment has no token. */

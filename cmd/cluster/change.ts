@@ -12,11 +12,11 @@ import {
   nodesAreIdle,
   nodesVote,
 } from "../../agent/exports/cluster.ts";
-import { parseNode, parseNodes } from "../arguments.ts";
+import { type CommandLine, type OptionsOf, parseNode, parseNodes } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/connect.ts";
 import { waitUntil } from "../calls/gather.ts";
 import { callError, callOrThrow, printReport } from "../calls/request.ts";
-import { command, type CommandLine, type Declaration, type OptionsOf } from "../command.ts";
+import { command, type Declaration } from "../command.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { enableGtid } from "./enable_gtid.ts";

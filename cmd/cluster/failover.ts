@@ -23,15 +23,15 @@ import {
   type Section,
   type Unanswered,
 } from "../../agent/exports/cluster.ts";
-import { outputOption, parseNode } from "../arguments.ts";
+import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
-import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { startServers } from "./survivors.ts";
 

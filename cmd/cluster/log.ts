@@ -4,7 +4,7 @@ import { outputOption, parseTime } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
 import { command } from "../command.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster, Environment } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 

@@ -1,7 +1,7 @@
 /** Shows the existing replication of a server whose agent is not in a cluster. */
 import { callPeer, type NodeReplication, type NodeStatus } from "../../agent/exports/client.ts";
 import { topologyLines, topologyOf } from "../../agent/exports/cluster.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 
 export const observedTitle = "Existing replication, as this server sees it";

@@ -13,7 +13,7 @@ import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { gatherForChange } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes } from "../exit.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import { resolveAhead, type When } from "../when.ts";
 
 /** A duration is parsed as "ago", and here means that long from now. */

@@ -22,7 +22,8 @@ import { failuresIn, reportLines, valuesIn } from "../calls/request.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { quorumRefusal } from "../../raft/release.ts";
-import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { command } from "../command.ts";
+import type { CommandLine, OptionsOf } from "../arguments.ts";
 import { requireConfirmation } from "../confirm.ts";
 
 type Seen = Inspection & { readonly id: string };

@@ -13,13 +13,20 @@ import {
   zoneLines,
   zoneLosses,
 } from "../../agent/exports/cluster.ts";
-import { jsonArgument, outputOption, watchOption, withOutput } from "../arguments.ts";
+import {
+  type CommandLine,
+  jsonArgument,
+  outputOption,
+  watchOption,
+  withOutput,
+} from "../arguments.ts";
 import { repositoryLines } from "../backup/command.ts";
 import { openCluster, readDeadlineMs, roundDeadlineMs, waitMs } from "../calls/connect.ts";
 import { gather, waitUntil } from "../calls/gather.ts";
-import { command, type CommandLine } from "../command.ts";
+import { command } from "../command.ts";
 import { type Outcome, success, withFailure } from "../exit.ts";
-import { type Output, render, watch } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
+import { render, watch } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { statusBrief } from "./brief.ts";
 import {

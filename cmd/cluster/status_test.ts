@@ -7,7 +7,8 @@ import {
 } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { exitCodes, explain, type Outcome } from "../exit.ts";
-import { type Output, type OutputFormat, render } from "../output/output.ts";
+import type { Output, OutputFormat } from "../output/formats.ts";
+import { render } from "../output/output.ts";
 import { clusterGtid, clusterStatus } from "./status.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;

@@ -19,7 +19,7 @@ import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
 

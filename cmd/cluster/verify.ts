@@ -1,6 +1,11 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { callEach, type VerifyReport, type VerifySummary } from "../../agent/exports/client.ts";
+import {
+  callEach,
+  encodeSubmitParams,
+  type VerifyReport,
+  type VerifySummary,
+} from "../../agent/exports/client.ts";
 import {
   createCluster,
   describeSummary,
@@ -9,14 +14,21 @@ import {
   primaryOf,
   summarize,
 } from "../../agent/exports/cluster.ts";
-import { outputOption, parseNodes, parseTimeout } from "../arguments.ts";
+import {
+  type CommandLine,
+  type OptionsOf,
+  outputOption,
+  parseNodes,
+  parseTimeout,
+} from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
 import { valuesIn } from "../calls/request.ts";
-import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { askJobs, cancelJob, followJob } from "../jobs.ts";
-import { type Output, render } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
+import { render } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 
 const deadlineMs = 10_000;
@@ -102,7 +114,7 @@ async function chooseJob(cluster: Cluster, options: VerifyOptions, seen: Gathere
   const action = (["resume", "last", "cancel"] as const).find((one) => options[one]) ?? "start";
   const last = await lastJob(cluster, seen);
   const submit = async (node: string, resume: number | null) => {
-    const params = { kind: "verify", wish: { tables, nodes, maxLagMs, resume } };
+    const params = encodeSubmitParams("verify", { tables, nodes, maxLagMs, resume });
     return {
       node,
       ...await askJobs(createCluster(cluster, node), { method: "jobs.submit", params, deadlineMs }),

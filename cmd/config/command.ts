@@ -11,14 +11,15 @@ import {
   readConfigText,
 } from "../../agent/exports/config.ts";
 import { callPeer } from "../../agent/exports/client.ts";
-import { withOutput } from "../arguments.ts";
+import { type CommandLine, withOutput } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
 import { failuresIn, valuesIn } from "../calls/request.ts";
-import { command, type CommandLine, group } from "../command.ts";
+import { command, group } from "../command.ts";
 import { CommandError, success, withFailure } from "../exit.ts";
 import { findConfig, invalidConfigError } from "../lookup.ts";
-import { type Output, render } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
+import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
 import { convertConfig } from "./convert.ts";
 import { haproxyCommand } from "./haproxy.ts";

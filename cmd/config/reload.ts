@@ -14,7 +14,8 @@ import { callError } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, withFailure } from "../exit.ts";
 import { invalidConfigError } from "../lookup.ts";
-import { type Output, render } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
+import { render } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
 
 interface NodeReload {

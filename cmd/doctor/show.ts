@@ -2,7 +2,7 @@
 import { type Finding, fromJson, severities, toJson } from "../../agent/exports/checks.ts";
 import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 
 /** `node` is empty for a finding about the whole cluster. */
 export type NodeFinding = Finding<string> & { readonly node: string };

@@ -7,7 +7,7 @@ import { gather } from "../calls/gather.ts";
 import { command, group } from "../command.ts";
 import { CommandError } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { accept } from "./accept.ts";
 import { ask, askReport, errantOutput, type NodeReport } from "./report.ts";

@@ -11,7 +11,7 @@ import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";
 import { callOrThrow } from "../calls/request.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 
 /** An agent answers every call within 30 s. */

@@ -11,8 +11,8 @@ import {
 } from "../../agent/exports/config.ts";
 import { type ListedAddress, sameAddress } from "../../agent/exports/checks.ts";
 import { messageOf } from "../../lib/text.ts";
-import { integerBetween } from "../arguments.ts";
-import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { type CommandLine, integerBetween, type OptionsOf } from "../arguments.ts";
+import { command } from "../command.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
@@ -65,7 +65,7 @@ function initOptions(line: CommandLine) {
 }
 
 /** Missing values are prompted for, detected, or left at their defaults. */
-export type InitRequest = OptionsOf<typeof initOptions>;
+type InitRequest = OptionsOf<typeof initOptions>;
 
 async function runInit(context: CommandContext, options: InitRequest): Promise<Outcome> {
   const { env, services } = context;

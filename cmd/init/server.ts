@@ -2,7 +2,17 @@
 import type { TomlValue } from "../config/toml_text.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, LoginResult, MysqlLocation, Setup } from "../ports.ts";
-import type { InitRequest } from "./command.ts";
+
+/** The options of `xenon init` that describe the server. */
+interface ServerOptions {
+  readonly mysqlPort: number;
+  readonly mysqlAdmin: string;
+  readonly mysqlSocket?: string;
+  readonly mysqlPasswdFile?: string;
+  readonly mysqld?: string;
+  readonly service?: string;
+  readonly defaultsFile?: string;
+}
 
 /** Settings for [mysql], and messages for the operator. */
 interface Detected {
@@ -17,7 +27,7 @@ interface Ports {
 
 const triesMax = 5;
 
-export async function describeServer(request: InitRequest, ports: Ports): Promise<Detected> {
+export async function describeServer(request: ServerOptions, ports: Ports): Promise<Detected> {
   const { setup } = ports;
   const { mysqlSocket = null, mysqlPort: port } = request;
   const found = await setup.findServer({ socket: mysqlSocket, port });
@@ -48,7 +58,7 @@ async function confirmUnit(service: string | null, setup: Setup): Promise<string
 
 /** Tries an empty password first, because root often needs none on the socket. */
 async function tryLogin(
-  { mysqlAdmin: user, mysqlPasswdFile: path }: InitRequest,
+  { mysqlAdmin: user, mysqlPasswdFile: path }: ServerOptions,
   location: MysqlLocation,
   { setup, env }: Ports,
 ): Promise<Detected> {

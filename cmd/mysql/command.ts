@@ -6,7 +6,7 @@ import { askLocal } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
 import { mysqlStatusJson } from "../cluster/node_tables.ts";
 import { command, group } from "../command.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 import { copyCommands } from "./backup_rebuild.ts";
 import { serverCommands } from "./server.ts";

@@ -12,7 +12,7 @@ import { openCluster } from "../calls/connect.ts";
 import { callLocal, requestChange } from "../calls/request.ts";
 import { command, type Declaration } from "../command.ts";
 import type { Outcome } from "../exit.ts";
-import type { Output } from "../output/output.ts";
+import type { Output } from "../output/formats.ts";
 import type { CommandContext, SecretSource } from "../ports.ts";
 
 const everywhere = { database: "*", table: "*" } as const;

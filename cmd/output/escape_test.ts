@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { escapeOutput, tint } from "./escape.ts";
-import { outputFormats, render } from "./output.ts";
+import { outputFormats } from "./formats.ts";
+import { render } from "./output.ts";
 
 const hostile = "a\u001b]0;title\u0007\u001b[31mb\u001b[39m\u009b2J\r\u202ec";
 

@@ -8,7 +8,7 @@ import {
 } from "../../agent/exports/connection.ts";
 import type { Cluster } from "../../agent/exports/cluster.ts";
 import { messageOf } from "../../lib/text.ts";
-import type { RemoteAccess } from "../calls/connect.ts";
+import type { RemoteAccess } from "../ports.ts";
 import { CommandError } from "../exit.ts";
 import {
   type CallDeadline,

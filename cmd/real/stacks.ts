@@ -2,8 +2,8 @@
 import { openServer, readServerLocation } from "../../agent/exports/host.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
-import { type StackProgram, stackPrograms, type Stacks } from "../perf.ts";
-import type { FoundConfig } from "../ports.ts";
+import { type StackProgram, stackPrograms } from "../perf.ts";
+import type { FoundConfig, Stacks } from "../ports.ts";
 import { readConfig } from "./cluster.ts";
 
 /** The server may be frozen for this long. */

@@ -1,14 +1,7 @@
 /** The command line of `xenon restore`. */
-import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import {
-  parseSingleGtid,
-  parseTablePattern,
-  type TablePattern,
-} from "../../backup/recovery/target.ts";
-import { emptySet, type GtidSet, parse, union } from "../../mysql/gtid.ts";
-import { integerBetween } from "../arguments.ts";
-import { parseTimeOrAge, withRepositoryOptions } from "../backup/repository_options.ts";
-import { command, type CommandLine, type OptionsOf } from "../command.ts";
+import { InvalidArgumentError } from "@commander-js/extra-typings";
+import { command } from "../command.ts";
+import { restoreOptions } from "./options.ts";
 
 export const restoreCommand = command({
   name: "restore",
@@ -26,71 +19,3 @@ export const restoreCommand = command({
     return await (await context.services.loadRestore()).restore(context, options);
   },
 });
-
-function restoreOptions(line: CommandLine) {
-  const own = line.addOption(
-    new Option("--time <time>", 'A time with a zone, or an age such as "10m"')
-      .argParser(parseTimeOrAge).conflicts(["before", "latest"]),
-  )
-    .addOption(
-      new Option("--before <gtid>", "The state just before this transaction").argParser(parseGtid)
-        .conflicts("latest"),
-    )
-    .option("--latest", "The newest archived state")
-    .option("--skip <gtids>", "Leave out these transactions", addGtids)
-    .addOption(
-      new Option("--only <names>", "Restore only these schemas or SCHEMA.TABLEs").argParser(
-        addPatterns,
-      ).conflicts("exclude"),
-    )
-    .option("--exclude <names>", "Leave out these schemas or SCHEMA.TABLEs", addPatterns)
-    .option("--dry-run", "Show the plan and change nothing")
-    .option("--dir <directory>", "Directory of the temporary server")
-    .addOption(
-      new Option("--datadir <directory>", "Restore into this empty MySQL data directory").conflicts(
-        "dir",
-      ),
-    )
-    .addOption(new Option("--stop", "Stop the temporary server and delete its data")
-      .conflicts(["time", "before", "latest", "dryRun", "datadir"]))
-    .option(
-      "--history <number>",
-      "Follow this history of xenon backup list",
-      integerBetween(1, 999_999),
-    )
-    .option("--backup <name>", "Start from this backup")
-    .option("--mysqld <path>", "The MySQL server program")
-    .option(
-      "--buffer-pool <mb>",
-      "InnoDB buffer pool during the restore",
-      integerBetween(16, 16_000_000),
-    );
-  return withRepositoryOptions(own);
-}
-
-export type RestoreOptions = OptionsOf<typeof restoreOptions>;
-
-function parseGtid(argument: string): string {
-  const gtid = parseSingleGtid(argument);
-  if (gtid !== null) return gtid;
-  throw new InvalidArgumentError("Expected one GTID as UUID:NUMBER; xenon backup find prints it.");
-}
-
-function addGtids(argument: string, earlier: GtidSet = emptySet): GtidSet {
-  try {
-    return union(earlier, parse(argument));
-  } catch {
-    throw new InvalidArgumentError("Expected GTIDs such as UUID:7 or UUID:7-9:12.");
-  }
-}
-
-function addPatterns(
-  argument: string,
-  earlier: readonly TablePattern[] = [],
-): readonly TablePattern[] {
-  const patterns = argument.split(",").map((name) => parseTablePattern(name.trim()));
-  if (patterns.every((pattern) => pattern !== null)) return [...earlier, ...patterns];
-  throw new InvalidArgumentError(
-    "Expected SCHEMA or SCHEMA.TABLE, separated by commas.",
-  );
-}

@@ -26,14 +26,15 @@ import { Repository } from "../../backup/repository/repository.ts";
 import { messageOf, plural, quoteShell } from "../../lib/text.ts";
 import { emptySet, formatLine, parse } from "../../mysql/gtid.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
-import { optionalConfig, settingsFor } from "../backup/repository_options.ts";
+import { optionalConfig } from "../lookup.ts";
+import { settingsFor } from "../backup/repository_options.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { formatBytes, progressLine } from "../jobs.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
-import type { RestoreOptions } from "./command.ts";
+import type { RestoreOptions } from "./options.ts";
 import { callPeer } from "../../agent/exports/client.ts";
 import { formatTime, type Target } from "../../backup/recovery/target.ts";
 

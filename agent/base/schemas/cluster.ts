@@ -171,17 +171,28 @@ export type ConfigTraits = NonNullable<NodeInfo["config"]>;
 
 export const admitParams = v.object({ existing: v.optional(v.boolean(), false) });
 
-export const admissionSchema = v.object({
-  host: v.string(),
-  port: v.number(),
-  user: v.nullable(v.string()),
-  door: v.nullable(v.object({
+/** The released key of the listen address is `door`. */
+export const admissionSchema = v.pipe(
+  v.object({
+    host: v.string(),
     port: v.number(),
-    bindAddress: v.string(),
-    skipNetworking: v.boolean(),
-    files: v.record(v.string(), v.string()),
-  })),
-});
+    user: v.nullable(v.string()),
+    door: v.nullable(v.object({
+      port: v.number(),
+      bindAddress: v.string(),
+      skipNetworking: v.boolean(),
+      files: v.record(v.string(), v.string()),
+    })),
+  }),
+  v.transform(({ door: listenAddress, ...login }) => ({ ...login, listenAddress })),
+);
+
+/** How other nodes can test a login to this one. A null `user` means that there is nothing to test. */
+export type Admission = Readonly<v.InferOutput<typeof admissionSchema>>;
+
+export function encodeAdmission({ listenAddress, ...login }: Admission) {
+  return { ...login, door: listenAddress };
+}
 
 export const visitParams = v.object({
   nodes: v.pipe(

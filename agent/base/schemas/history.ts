@@ -34,7 +34,7 @@ export interface Lost extends PartBase {
   /** Its rewound GTIDs. */
   readonly givenUp: string;
   /** The pending request from an operator or stop signal: leave or disable. */
-  readonly wish: string | null;
+  readonly pendingRequest: string | null;
 }
 
 export type Part = Won | Lost;
@@ -116,8 +116,21 @@ export function readParts(values: unknown): readonly Part[] {
   if (!Array.isArray(values)) return [];
   return values.slice(0, partsMax).flatMap((value) => {
     const result = v.safeParse(partSchema, value);
-    return result.success ? [result.output as Part] : [];
+    return result.success ? [decodePart(result.output)] : [];
   });
+}
+
+function decodePart(part: v.InferOutput<typeof partSchema>): Part {
+  if (part.kind === "won") return part;
+  const { wish: pendingRequest, ...rest } = part;
+  return { ...rest, pendingRequest } as Lost;
+}
+
+/** The form in the file and in replies, where the released key of `pendingRequest` is `wish`. */
+export function encodePart(part: Part): unknown {
+  if (part.kind === "won") return part;
+  const { pendingRequest, ...rest } = part;
+  return { ...rest, wish: pendingRequest };
 }
 
 /**
@@ -136,7 +149,7 @@ export function joinParts(one: readonly Part[], other: readonly Part[]): readonl
   );
   let left = charactersMax;
   return newest.slice(0, partsMax).filter((part) => {
-    const { length } = JSON.stringify(part);
+    const { length } = JSON.stringify(encodePart(part));
     if (length > left) return false;
     left -= length;
     return true;

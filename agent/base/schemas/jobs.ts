@@ -63,11 +63,19 @@ export type JobPage = Readonly<v.InferOutput<typeof jobPageSchema>>;
 export const jobNumberSchema = v.object({ number: count });
 
 const jobNumber = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
-/** Each kind of job checks its own `wish`. */
-export const submitParams = v.object({
-  kind: v.pipe(v.string(), v.maxLength(32)),
-  wish: v.optional(v.unknown(), {}),
-});
+/** Each kind of job checks its own request, whose released key is `wish`. */
+export const submitParams = v.pipe(
+  v.object({
+    kind: v.pipe(v.string(), v.maxLength(32)),
+    wish: v.optional(v.unknown(), {}),
+  }),
+  v.transform(({ kind, wish: request }) => ({ kind, request })),
+);
+
+export function encodeSubmitParams(kind: string, request: unknown) {
+  return { kind, wish: request };
+}
+
 /** A null `number` means the newest job. */
 export const readParams = v.object({ number: v.nullable(jobNumber), from: count });
 /** A null `number` means the running job. */

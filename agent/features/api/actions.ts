@@ -9,6 +9,7 @@ import { oneLine } from "../cluster/text.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
 import type { ActionResult } from "./schemas.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
+import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 
 const deadlineMs = 30_000;
 const pollMs = 200;
@@ -82,7 +83,7 @@ export const actions = {
   rebuild: (context, { node, from = null, force, dryRun }) =>
     act(context, dryRun, async (seen) => {
       for (const id of [node, from ?? node]) requireMember(seen, id);
-      const params = { kind: "rebuild", wish: { from, force, dryRun } };
+      const params = encodeSubmitParams("rebuild", { from, force, dryRun });
       const answer = await callPeer(context.cluster, node, {
         method: "jobs.submit",
         params,

@@ -36,6 +36,7 @@ import type { CallResult } from "../../base/schemas/calls.ts";
 import { encodeRelayed } from "./schemas.ts";
 import * as v from "valibot";
 import { isRecord } from "../../../lib/json.ts";
+import { submitParams } from "../../base/schemas/jobs.ts";
 
 export interface ApiOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
@@ -380,7 +381,8 @@ function relayDenial(
   if (params.kind !== "rebuild") {
     return `This kind of job ${describeNeededRole("admin", principal)}`;
   }
-  const donor = isRecord(params.wish) ? params.wish.from ?? null : null;
+  const { request } = v.parse(submitParams, params);
+  const donor = isRecord(request) ? request.from ?? null : null;
   return donor === null || members.some((id) => id === donor)
     ? null
     : `A donor outside the cluster ${describeNeededRole("admin", principal)}`;

@@ -6,6 +6,7 @@ import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
 import { Scheduler } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import type { RepositoryStatus } from "../../base/schemas/backup.ts";
+import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 
 interface LeadershipStart {
   /** From `leadershipKey`. */
@@ -65,10 +66,10 @@ export class Leadership {
         });
         return "ok" in answer ? answer.ok.jobs : null;
       },
-      submit: async (node, kind, wish) => {
+      submit: async (node, kind, request) => {
         const answer = await callPeer(peers, node, {
           method: "jobs.submit",
-          params: { kind, wish },
+          params: encodeSubmitParams(kind, request),
           deadlineMs: 2 * callMs,
         });
         if ("ok" in answer) return answer.ok.number;

@@ -115,7 +115,7 @@ export function describeCause(lost: Lost): Cause {
 }
 
 /** Rewords common reasons around the node's name. Null for the others. */
-function commonCause({ node, reasons: [reason], wish }: Lost): string | null {
+function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string | null {
   switch (reason?.name) {
     case "server_unavailable":
       return `MySQL on ${node} ${reason.health === "hung" ? "stopped responding" : "was down"}`;
@@ -132,7 +132,8 @@ function commonCause({ node, reasons: [reason], wish }: Lost): string | null {
         leave: " because its agent was stopping",
         disable: " because it was being disabled",
       };
-      return `${node} switched over to ${reason.node}${asked[wish as keyof typeof asked] ?? ""}`;
+      const suffix = asked[pendingRequest as keyof typeof asked] ?? "";
+      return `${node} switched over to ${reason.node}${suffix}`;
     }
     default:
       return null;

@@ -10,6 +10,7 @@ import type { Clock } from "../../base/ports.ts";
 import {
   type Disturbance,
   disturbancesSchema,
+  encodePart,
   joinParts,
   type Part,
   readParts,
@@ -94,6 +95,11 @@ export class History {
     this.#scheduleSave();
   }
 
+  /** The content of the file, and the result of `node.history`. */
+  encode() {
+    return { parts: this.#parts.map(encodePart), disturbances: this.#disturbances };
+  }
+
   #scheduleSave(): void {
     this.#cancel ??= this.#options.clock.after(saveAfterMs, () => void this.save());
   }
@@ -105,8 +111,7 @@ export class History {
     this.#cancel = null;
     if (!this.#writable) return;
     const { files, path, log } = this.#options;
-    const { parts, disturbances } = this;
-    const text = `${JSON.stringify({ version: historyVersion, parts, disturbances })}\n`;
+    const text = `${JSON.stringify({ version: historyVersion, ...this.encode() })}\n`;
     await files.writeDurably("saveHistory", path, text).catch((error) => {
       log.write("warning", `Cannot write the history: ${messageOf(error)}`, {});
     });

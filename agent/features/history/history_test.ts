@@ -107,7 +107,7 @@ Deno.test("a leader that left no record is reconstructed from its predecessor an
     opened: true,
     awayMs: 120,
     givenUp: "",
-    wish: null,
+    pendingRequest: null,
   } as const;
   const later = won(4, { node: "c", before: { id: "a", term: 3 } });
   const changes = changesOf([later, handedOver, won(2)], "c");
@@ -130,7 +130,7 @@ Deno.test("write downtime lasts until the successor of an interim leader is writ
     at: "2026-08-01T00:00:02.500Z",
     revision: 1,
     givenUp: "",
-    wish: null,
+    pendingRequest: null,
   };
   const died = {
     ...rest,

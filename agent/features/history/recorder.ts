@@ -106,7 +106,7 @@ export class Recorder {
       opened: true,
       awayMs: null,
       givenUp: "",
-      wish: null,
+      pendingRequest: null,
       since: NaN,
     };
   }
@@ -198,7 +198,7 @@ export class Recorder {
       opened: former.stage === "leading",
       awayMs: null,
       givenUp: "",
-      wish: former.pendingRequest && requestNames[former.pendingRequest.kind],
+      pendingRequest: former.pendingRequest && requestNames[former.pendingRequest.kind],
       since: begun.at,
     });
   }

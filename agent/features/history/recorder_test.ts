@@ -4,7 +4,7 @@ import type { State } from "../../../raft/state.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { changesOf } from "./changes.ts";
-import { joinParts, type Part, readParts } from "../../base/schemas/history.ts";
+import { encodePart, joinParts, type Part, readParts } from "../../base/schemas/history.ts";
 import { guardHistory, Recorder } from "./recorder.ts";
 
 const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
@@ -28,7 +28,7 @@ function state(role: State["role"], term: number, more: Record<string, unknown> 
     role,
     durable,
     gone: {},
-    wish: null,
+    pendingRequest: null,
     why: null,
     leader: null,
     leaderHeardAt: null,
@@ -153,7 +153,7 @@ Deno.test("only the first election after a forced failover is recorded as forced
     const { recorder, parts } = member("b");
     const membership = { cluster: "c", members: [], override: { term } };
     elects(recorder, { durable: { term: 5, lastLeader: a, membership } });
-    assert.equal(changesOf(readParts(parts()), "c")[0]?.cause.name, name);
+    assert.equal(changesOf(readParts(parts().map(encodePart)), "c")[0]?.cause.name, name);
   }
 });
 

@@ -371,8 +371,8 @@ function interruptOf(signal: AbortSignal): "canceled" | "agentIsStopping" | null
 /** `jobs.submit`, `jobs.list`, `jobs.read` and `jobs.cancel`. */
 export function jobMethods(jobs: Jobs): RpcMethods {
   return serve({
-    "jobs.submit": ({ kind, wish }) =>
-      refusing(async () => ({ number: await jobs.submit(kind, wish) })),
+    "jobs.submit": ({ kind, request }) =>
+      refusing(async () => ({ number: await jobs.submit(kind, request) })),
     "jobs.list": () => ({ jobs: jobs.list() }),
     "jobs.read": ({ number, from }) => refusing(() => jobs.read(number, from)),
     "jobs.cancel": ({ number }) => refusing(() => ({ number: jobs.cancel(number) })),

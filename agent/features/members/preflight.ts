@@ -8,8 +8,7 @@ import { findConflicts } from "../checks/members.ts";
 import { describe } from "../../base/schemas/checks.ts";
 import { callPeer, isError, type Peers } from "../../base/schemas/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../base/schemas/methods.ts";
-import type { Traits } from "../../base/schemas/cluster.ts";
-import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
+import { type Admission, encodeAdmission, type Traits } from "../../base/schemas/cluster.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import type { Clock, TemporaryAccountsPort } from "../../base/ports.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
@@ -66,8 +65,7 @@ export async function examine(
     const call = { id, method: "node.admit", params: { existing }, deadlineMs: admitMs } as const;
     const admission = await ask(context, call, () => parts.own.admit({ existing }));
     if (admission === null) return [];
-    const { door: listenAddress, ...login } = admission;
-    return [{ id, serverUuid: server?.uuid ?? "", listenAddress, ...login }];
+    return [{ id, serverUuid: server?.uuid ?? "", ...admission }];
   }));
   const open: readonly (ProbedNode & { readonly user: string | null })[] = admitted.flat();
   try {
@@ -124,15 +122,6 @@ export interface PreflightCallsOptions {
   readonly member: () => boolean;
 }
 
-/** How other nodes can test a login to this one. */
-export interface Admission {
-  readonly host: string;
-  readonly port: number;
-  /** The account to use; null if there is nothing to test. */
-  readonly user: string | null;
-  readonly door: ListenAddress | null;
-}
-
 export interface LoginProbeTarget {
   readonly id: string;
   readonly host: string;
@@ -154,7 +143,7 @@ export class PreflightCalls {
 
   methods(): RpcMethods {
     return serve({
-      "node.admit": (params) => refusing(() => this.admit(params)),
+      "node.admit": (params) => refusing(() => this.admit(params).then(encodeAdmission)),
       "node.visit": ({ nodes }) => this.visit(nodes),
       "node.dismiss": ({ user }) => this.dismiss(user),
     });
@@ -163,12 +152,12 @@ export class PreflightCalls {
   /** Provides an account until `dismiss`, or for 30 seconds. */
   async admit({ existing }: { readonly existing: boolean }): Promise<Admission> {
     const { temporaryAccounts, source: { host, port }, member, clock } = this.#options;
-    if (temporaryAccounts === null) return { host, port, user: null, door: null };
+    if (temporaryAccounts === null) return { host, port, user: null, listenAddress: null };
     const user = await temporaryAccounts.create({ member: member(), existing });
     // The timer starts first, so that the account is dropped even if the next query is slow.
     if (user !== null) clock.after(dismissAfterMs, () => void this.dismiss(user).catch(() => {}));
-    const door = await temporaryAccounts.listenAddress().catch(() => null);
-    return { host, port, user, door };
+    const listenAddress = await temporaryAccounts.listenAddress().catch(() => null);
+    return { host, port, user, listenAddress };
   }
 
   async dismiss(user: string): Promise<void> {

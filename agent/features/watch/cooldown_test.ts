@@ -19,7 +19,7 @@ function slow(minutesAgo: number, more: Partial<Lost> = {}): Lost {
     opened: true,
     awayMs: null,
     givenUp: "",
-    wish: null,
+    pendingRequest: null,
     ...more,
   };
 }

@@ -30,7 +30,7 @@ const lost: Lost = {
   opened: true,
   awayMs: 320,
   givenUp: "",
-  wish: null,
+  pendingRequest: null,
 };
 
 const planned = (self: string, parts: readonly Part[], leaderlessSinceMs: number | null = null) =>
