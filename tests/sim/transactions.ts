@@ -83,10 +83,12 @@ export class TransactionSet {
 
   /** The set as the core sees it. */
   text(): Position {
-    this.#text ??= print({
-      markers: this.#markers,
-      ranges: new Map([...this.#counts].map(([origin, count]) => [origin, [0, count]])),
-    });
+    if (this.#text !== null) return this.#text;
+    const ranges = new Map<string, Bounds>();
+    for (const [origin, count] of this.#counts) ranges.set(origin, [0, count]);
+    const parsed = { markers: [...this.#markers], ranges };
+    this.#text = print(parsed);
+    remember(this.#text, parsed);
     return this.#text;
   }
 }
@@ -151,13 +153,17 @@ function combineBounds(one: Bounds, two: Bounds, keeps: Operator): Bounds {
   return result;
 }
 
-const parsedMax = 20_000;
+const parsedMax = 2_000;
 const parsedByText = new Map<string, Parsed>();
+
+function remember(position: Position, parsed: Parsed): void {
+  if (parsedByText.size >= parsedMax) parsedByText.clear();
+  parsedByText.set(position, parsed);
+}
 
 function parse(position: Position): Parsed {
   const known = parsedByText.get(position);
   if (known) return known;
-  if (parsedByText.size >= parsedMax) parsedByText.clear();
   const ranges = new Map<string, Bounds>();
   let markers: readonly number[] = [];
   for (const part of position === "" ? [] : position.split(" ")) {
@@ -166,7 +172,7 @@ function parse(position: Position): Parsed {
     else ranges.set(part.slice(0, start), parseBounds(part.slice(start)));
   }
   const parsed = { markers, ranges };
-  parsedByText.set(position, parsed);
+  remember(position, parsed);
   return parsed;
 }
 

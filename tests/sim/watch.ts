@@ -104,7 +104,7 @@ export class Watch {
   #guardShutdown(): void {
     const { clock, site: { server, flaws } } = this.#environment;
     const needsPlan = server.writable && !flaws.shutdownUnguarded &&
-      (server.commitsWait || server.semiSyncClients < server.semiSync.k);
+      (this.#blockedSince <= clock.now || server.semiSyncClients < server.semiSync.k);
     const facts = needsPlan ? { ...factsOf(server), executed: server.executed.text() } : null;
     this.#guardPlan = facts && planGuard(this.#guardPlan, facts, clock.now);
     server.guardSessions = this.#guardPlan?.sessions ?? 0;
