@@ -36,7 +36,8 @@ async function atTerminal(answers: readonly string[]) {
   const directory = await Deno.makeTempDir({ prefix: "xenon-prompt-" });
   try {
     await Deno.writeTextFile(`${directory}/reader.ts`, reader);
-    const program = `${Deno.execPath()} run --quiet -A ${directory}/reader.ts ${directory}/said`;
+    const program = `${Deno.execPath()} run --quiet -A --config=${root}deno.json ` +
+      `${directory}/reader.ts ${directory}/said`;
     const child = new Deno.Command("script", {
       args: ["--quiet", "--return", "--echo", "never", "--command", program, "/dev/null"],
       stdin: "piped",
