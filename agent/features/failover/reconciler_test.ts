@@ -25,7 +25,7 @@ class Stage {
   corrected = "";
   stage = "leading";
   transfer: { readonly candidate: string } | null = null;
-  readonly wishes: unknown[] = [];
+  readonly requests: unknown[] = [];
   readonly upkeep = new Reconciler({
     clock: this.clock,
     database: {
@@ -39,7 +39,7 @@ class Stage {
         return Promise.resolve(151 + more);
       },
       reconcilePrimary: ({ staysReadOnly }: { readonly staysReadOnly?: boolean }) => {
-        this.wishes.push(staysReadOnly);
+        this.requests.push(staysReadOnly);
         return Promise.resolve({ settled: true, reason: null, corrected: this.corrected });
       },
     },
@@ -139,12 +139,14 @@ Deno.test("an interim leader maintains the accounts, but a promoting leader does
   const stage = new Stage();
   stage.blocked = false;
   for (
-    const [name, wishes] of [["promoting", []], ["interim", [true]], ["leading", [false]]] as const
+    const [name, requests] of [["promoting", []], ["interim", [true]], ["leading", [
+      false,
+    ]]] as const
   ) {
     stage.stage = name;
-    stage.wishes.length = 0;
+    stage.requests.length = 0;
     await stage.pass(lookMs / 1_000);
-    assert.deepEqual(stage.wishes, wishes, name);
+    assert.deepEqual(stage.requests, requests, name);
   }
 });
 

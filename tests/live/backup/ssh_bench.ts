@@ -106,8 +106,8 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
     await streamByHand(donor, joiner, receiver.dataDirectory);
     const copySeconds = (performance.now() - startedAt) / 1_000;
     const directory = receiver.dataDirectory;
-    const wish = { toolDirectory: copies.toolDirectory, directory, useMemory: "64MB" };
-    const prepared = await run(prepareCommand(wish), { deadlineMs: copyMs });
+    const request = { toolDirectory: copies.toolDirectory, directory, useMemory: "64MB" };
+    const prepared = await run(prepareCommand(request), { deadlineMs: copyMs });
     const because = whyUnfinished(prepared.stderrTail);
     if (because !== null) throw new Error(because);
     const purged = readPosition(Deno.readTextFileSync(`${directory}/${positionFileName}`));

@@ -106,7 +106,7 @@ class Fixture implements AsyncDisposable {
   }
 
   /** Sends a copy from the donor to a directory on the recipient. */
-  async send(target: string, wish: {
+  async send(target: string, request: {
     readonly throttle?: number;
     readonly identity?: SshIdentity;
     readonly limits?: Partial<SendLimits>;
@@ -118,7 +118,7 @@ class Fixture implements AsyncDisposable {
     Deno.writeTextFileSync(options, text, { mode: 0o600 });
     const { toolDirectory } = this;
     const server = { user: "root", host: "", port: 0, socket: this.server.socket };
-    const throttle = wish.throttle ?? fast;
+    const throttle = request.throttle ?? fast;
     const copying = {
       toolDirectory,
       optionFile: options,
@@ -127,7 +127,7 @@ class Fixture implements AsyncDisposable {
       parallel: 2,
       throttle,
     };
-    const identity = wish.identity ?? this.keys.identity;
+    const identity = request.identity ?? this.keys.identity;
     const { place } = this.sshd;
     const receiving = receiveCommand({ toolDirectory, directory: target, parallel: 2 });
     const limits: SendLimits = {
@@ -135,7 +135,7 @@ class Fixture implements AsyncDisposable {
       silenceMs: 60_000,
       signal: new AbortController().signal,
       onBytes: () => {},
-      ...wish.limits,
+      ...request.limits,
     };
     try {
       return await sendCopy({
@@ -322,8 +322,8 @@ async function good(fixture: Fixture): Promise<void> {
   const read = (name: string) => Deno.readTextFileSync(`${target}/${name}`);
   const position = readPosition(read("xtrabackup_binlog_info"));
   assert.equal(readInfo(read("xtrabackup_info")).gtidSet, position);
-  const wish = { toolDirectory: fixture.toolDirectory, directory: target, useMemory: "64MB" };
-  const prepared = await run(prepareCommand(wish), { deadlineMs: patienceMs });
+  const request = { toolDirectory: fixture.toolDirectory, directory: target, useMemory: "64MB" };
+  const prepared = await run(prepareCommand(request), { deadlineMs: patienceMs });
   assert.equal(whyUnfinished(prepared.stderrTail), null);
   await holds(fixture, target, position);
   for (const line of await sampled) assert.ok(!line.includes(secretPart), line);

@@ -80,8 +80,14 @@ await testWithSeries(
   async (_test, [mysqld = ""]) => {
     using place = new TemporaryDirectory();
     const [port = 0] = findFreePorts(1);
-    const wish = { mysqld, directory: `${place.path}/server`, cacheDirectory, serverId: 1, port };
-    const sandbox = await createSandbox(wish);
+    const request = {
+      mysqld,
+      directory: `${place.path}/server`,
+      cacheDirectory,
+      serverId: 1,
+      port,
+    };
+    const sandbox = await createSandbox(request);
     await using _server = { [Symbol.asyncDispose]: () => removeSandbox(sandbox) };
     await startSandbox(sandbox, { deadlineMs: patienceMs });
     const sql = (...statements: string[]) => runStatements(connectAsRoot(sandbox), ...statements);

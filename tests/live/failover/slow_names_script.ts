@@ -102,9 +102,9 @@ async function checkReceiver(): Promise<void> {
   await until(follower, () => true);
   await follower.prepare();
   const [, own = { id: "", since: 0 }] = names;
-  const wish = { source: { host: "10.77.0.1", port: 3306 }, acknowledge: true, replica: own };
+  const request = { source: { host: "10.77.0.1", port: 3306 }, acknowledge: true, replica: own };
   const follows = async (facts: ServerFacts) => {
-    await follower.follow(wish, facts);
+    await follower.follow(request, facts);
     return facts.replication?.receiver === "running";
   };
   await until(follower, follows);

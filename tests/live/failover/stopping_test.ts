@@ -27,9 +27,9 @@ for (const [how, stopIt] of Object.entries(stops)) {
     await node.database.prepare();
     // The threads start even if the login fails.
     const source = { host: "127.0.0.1", port: node.address.port };
-    const wish = { source, acknowledge: true, replica: node.replica };
+    const request = { source, acknowledge: true, replica: node.replica };
     await using watcher = await node.client();
-    const following = node.database.follow(wish, await node.facts());
+    const following = node.database.follow(request, await node.facts());
     const sql = "SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE 'START %'";
     const started = () => node.costs.some((one) => one.startsWith("start receiver and applier"));
     const underWay = async () => (await watcher.query(sql, { deadlineMs: patienceMs })).length > 0;

@@ -65,8 +65,8 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
       for (const [user, password] of hostile) {
         await administration.changeAccount({ ...create(user, "%", password) });
         await logIn(node, user, password);
-        const wish = { kind: "password", user, host: "%", password: `${password}2` } as const;
-        await administration.changeAccount(wish);
+        const request = { kind: "password", user, host: "%", password: `${password}2` } as const;
+        await administration.changeAccount(request);
         await logIn(node, user, `${password}2`);
       }
       const seen = new Set((await administration.accounts()).map(({ user }) => user));
@@ -98,13 +98,16 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
 
   await test.step("an account whose GRANT fails is dropped again", async () => {
     const grants = { kind: "some", privileges: ["SELECT"], database: "no_db", table: "no_table" };
-    const wish = { ...create("half", "%"), grants } as AccountRequest;
-    await assert.rejects(administration.changeAccount(wish), /Cannot grant privileges to "half"/);
+    const request = { ...create("half", "%"), grants } as AccountRequest;
+    await assert.rejects(
+      administration.changeAccount(request),
+      /Cannot grant privileges to "half"/,
+    );
     assert.ok(!(await administration.accounts()).some(({ user }) => user === "half"));
   });
 
   await test.step("the cluster's accounts and existing accounts are left alone", async () => {
-    const change = (wish: AccountRequest) => administration.changeAccount(wish);
+    const change = (request: AccountRequest) => administration.changeAccount(request);
     await assert.rejects(change({ kind: "drop", user: "repl", host: "%" }), /cluster itself/);
     const ofReplica = replicationAccount("repl", node.replica);
     await assert.rejects(change({ kind: "drop", user: ofReplica, host: "%" }), /cluster itself/);
@@ -121,8 +124,8 @@ async function keepsSecrets(test: Deno.TestContext, node: DatabaseNode): Promise
   await test.step("a server error does not reveal the password", async () => {
     await using root = await node.client();
     const strict = await loadPasswordPolicy(root);
-    const wish = create("weak", "%", "simple word");
-    const failed: unknown = await node.database.administration.changeAccount(wish)
+    const request = create("weak", "%", "simple word");
+    const failed: unknown = await node.database.administration.changeAccount(request)
       .then(() => null, (error) => error);
     if (!strict) {
       assert.equal(failed, null);

@@ -110,8 +110,8 @@ async function lead([leader, follower]: Pair): Promise<readonly string[]> {
   const ended = new AbortController();
   const late = setTimeout(() => ended.abort(new Error(said.join("; "))), promotionMs);
   const scope = { signal: ended.signal, isElectedProcess: () => true };
-  const wish = { clusterUuid, term: ++term, k: 1, promised: "", replicas, progress };
-  const leading = leader.database.promote(wish, scope).finally(() => clearTimeout(late));
+  const request = { clusterUuid, term: ++term, k: 1, promised: "", replicas, progress };
+  const leading = leader.database.promote(request, scope).finally(() => clearTimeout(late));
   await Promise.all([leading, follower.followUntilSettled(leader)]);
   await follower.until("it reads", (seen) => seen.replication?.receiver === "running");
   return said;

@@ -30,19 +30,19 @@ async function failure(
 
 async function checkVisits(lab: LabServer, connection: Connection): Promise<void> {
   const { port, rootPassword: password, serverId } = lab.sandbox;
-  const wish = { user: "root", password, port, deadlineMs: patienceMs };
+  const request = { user: "root", password, port, deadlineMs: patienceMs };
   const [row] = await connection.query("SELECT @@server_uuid AS uuid", quick);
-  const visited = await probeLogin(wish);
+  const visited = await probeLogin(request);
   assert.ok(visited.kind === "in", JSON.stringify(visited));
   assert.deepEqual([visited.serverUuid, visited.serverId], [row?.uuid, serverId]);
   assert.ok(visited.greetingMs <= visited.loggedInMs);
-  const stranger = await probeLogin({ ...wish, user: "nobody", password: "hidden" });
+  const stranger = await probeLogin({ ...request, user: "nobody", password: "hidden" });
   assert.ok(stranger.kind === "failed" && stranger.greetingMs !== null);
   assert.deepEqual([stranger.reason, stranger.errorNumber], ["denied", 1045]);
   assert.match(stranger.because, /Access denied for user 'nobody'@/);
   assert.doesNotMatch(stranger.because, /hidden/);
   const [nowhere = 0] = findFreePorts(1);
-  const closed = await probeLogin({ ...wish, port: nowhere });
+  const closed = await probeLogin({ ...request, port: nowhere });
   assert.ok(closed.kind === "failed" && closed.greetingMs === null);
   assert.equal(closed.reason, "refused");
 }

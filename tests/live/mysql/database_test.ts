@@ -68,8 +68,8 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
 
   await test.step("the first primary creates the accounts, and its marker is acknowledged", async () => {
     for (const node of [b, c]) {
-      const wish = { source: a.address, acknowledge: true, replica: node.replica };
-      const round = await node.database.follow(wish, await node.facts());
+      const request = { source: a.address, acknowledge: true, replica: node.replica };
+      const round = await node.database.follow(request, await node.facts());
       assert.equal(round.settled, false);
       assert.match(round.reason ?? "", /Cannot set no_such_variable/);
     }
@@ -85,8 +85,8 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
   await test.step("a reconciled replica has its settings and is left alone", async () => {
     const facts = await b.facts();
     b.costs.length = 0;
-    const wish = { source: a.address, acknowledge: true, replica: b.replica };
-    assert.deepEqual(await b.database.follow(wish, facts), { settled: true, reason: null });
+    const request = { source: a.address, acknowledge: true, replica: b.replica };
+    assert.deepEqual(await b.database.follow(request, facts), { settled: true, reason: null });
     assert.deepEqual(b.costs, []);
     assert.equal(facts.durability.syncBinlog, 1000);
   });
@@ -124,8 +124,8 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
   let promised = "";
 
   await test.step("a replica verifies the replication password in advance", async () => {
-    const wish = { source: a.address, acknowledge: true, replica: b.replica };
-    const round = await b.database.follow({ ...wish, replicas: replicas() }, await b.facts());
+    const request = { source: a.address, acknowledge: true, replica: b.replica };
+    const round = await b.database.follow({ ...request, replicas: replicas() }, await b.facts());
     assert.ok(round.settled, round.reason ?? "");
   });
 
@@ -164,8 +164,8 @@ async function leadNext(
   { b, c, promised }: Trio & { readonly promised: string },
 ): Promise<void> {
   await test.step("a promotion refuses if the GTID set reported to the voters is missing", async () => {
-    const wish = promotion(2, `${promised},${clusterUuid}:77`);
-    await assert.rejects(b.database.promote(wish, endless), /lacks .*:77/);
+    const request = promotion(2, `${promised},${clusterUuid}:77`);
+    await assert.rejects(b.database.promote(request, endless), /lacks .*:77/);
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly && !facts.semiSyncSource.enabled);
   });
@@ -182,11 +182,11 @@ async function leadNext(
   });
 
   await test.step("reconciliation resets the old source and then does nothing", async () => {
-    const wish = { clusterUuid, term: 2, k: 1, replicas: replicas() };
-    assert.equal((await b.database.reconcilePrimary(wish, await b.facts())).settled, false);
+    const request = { clusterUuid, term: 2, k: 1, replicas: replicas() };
+    assert.equal((await b.database.reconcilePrimary(request, await b.facts())).settled, false);
     const facts = await b.facts();
     assert.equal(facts.replication, null);
-    assert.deepEqual(await b.database.reconcilePrimary(wish, facts), {
+    assert.deepEqual(await b.database.reconcilePrimary(request, facts), {
       settled: true,
       reason: null,
     });
@@ -271,9 +271,9 @@ async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<vo
 
 async function addAgain({ a, b, c }: Trio): Promise<void> {
   c.replica = { ...c.replica, since: 7 };
-  const wish = { clusterUuid, term: 1, k: 1, replicas: replicas() };
-  await a.database.reconcilePrimary(wish, await a.facts());
-  assert.ok((await a.database.reconcilePrimary(wish, await a.facts())).settled);
+  const request = { clusterUuid, term: 1, k: 1, replicas: replicas() };
+  await a.database.reconcilePrimary(request, await a.facts());
+  assert.ok((await a.database.reconcilePrimary(request, await a.facts())).settled);
   await c.followUntilSettled(a);
   await c.until("it is connected", (seen) => seen.replication?.receiver === "running");
   await a.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 2);
@@ -330,14 +330,14 @@ async function settledAs(promise: Promise<unknown>): Promise<string> {
 async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Promise<void> {
   await node.database.promote(promotion(12), endless);
   await replica.database.stopReceiver({ until: "", untilMs: 0 });
-  const wish = { clusterUuid, term: 12, k: 1, replicas: replicas() };
+  const request = { clusterUuid, term: 12, k: 1, replicas: replicas() };
   await assert.rejects(
-    node.database.reconcilePrimary(wish, await node.facts()),
+    node.database.reconcilePrimary(request, await node.facts()),
     /Cannot write the marker of term 3, which this server lacks/,
   );
   const facts = await node.facts();
   assert.equal(facts.owned, `${clusterUuid}:3`);
-  const again = Promise.allSettled([node.database.reconcilePrimary(wish, facts)]);
+  const again = Promise.allSettled([node.database.reconcilePrimary(request, facts)]);
   await node.until("the next marker waits", ({ owned }) => count(parse(owned)) === 2n);
   assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });
   assert.equal((await again)[0].status, "rejected");
@@ -372,8 +372,8 @@ async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
       if (++statements > after) controller.abort(new Error("term lost"));
     };
     if (after === 0) controller.abort(new Error("term lost"));
-    const wish = promotion(13 + after);
-    const error = await node.database.promote(wish, {
+    const request = promotion(13 + after);
+    const error = await node.database.promote(request, {
       signal: controller.signal,
       isElectedProcess: () => true,
     }).then(
@@ -385,7 +385,7 @@ async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
     finished = error === null;
     if (error !== null) assert.match(error, /the operation was canceled/);
     if (error !== null && facts.readOnly) continue;
-    assert.ok(holds(facts, `${clusterUuid}:${wish.term}`), "writable without its marker");
+    assert.ok(holds(facts, `${clusterUuid}:${request.term}`), "writable without its marker");
     if (!finished) assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });
   }
   assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });

@@ -29,13 +29,13 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
   for (const node of [a, b]) await node.database.prepare();
   const replicas = [a, b].map(({ replica }) => replica);
   const lead = async (node: DatabaseNode, term: number) => {
-    const wish = { clusterUuid, term, k: 0, promised: "", replicas, progress: () => {} };
-    await node.database.promote(wish, endless);
+    const request = { clusterUuid, term, k: 0, promised: "", replicas, progress: () => {} };
+    await node.database.promote(request, endless);
   };
   const keep = async (node: DatabaseNode, term: number) => {
-    const wish = { clusterUuid, term, k: 0, replicas };
+    const request = { clusterUuid, term, k: 0, replicas };
     const settled = async () => {
-      const round = await node.database.reconcilePrimary(wish, await node.facts());
+      const round = await node.database.reconcilePrimary(request, await node.facts());
       return round.settled ? round : null;
     };
     const round = await waitFor(settled);

@@ -16,8 +16,8 @@ Deno.test("freeze() includes received but unapplied transactions", async (test) 
   await using b = new DatabaseNode(labs[1]!);
   for (const node of [a, b]) await node.database.prepare();
   const replicas = [a.replica, b.replica];
-  const wish = { clusterUuid, term: 1, k: 0, promised: "", replicas, progress: () => {} };
-  await a.database.promote(wish, endless);
+  const request = { clusterUuid, term: 1, k: 0, promised: "", replicas, progress: () => {} };
+  await a.database.promote(request, endless);
   await b.followUntilSettled(a);
   await test.step("right after the channel is created", () => afterFirstPointing(a, b));
   await test.step("while the applier is in a transaction", () => amidTransaction(a, b));

@@ -12,8 +12,8 @@ Deno.test("a read_only server is fenced by SQL, and a waiting commit is not conf
   await using node = new DatabaseNode(await LabServer.start());
   const { database } = node;
   await database.prepare();
-  const wish = { clusterUuid, k: 0, promised: "", replicas: [node.replica], progress: () => {} };
-  await database.promote({ ...wish, term: 1 }, endless);
+  const request = { clusterUuid, k: 0, promised: "", replicas: [node.replica], progress: () => {} };
+  await database.promote({ ...request, term: 1 }, endless);
   const operator = await node.client();
   for (
     const sql of [

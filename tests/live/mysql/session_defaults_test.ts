@@ -27,10 +27,10 @@ Deno.test("promotion, demotion and fencing work regardless of global session def
   await other.query("SET GLOBAL sql_select_limit = 1", { deadlineMs: 20_000 });
   await other.close();
   const { database, replica } = node;
-  const wish = { clusterUuid, k: 0, promised: "", progress: () => {} };
+  const request = { clusterUuid, k: 0, promised: "", progress: () => {} };
   const replicas = [replica, { id: "10.0.0.9:3306", since: 0 }];
   await database.prepare();
-  await database.promote({ ...wish, replicas, term: 1 }, endless);
+  await database.promote({ ...request, replicas, term: 1 }, endless);
   await database.administration.changeAccount({
     kind: "create",
     user: "u",
@@ -41,7 +41,7 @@ Deno.test("promotion, demotion and fencing work regardless of global session def
   });
   assert.ok((await database.administration.accounts()).some(({ user }) => user === "u"));
   await database.demote(5_000, endless);
-  await database.promote({ ...wish, replicas, term: 2 }, endless);
+  await database.promote({ ...request, replicas, term: 2 }, endless);
   const facts = await node.facts();
   assert.ok(facts.semiSyncSource.installed && facts.semiSyncReplica.installed && !facts.readOnly);
   assert.match(facts.executed, new RegExp(`${clusterUuid}:1-2`));

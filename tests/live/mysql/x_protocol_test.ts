@@ -18,9 +18,9 @@ Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits 
   await using node = new DatabaseNode(await LabServer.start(1, lines));
   const { database } = node;
   const socket = `${node.lab.sandbox.dataDirectory}/x.sock`;
-  const wish = { clusterUuid, k: 0, promised: "", replicas: [node.replica], progress: () => {} };
+  const request = { clusterUuid, k: 0, promised: "", replicas: [node.replica], progress: () => {} };
   await database.prepare();
-  await database.promote({ ...wish, term: 1 }, endless);
+  await database.promote({ ...request, term: 1 }, endless);
   using idle = await XSession.open(socket);
   assert.equal(await idle.sql("CREATE DATABASE d"), "done");
   assert.equal(await idle.sql("CREATE TABLE d.t (i INT AUTO_INCREMENT PRIMARY KEY)"), "done");
@@ -28,7 +28,7 @@ Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits 
   await commitsWait(node);
   using _second = await XSession.open(socket);
   assert.deepEqual(await database.fence(fenceMs), { kind: "closed" });
-  await database.promote({ ...wish, term: 2 }, endless);
+  await database.promote({ ...request, term: 2 }, endless);
 
   await commitsWait(node);
   // With this setting the process list does not mark plugin sessions.

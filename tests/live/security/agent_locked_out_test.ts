@@ -63,10 +63,10 @@ async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
       assert.equal(b.costs.filter((cost) => cost.includes(giving)).length, 1);
       const facts = await b.facts();
       assert.ok(!facts.executed.includes(facts.serverUuid), "it is no transaction");
-      const wish = { clusterUuid, term: 2, k: 1, replicas: promotion([b, a], 2).replicas };
+      const request = { clusterUuid, term: 2, k: 1, replicas: promotion([b, a], 2).replicas };
       await b.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 1);
-      await b.database.reconcilePrimary(wish, await b.facts());
-      assert.ok((await b.database.reconcilePrimary(wish, await b.facts())).settled);
+      await b.database.reconcilePrimary(request, await b.facts());
+      assert.ok((await b.database.reconcilePrimary(request, await b.facts())).settled);
       assert.equal(b.costs.filter((cost) => cost.includes("replicate the password")).length, 1);
       await endReaders(b);
       await b.until(
@@ -220,16 +220,16 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
     await root.query("SET GLOBAL rpl_semi_sync_source_enabled = OFF", quick);
     await backup.query("LOCK INSTANCE FOR BACKUP", quick);
     const joined = { id: "127.0.0.1:1", since: 9 };
-    const wish = { ...upkeep([b, a]), replicas: [b.replica, a.replica, joined] };
-    await b.database.reconcilePrimary(wish, await b.facts());
+    const request = { ...upkeep([b, a]), replicas: [b.replica, a.replica, joined] };
+    await b.database.reconcilePrimary(request, await b.facts());
     const { semiSyncSource } = await b.facts();
     assert.ok(semiSyncSource.enabled && semiSyncSource.status);
     await assert.rejects(
-      b.database.reconcilePrimary(wish, await b.facts()),
+      b.database.reconcilePrimary(request, await b.facts()),
       /Cannot create replication account/,
     );
     await backup.query("UNLOCK INSTANCE", quick);
-    assert.ok((await b.database.reconcilePrimary(wish, await b.facts())).settled);
+    assert.ok((await b.database.reconcilePrimary(request, await b.facts())).settled);
   });
 }
 
@@ -259,8 +259,8 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
     async () => {
       await using root = await b.client();
       await root.query("UNINSTALL PLUGIN rpl_semi_sync_source", quick);
-      const wish = { source: b.address, acknowledge: true, replica: a.replica };
-      await a.database.follow(wish, await a.facts());
+      const request = { source: b.address, acknowledge: true, replica: a.replica };
+      await a.database.follow(request, await a.facts());
       await reads(a);
       await settleAll(b, [b, a]);
       await a.followUntilSettled(b);

@@ -110,7 +110,7 @@ Deno.test("a new member gets its account from a leader that never takes writes",
   const added = { ...a.replica, since: 2 };
   const user = replicationAccount(shared, added);
   const replicas = [a.replica];
-  const wish = {
+  const request = {
     clusterUuid,
     term: 1,
     k: 0,
@@ -118,7 +118,7 @@ Deno.test("a new member gets its account from a leader that never takes writes",
     staysReadOnly: true,
     progress: () => {},
   };
-  await a.database.promote({ ...wish, replicas }, endless);
+  await a.database.promote({ ...request, replicas }, endless);
   await using root = await a.client();
   const sql = `SELECT User AS user FROM mysql.user WHERE User = '${user}'`;
   assert.deepEqual(await root.query(sql, quick), []);

@@ -1,8 +1,13 @@
 /** Shared by the tests with real servers: a single server, and temporary directories. */
 
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
-import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../../lab/sandbox.ts";
-import { removeSandbox } from "../../../lab/sandbox.ts";
+import {
+  createSandbox,
+  findFreePorts,
+  removeSandbox,
+  type Sandbox,
+  startSandbox,
+} from "../../../lab/sandbox.ts";
 import { setupError } from "../../../lab/setup_timeout.ts";
 
 const startMs = 60_000;
@@ -33,8 +38,8 @@ export class LabServer implements AsyncDisposable {
     const directory = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
     const [port = 0] = findFreePorts(1);
     const mysqld = program ?? await findMysqld();
-    const wish = { mysqld, directory, cacheDirectory, serverId, port, extraLines };
-    const sandbox = await createSandbox(wish);
+    const request = { mysqld, directory, cacheDirectory, serverId, port, extraLines };
+    const sandbox = await createSandbox(request);
     const server = new LabServer(sandbox);
     try {
       await startSandbox(sandbox, { deadlineMs: startMs });
