@@ -79,5 +79,6 @@ async function stateOf(data: string, table: EngineTable): Promise<string | null>
     const { ino, size, ctime } = await file.stat();
     return [ino, size, ctime];
   });
-  return await Promise.all(states).then((all) => JSON.stringify(all), () => null);
+  const results = await Promise.allSettled(states);
+  return results.every(({ status }) => status === "fulfilled") ? JSON.stringify(results) : null;
 }
