@@ -190,6 +190,8 @@ export class PasswordCache {
       return `${mtime?.getTime()} ${ino} ${size}`;
     });
     // A file that is being replaced is checked again at the next call.
+    // A missing file must not leave the other reads pending.
+    await Promise.allSettled(stamps);
     return (await Promise.all(stamps).catch(() => [])).join();
   }
 }
