@@ -189,9 +189,9 @@ export class PasswordCache {
       const { mtime, ino, size } = await Deno.stat(path);
       return `${mtime?.getTime()} ${ino} ${size}`;
     });
-    // A file that is being replaced is checked again at the next call.
     // A missing file must not leave the other reads pending.
     await Promise.allSettled(stamps);
+    // A file that is being replaced is checked again at the next call.
     return (await Promise.all(stamps).catch(() => [])).join();
   }
 }
