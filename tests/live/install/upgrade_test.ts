@@ -9,37 +9,33 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import {
+  type ReleasedVersion,
+  releasedVersions,
+  unpackRelease,
+  whyReleaseMissing,
+} from "../support/releases.ts";
 import { createApiClient } from "../../../agent/features/api/client.ts";
 
-/** Installations of these releases must keep working with every later version. */
-const releases = {
-  "0.1.0": "4012f69513f9454259482b0fd72c1c1e83eef3fe",
-  "0.2.0": "16c213c7f018a028438e5de5b503e042b3e9a4fc",
-  "0.3.0": "0ab5bc6851746caf2307fa34dfee25d3be1e8a8e",
-};
-const root = new URL("../../../", import.meta.url).pathname;
-const gitMs = 30_000;
 /** Generous for a busy machine; switchover speed is measured in bench/. */
 const patienceMs = 60_000;
 
-for (const [version, commit] of Object.entries(releases)) {
-  const lookup = ["git", "-C", root, "cat-file", "-e", `${commit}^{commit}`];
-  const known = succeeded(await run(lookup, { deadlineMs: gitMs }));
+for (const version of releasedVersions) {
   Deno.test({
     ...skippable(
       `a cluster of ${version} is upgraded host by host without an outage`,
-      known ? null : `this checkout lacks the commit of ${version}; run: git fetch --unshallow`,
+      await whyReleaseMissing(version),
     ),
-    fn: (test) => upgrade(test, commit),
+    fn: (test) => upgrade(test, version),
   });
 }
 
-async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
+async function upgrade(test: Deno.TestContext, version: ReleasedVersion): Promise<void> {
   using directory = new TemporaryDirectory();
-  const old = await releasedProgram(directory.path, commit);
+  const old = await unpackRelease(version, directory.path);
   // Version 0.1.0 does not raise its CPU priority, so beside other tests it misses short timeouts.
   await using cluster = await startCluster({
     program: old,
@@ -105,20 +101,6 @@ async function apiCoversAllMembers(cluster: Cluster, node: ClusterNode): Promise
     const extra = await waitFor(async () => (await api.node({ node: id })).gtids?.extra ?? null);
     assert.equal(extra, "");
   }
-}
-
-/** The sources of the release, run by the same runtime. */
-async function releasedProgram(directory: string, commit: string): Promise<readonly string[]> {
-  const archive = `${directory}/released.tar`;
-  const commands = [
-    ["git", "-C", root, "archive", "--format=tar", `--output=${archive}`, commit],
-    ["tar", "-xf", archive, "-C", directory],
-  ];
-  for (const command of commands) {
-    const result = await run(command, { deadlineMs: gitMs });
-    assert.ok(succeeded(result), describeResult(result));
-  }
-  return [Deno.execPath(), "run", "--quiet", "-A", `${directory}/main.ts`];
 }
 
 /** As the manual says: SIGTERM, the new program, and a healthy status before the next host. */

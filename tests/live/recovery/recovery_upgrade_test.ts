@@ -9,10 +9,11 @@ import { cacheDirectory, findMysqld, fromSource, program } from "../../../lab/ch
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { run, succeeded } from "../../../lib/process.ts";
+import { run } from "../../../lib/process.ts";
 import { count } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { unpackRelease, whyReleaseMissing } from "../support/releases.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import {
   createTable,
@@ -32,25 +33,12 @@ import {
 } from "./repository_steps.ts";
 import { find, maintainAt, mergeAll } from "./synthetic_archive.ts";
 
-const commit = "0ab5bc68";
-const root = new URL("../../../", import.meta.url).pathname;
-const limits = { deadlineMs: 60_000 };
-const known = succeeded(await run(["git", "-C", root, "cat-file", "-e", commit], limits));
-const missing = known
-  ? whyMissing("age")
-  : "this checkout lacks xenon 0.3.0; run: git fetch --unshallow";
-
-async function unpackRelease(directory: string): Promise<void> {
-  await shell(
-    `mkdir ${directory}; cd ${directory}; git -C ${root} archive ${commit} | tar -x; ln -s ${root}node_modules`,
-    "",
-  );
-}
+const missing = await whyReleaseMissing("0.3.0") ?? whyMissing("age");
 
 async function importRelease(
   directory: string,
 ): Promise<{ Repository: typeof Repository; ArchivedServer: typeof ArchivedServer }> {
-  await unpackRelease(directory);
+  await unpackRelease("0.3.0", directory);
   return {
     ...await import(`${directory}/backup/repository/repository.ts`),
     ...await import(`${directory}/lab/archived_server.ts`),
@@ -129,7 +117,7 @@ Deno.test({
 async function mixAgents(t: Deno.TestContext): Promise<void> {
   using sources = new TemporaryDirectory();
   using repository = new TemporaryDirectory();
-  await unpackRelease(`${sources.path}/old`);
+  await unpackRelease("0.3.0", `${sources.path}/old`);
   const old = fromSource(`${sources.path}/old/main.ts`);
   const edit = (config: string) => config + repositorySection(repository.path);
   await using cluster = await startCluster({ edit, timing: "guide", bootstrap: false });
@@ -148,7 +136,7 @@ async function mixAgents(t: Deno.TestContext): Promise<void> {
   const format = () =>
     JSON.parse(Deno.readTextFileSync(`${repository.path}/repository.json`)).format;
   const verifyWithOld = () =>
-    run([...old, "--config", first.configPath, "backup", "verify"], limits);
+    run([...old, "--config", first.configPath, "backup", "verify"], { deadlineMs: 60_000 });
 
   await t.step("both versions archive in turn, and the format stays 1", async () => {
     await promote(first);

@@ -1,0 +1,40 @@
+/** The released versions of xenon, unpacked from this checkout's history. */
+import assert from "node:assert/strict";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
+
+/** Installations of these releases must keep working with every later version. */
+const releases = {
+  "0.1.0": "4012f69513f9454259482b0fd72c1c1e83eef3fe",
+  "0.2.0": "16c213c7f018a028438e5de5b503e042b3e9a4fc",
+  "0.3.0": "0ab5bc6851746caf2307fa34dfee25d3be1e8a8e",
+};
+const root = new URL("../../../", import.meta.url).pathname;
+const gitMs = 30_000;
+
+export type ReleasedVersion = keyof typeof releases;
+export const releasedVersions = Object.keys(releases) as readonly ReleasedVersion[];
+
+/** Null if the checkout has the release. */
+export async function whyReleaseMissing(version: ReleasedVersion): Promise<string | null> {
+  const lookup = ["git", "-C", root, "cat-file", "-e", `${releases[version]}^{commit}`];
+  const known = succeeded(await run(lookup, { deadlineMs: gitMs }));
+  return known ? null : `this checkout lacks the commit of ${version}; run: git fetch --unshallow`;
+}
+
+/** Returns the command that runs the sources with this checkout's runtime. */
+export async function unpackRelease(
+  version: ReleasedVersion,
+  directory: string,
+): Promise<readonly string[]> {
+  Deno.mkdirSync(directory, { recursive: true });
+  const archive = `${directory}/released.tar`;
+  const commands = [
+    ["git", "-C", root, "archive", "--format=tar", `--output=${archive}`, releases[version]],
+    ["tar", "-xf", archive, "-C", directory],
+  ];
+  for (const command of commands) {
+    const result = await run(command, { deadlineMs: gitMs });
+    assert.ok(succeeded(result), describeResult(result));
+  }
+  return [Deno.execPath(), "run", "--quiet", "-A", `${directory}/main.ts`];
+}
