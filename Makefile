@@ -25,6 +25,7 @@ PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redh
 	$(wildcard docs/*.md docs/*/*) config.example.toml README.md CHANGELOG.md
 # The packages that this machine can build.
 PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
+NEEDS_PACKAGES = $(if $(PARTS),$(findstring package,$(PARTS))$(findstring /install/,$(PARTS)),$(THOROUGH))
 WRITERS ?= 4
 TIMING ?= standard
 SEED ?=
@@ -40,7 +41,7 @@ CALM ?= 0.5
 MIXED ?=
 
 .PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
-	proof soak downloads packages servers bench-throughput bench-crashes \
+	proof soak release downloads packages servers bench-throughput bench-crashes \
 	bench-settings bench-faults bench-beside bench-rate bench-downtime bench-disturbances bench-rest \
 	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start \
 	bench-verify
@@ -59,6 +60,9 @@ compile: $(DENO) ## Build dist/xenon-compiled with deno compile; downloads Deno'
 deb: dist/xenon.deb ## Build the Debian and Ubuntu package, dist/xenon_VERSION_CPU.deb.
 
 rpm: dist/xenon.rpm ## Build the RPM package, dist/xenon-VERSION-1.CPU.rpm; needs rpmbuild.
+
+release: $(DENO) ## Build dist/release, if make test-all has passed on this commit and no dependency is vulnerable.
+	@packaging/release.sh
 
 try-deb: dist/xenon.deb ## Test the package on clean Debian 12 and 13; needs root, lintian and mmdebstrap.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
@@ -81,7 +85,7 @@ test-all: export THOROUGH := 1
 test-integration test-all: $(DENO)
 	@packaging/fetch_tools.sh
 	$(MAKE) --no-print-directory --jobs=2 --output-sync servers \
-		$(if $(if $(PARTS),$(findstring package,$(PARTS)),$(filter 1,$(THOROUGH))),packages,build)
+		$(if $(NEEDS_PACKAGES),packages,build)
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
 	$(RUN_TESTS) --suite=$@ $(PARTS)
 

@@ -8,7 +8,9 @@ const tableWidthMax = 100;
 const index = "docs/README.md";
 
 const files = listFiles(root);
-const pages = files.filter((path) => /^(README|CHANGELOG|docs\/.+)\.md$/.test(path));
+const pages = files.filter((path) =>
+  /^(README|CHANGELOG|CONTRIBUTING|SECURITY|docs\/.+)\.md$/.test(path)
+);
 const topDirectories = new Set(files.flatMap((path) => /^[^/]+(?=\/)/.exec(path) ?? []));
 
 Deno.test("every link in the manual leads to an existing file and heading", () => {

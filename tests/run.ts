@@ -1,7 +1,8 @@
 /**
  * The test runner. Without names it runs a whole suite. THOROUGH=1 adds the slow variants of tests.
+ * With --check it runs nothing, and fails unless the tests have already passed on these sources.
  *
- *     deno run -A tests/run.ts [--suite=NAME] [--resume] [--lanes=N] [--results=DIRECTORY]
+ *     deno run -A tests/run.ts [--suite=NAME] [--resume | --check] [--lanes=N] [--results=DIRECTORY]
  *         [--coverage=DIRECTORY] [PART | FILE]...
  */
 import { createHash } from "node:crypto";
@@ -11,7 +12,7 @@ import { allPorts, portsVariable } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
 import { execute, type Lane } from "./run/execute.ts";
-import { exclusive, type Job, select, suites } from "./run/suite.ts";
+import { exclusive, type Job, select, type Suite, suites } from "./run/suite.ts";
 import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
 
@@ -49,6 +50,7 @@ async function main(): Promise<number> {
       suite: { type: "string", default: thorough ? "test-all" : "test" },
       coverage: { type: "string" },
       resume: { type: "boolean", default: false },
+      check: { type: "boolean", default: false },
       lanes: { type: "string", default: String(lanesDefault) },
       results: { type: "string", default: `${root}.cache/test-results` },
     },
@@ -66,16 +68,30 @@ async function main(): Promise<number> {
   }
   const results = resolve(values.results);
   Deno.mkdirSync(results, { recursive: true });
-  print(`== ${jobs.length} jobs in ${values.lanes} lanes, logs in ${results}`);
   const { resume, coverage } = values;
   const fingerprint = fingerprintOf(files);
   const context = { results, fingerprint, resume, coverage, stop: stop.signal };
+  if (values.check) return checkStored(jobs, suite, context);
+  print(`== ${jobs.length} jobs in ${values.lanes} lanes, logs in ${results}`);
   const reports = await runAll(jobs, Number(values.lanes), context);
   const ci = !["", "0", "false"].includes(Deno.env.get("CI") ?? "");
   const { text, success } = summarize({ reports, suite, ci, seconds: secondsSince(startedAt) });
   if (stop.signal.aborted) print("\nINTERRUPTED: add RESUME=1 to the make command to continue");
   print(`\n${text}`);
   return success && !stop.signal.aborted ? 0 : 1;
+}
+
+function checkStored(jobs: readonly Job[], suite: Suite, context: Context): number {
+  const missing = jobs.filter((job) => resumed(job, context)?.failure !== null);
+  if (missing.length === 0) {
+    print(`All ${jobs.length} jobs of make ${suite} have passed on these sources`);
+    return 0;
+  }
+  print(
+    `${missing.length} of ${jobs.length} jobs have not passed completely on these sources, ` +
+      `such as ${missing[0]?.name}; run: make ${suite} RESUME=1`,
+  );
+  return 1;
 }
 
 async function runAll(jobs: readonly Job[], lanes: number, context: Context): Promise<Report[]> {

@@ -50,6 +50,7 @@ Deno.test("a write that is lost only in the first attempt fails the run, also wh
     assert.deepEqual(end, [1, 1, "0 passed, 1 failed, 0 skipped"]);
     assert.match(text, /^SAFETY FAILURE: .*sample_test[^]*1 acknowledged write is lost/m);
   }
+  assert.equal((await sample.run(["--check"])).end[0], 1);
 });
 
 const notRetried = {
@@ -83,6 +84,8 @@ Deno.test("a set-up timeout is retried and named, and a resumed run keeps the re
     assert.deepEqual(end, [0, 2, "1 passed, 0 failed, 0 skipped"]);
     assert.match(text, /^RETRIED once: .*sample_test\.ts\n {2}SetupTimeout: no answer$/m);
   }
+  assert.deepEqual((await sample.run(["--check"])).end.slice(0, 2), [0, 2]);
+  assert.deepEqual((await sample.run(["--check"], { THOROUGH: "1" })).end.slice(0, 2), [1, 2]);
   const { end } = await sample.run(["--resume"], { THOROUGH: "1" });
   assert.equal(end[1], 3, "the result of another mode does not count");
 });
@@ -102,6 +105,7 @@ Deno.test("each skip is listed with its command, and an unexpected one fails in 
   assert.deepEqual(end, [0, 1, "1 passed, 0 failed, 2 skipped"]);
   assert.match(text, /^SKIPPED: no <zsh>; run: apt-get install zsh\n.*sample_test\.ts: a > b$/m);
   assert.match(text, /^SKIPPED: .*run: make test-all$/m);
+  assert.equal((await sample.run(["--check"])).end[0], 1);
   const inCi = await sample.run(["--resume"], { CI: "true" });
   assert.deepEqual(inCi.end, [1, 2, "1 passed, 1 failed, 2 skipped"]);
 });

@@ -157,7 +157,7 @@ Deno.test("files are named in snake case and stay below their size", () => {
 
 Deno.test("scripts keep to the line width", () => {
   refuseAny(
-    [...texts].filter(([path]) => /\.sh$|^\.ci\/run$|^Makefile$/.test(path)).flatMap(
+    [...texts].filter(([path]) => /\.sh$|^\.ci\/|^Makefile$/.test(path)).flatMap(
       ([path, text]) => longLines(path, text),
     ),
   );
@@ -289,7 +289,7 @@ function isAddress(host: string): boolean {
 
 /** Files written for this project; not lock files or the license. */
 function isText(path: string): boolean {
-  return /\.(tsx?|css|html|sh|md|toml|json|txt|service)$|^\.ci\/run$|^Makefile$/.test(path);
+  return /\.(tsx?|css|html|sh|md|toml|json|txt|service)$|^\.ci\/|^Makefile$/.test(path);
 }
 
 function read(path: string): string {

@@ -81,7 +81,7 @@ const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
   ["copies", /^(backup|copy|rebuild|recovery|restore|stream|xtrabackup)/],
   ["series", /^(series|upgrade|adoption_series)/],
-  ["packages", /^(package|npm|single_file|compile)/],
+  ["packages", /^(package|npm|single_file|compile|unit_stop)/],
 ];
 
 /** One `deno test` process. */

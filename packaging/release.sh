@@ -1,0 +1,36 @@
+#!/bin/sh
+# Builds the files of a release in dist/release: the executable, its SBOM, the packages and their checksums.
+# It refuses uncommitted changes, sources that have not passed the full suite, and vulnerable dependencies.
+set -eu
+
+main() {
+  cd -- "$(dirname -- "$0")/.."
+  . packaging/parts.sh
+  version=$(source_version)
+
+  changes=$(git status --porcelain) || refuse "this is not a git checkout"
+  [ -z "$changes" ] || refuse "commit or remove these changes first:
+$changes"
+  grep -qxF "## $version" CHANGELOG.md ||
+    refuse "CHANGELOG.md has no section for it; set the version with: npm version --no-git-tag-version VERSION"
+  command -v rpmbuild >/dev/null || refuse "rpmbuild is missing; run: apt-get install rpm"
+  mysqld=$(packaging/fetch_mysql.sh)
+  XENON_MYSQLD=$mysqld THOROUGH=1 node_modules/.bin/deno run -A tests/run.ts --check ||
+    refuse "the full suite has not passed"
+  npm audit --omit=dev || refuse "npm audit found a vulnerability or could not run"
+
+  make --no-print-directory packages
+  rm -rf dist/release
+  mkdir dist/release
+  cp dist/xenon dist/xenon.cdx.json "$(readlink -f dist/xenon.deb)" "$(readlink -f dist/xenon.rpm)" dist/release
+  write_sums dist/release
+  echo "release: xenon $(build_version) is in dist/release"
+  cat dist/release/SHA256SUMS
+}
+
+refuse() {
+  echo "release: Cannot release $version: $1" >&2
+  exit 1
+}
+
+main
