@@ -13,7 +13,7 @@ function isGtidSet(text: string): boolean {
   }
 }
 
-const gtids = v.pipe(v.string(), v.check(isGtidSet, "a GTID set is expected"));
+export const gtids = v.pipe(v.string(), v.check(isGtidSet, "a GTID set is expected"));
 const table = v.object({ schema: v.string(), name: v.string() });
 
 /** `errant.report`, called on any node. With `gtids` it describes those instead, and stores nothing. */

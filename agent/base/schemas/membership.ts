@@ -1,5 +1,6 @@
 /** The schema of the member list, in messages and in the state file. */
 import * as v from "valibot";
+import { sslModes } from "../../../mysql/client/transport.ts";
 
 export const idMax = 300;
 export const membersMax = 64;
@@ -8,6 +9,14 @@ const formerMax = 1_000;
 
 export const id = v.pipe(v.string(), v.minLength(1), v.maxLength(idMax));
 export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+export const upstreamSchema = v.object({
+  cluster: v.nullable(id),
+  addresses: v.pipe(v.array(id), v.minLength(1), v.maxLength(membersMax)),
+  user: id,
+  transport: v.object({ mode: v.picklist(sslModes), caFile: v.nullable(id) }),
+  sealed: v.pipe(v.string(), v.maxLength(65_536)),
+});
 
 const memberSchema = v.object({
   id,

@@ -24,6 +24,7 @@ import * as jobs from "./jobs.ts";
 import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
 import * as sender from "./sender.ts";
+import * as standby from "./standby.ts";
 
 /** In ascending order. "admin" is the role of the cluster secret; no token has it. */
 export const accessRoles = ["viewer", "operator", "admin"] as const;
@@ -107,6 +108,10 @@ export const methods = {
   "cluster.removeIdle": admin(cluster.nodesParams, report),
   "cluster.change": admin(cluster.changeParams, cluster.changedSchema),
   "cluster.failover": admin(cluster.failoverParams, none),
+
+  "standby.follow": { ...admin(standby.followParams, none), confidential: true },
+  "standby.detach": admin(standby.detachParams, standby.detachedSchema),
+  "standby.position": internal(standby.positionParams, standby.positionSchema),
 
   "mysql.work": read(none, mysql.workPageSchema),
   "mysql.start": change(none, mysql.workPageSchema),

@@ -8,6 +8,7 @@ import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import { readerSchema } from "./readers.ts";
 import { summarySchema, suspicionSchema } from "./verify.ts";
 import { type DeepReadonly } from "../../../lib/json.ts";
+import { upstreamStatusSchema } from "./standby.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -178,6 +179,10 @@ export const nodeStatusSchema = v.object({
   troubles: v.optional(troubles, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** Present if the cluster is a standby. */
+  upstream: v.exactOptional(upstreamStatusSchema),
+  /** The standby clusters for which this node keeps binary logs; absent if there are none. */
+  standbys: v.exactOptional(v.array(v.object({ cluster: name, seenAt: name }))),
   /** Absent without a backup repository. */
   repository: v.exactOptional(repositorySummarySchema),
   /** Why this server's data may differ from that of the others; null if it is not suspect. */

@@ -3,6 +3,7 @@
  * hashes or file paths, so no free text is passed on. The keys stay the same.
  */
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import type { UpstreamStatus } from "../../base/schemas/standby.ts";
 
 export const redacted = "(redacted)";
 
@@ -38,7 +39,7 @@ const openKeys = [
     "counters",
   ] as const,
   ...["ageMs", "agentVersion", "promotion", "repository", "commitThrottleMs"] as const,
-  ...["suspect", "verification"] as const,
+  ...["suspect", "verification", "standbys"] as const,
   // Their messages are built from numbers and node ids only.
   ...["margin", "away", "cooldown"] as const,
 ];
@@ -55,6 +56,7 @@ export function redactStatus(status: NodeStatus): NodeStatus {
     ...readers !== undefined &&
       { readers: readers.map((reader) => ({ ...reader, user: redacted })) },
     ...publish && { publish: { ...publish, error: publish.error && redacted } },
+    ...status.upstream && { upstream: redactUpstream(status.upstream) },
     sentence: summaryOf(status),
     reasons: reasonsOf(status.reasons),
     unfit: unfit && { sentence: redacted, reasons: reasonsOf(unfit.reasons) },
@@ -89,6 +91,10 @@ export function redactStatus(status: NodeStatus): NodeStatus {
       value: openSettings.test(name) ? value : hide(value),
     })),
   };
+}
+
+function redactUpstream({ channel, ...upstream }: UpstreamStatus): UpstreamStatus {
+  return { ...upstream, channel: channel && { ...channel, error: channel.error && redacted } };
 }
 
 function pick<T extends object, Key extends keyof T>(

@@ -1,0 +1,72 @@
+/** The schemas of a standby cluster: its upstream, its calls and its status. See `raft/standby.ts`. */
+import * as v from "valibot";
+import type { DeepReadonly } from "../../../lib/json.ts";
+import { gtids } from "./errant.ts";
+import { count, id, membersMax, upstreamSchema } from "./membership.ts";
+import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
+
+const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
+const ids = v.pipe(v.array(id), v.maxLength(membersMax));
+
+/** The content of `Upstream.sealed`. */
+export const secretsSchema = v.object({
+  password: v.pipe(v.string(), v.maxLength(256)),
+  /** The credentials for calls to the agents of an upstream cluster. */
+  site: v.exactOptional(v.pipe(v.string(), v.maxLength(16_384))),
+});
+
+export type UpstreamSecrets = Readonly<v.InferOutput<typeof secretsSchema>>;
+
+export const followParams = v.object({
+  ...v.omit(upstreamSchema, ["sealed"]).entries,
+  ...secretsSchema.entries,
+  /** Transactions of the upstream that changed no data, to commit here as empty ones. */
+  skip: v.optional(gtids, ""),
+});
+
+/** The last transaction that this leader applied, with its commit time on the upstream. */
+const last = v.nullable(v.object({ gtid: id, committedAt: id }));
+
+export const detachParams = v.object({
+  /** The final GTID set of the read-only upstream. With null, whatever was received is applied. */
+  until: v.nullable(gtids),
+  writable: v.boolean(),
+});
+
+/** If `done` is false, transactions remain to be applied and the call must be repeated. */
+export const detachedSchema = v.object({ done: v.boolean(), executed: text, last });
+
+export const positionParams = v.object({
+  /** The standby's cluster. */
+  cluster: id,
+  /** Binary logs with other transactions are kept for the standby. Null ends that. */
+  executed: v.nullable(gtids),
+});
+
+export const positionSchema = v.object({
+  cluster: id,
+  members: ids,
+  /** Null unless this member is the primary. */
+  primary: v.nullable(v.object({
+    term: count,
+    source: v.object({ host: id, port: count }),
+    committed: gtids,
+    /** The server UUIDs of recent primaries. */
+    origins: ids,
+  })),
+});
+
+export const upstreamStatusSchema = v.object({
+  ...v.pick(upstreamSchema, ["cluster", "addresses"]).entries,
+  /** Null except on the leader. */
+  channel: v.nullable(v.object({
+    /** `host:port` of the MySQL server. */
+    source: v.nullable(id),
+    state: v.picklist(["replicating", "connecting", "failed"]),
+    lagSeconds: v.nullable(v.number()),
+    error: v.nullable(text),
+    last,
+  })),
+});
+
+export type UpstreamStatus = DeepReadonly<v.InferOutput<typeof upstreamStatusSchema>>;

@@ -1,0 +1,59 @@
+/**
+ * The rules of a standby: a read-only cluster whose leader replicates from an outside source, its
+ * upstream. The applier of that channel commits like a client, so elections and rewinds are unchanged.
+ *
+ * A primary sends a transaction before it is acknowledged, and may rewind it later. A standby of a
+ * xenon cluster therefore applies only what that cluster's leader reports as committed.
+ */
+import { type Config, EMPTY_POSITION, type Position } from "./types.ts";
+
+type PositionConfig = Pick<Config, "positions">;
+
+/** The source of a standby. */
+export interface Upstream {
+  /** The UUID of a xenon cluster; null for a plain MySQL server. */
+  readonly cluster: string | null;
+  /** `host:port` of the cluster's agents, or of the one server. */
+  readonly addresses: readonly string[];
+  /** The replication account. */
+  readonly user: string;
+  readonly transport: {
+    readonly mode: "DISABLED" | "PREFERRED" | "REQUIRED" | "VERIFY_CA" | "VERIFY_IDENTITY";
+    readonly caFile: string | null;
+  };
+  /** The credentials, encrypted with the cluster secret. */
+  readonly sealed: string;
+}
+
+/** The applier stops before the first transaction of a set, or after its last one. */
+export type ApplyLimit = { readonly before: Position } | { readonly after: Position };
+
+/**
+ * How far a stopped applier may run; null if it has nothing to apply. The limit is a transaction in
+ * the relay log, so the applier never reaches one that arrives later.
+ */
+export function applyLimit(
+  { positions }: PositionConfig,
+  sets: Readonly<Record<"received" | "executed" | "committed", Position>>,
+): ApplyLimit | null {
+  const pending = positions.subtract(sets.received, sets.executed);
+  const unconfirmed = positions.subtract(pending, sets.committed);
+  if (positions.contains(unconfirmed, pending)) return null;
+  return unconfirmed === EMPTY_POSITION ? { after: pending } : { before: unconfirmed };
+}
+
+/**
+ * Applied transactions that the upstream has lost, in a forced failover or one without semi-sync.
+ * `origins` are the server UUIDs of its recent primaries.
+ */
+export function lostUpstream(
+  { positions }: PositionConfig,
+  executed: Position,
+  { committed, origins }: { readonly committed: Position; readonly origins: readonly string[] },
+): Position {
+  const extra = positions.subtract(executed, committed);
+  return origins.reduce<Position>(
+    (lost, origin) => positions.union(lost, positions.ofOrigin(extra, origin)),
+    EMPTY_POSITION,
+  );
+}
