@@ -67,6 +67,14 @@ export function group(
   };
 }
 
+/** Lists the commands under a heading in their parent's help. */
+export function section(heading: string, commands: readonly Declaration[]): Declaration {
+  return (parent, select) => {
+    parent.commandsGroup(`${heading}:`);
+    for (const add of commands) add(parent, select);
+  };
+}
+
 function addCommand(parent: Tree, help: CommandHelp): CommandLine {
   const { name, alias, isDefault = false, summary = "", description, examples } = help;
   const line = parent.command(name, { isDefault }).summary(summary).description(description)

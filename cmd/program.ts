@@ -12,7 +12,9 @@ import { parseTimeout } from "./arguments.ts";
 import { auditCommand } from "./audit.ts";
 import { backupCommand } from "./backup/command.ts";
 import { clusterCommand } from "./cluster/command.ts";
-import { findSubcommand, formatExamples, type Invocation, type Tree } from "./command.ts";
+import { briefStatusCommand } from "./cluster/status.ts";
+import { switchoverCommand } from "./cluster/switchover.ts";
+import { findSubcommand, formatExamples, type Invocation, section, type Tree } from "./command.ts";
 import { completeArguments, completionCommand } from "./completion/command.ts";
 import { configCommand } from "./config/command.ts";
 import { doctorCommand } from "./doctor/command.ts";
@@ -103,32 +105,32 @@ export function parseArguments(args: readonly string[]): Parsed {
 
 /** In the order of the help text. */
 const commands = [
-  agentCommand,
-  clusterCommand,
-  topCommand,
-  whyCommand,
-  historyCommand,
-  errantCommand,
-  mysqlCommand,
-  backupCommand,
-  restoreCommand,
-  jobsCommand,
-  raftCommand,
-  xenonCommand,
-  pingCommand,
-  perfCommand,
-  initCommand,
-  doctorCommand,
-  configCommand,
-  tlsCommand,
-  secretCommand,
-  webhookCommand,
-  tokenCommand,
-  auditCommand,
-  uiCommand,
-  completionCommand,
-  demoCommand,
-  versionCommand,
+  section("Daily use", [
+    briefStatusCommand,
+    whyCommand,
+    switchoverCommand,
+    historyCommand,
+    topCommand,
+    uiCommand,
+  ]),
+  section("Setup", [
+    demoCommand,
+    initCommand,
+    doctorCommand,
+    configCommand,
+    webhookCommand,
+  ]),
+  section("Maintenance and recovery", [
+    clusterCommand,
+    mysqlCommand,
+    backupCommand,
+    restoreCommand,
+    errantCommand,
+    jobsCommand,
+  ]),
+  section("Security", [tlsCommand, secretCommand, tokenCommand, auditCommand]),
+  section("Program", [agentCommand, pingCommand, versionCommand, completionCommand]),
+  section("Compatibility with xenoncli", [raftCommand, perfCommand, xenonCommand]),
 ];
 
 /** The complete command tree. `select` receives the command that a later parse finds. */
@@ -140,8 +142,8 @@ export function buildTree(select: (invocation: Invocation) => void = () => {}): 
     .addHelpText(
       "after",
       formatExamples([
-        "xenon cluster status",
-        "xenon cluster switchover --dry-run",
+        "xenon status",
+        "xenon switchover --dry-run",
         "xenon help cluster add",
       ]),
     );
@@ -162,7 +164,10 @@ function prepare(tree: Tree, output: OutputConfiguration): void {
       option.isBoolean() ? option.description : new Help().optionDescription(option),
   });
   tree.helpOption("-h, --help", "Show this help");
-  if (tree.commands.length > 0) tree.helpCommand("help [command]", "Show help for a command");
+  if (tree.commands.length > 0) {
+    tree.commandsGroup(tree.commands[0]?.helpGroup() ?? "");
+    tree.helpCommand("help [command]", "Show help for a command");
+  }
   tree.showSuggestionAfterError(true);
   for (const child of tree.commands) prepare(child, output);
 }

@@ -1,5 +1,5 @@
 /** `xenon cluster`. */
-import { group } from "../command.ts";
+import { group, section } from "../command.ts";
 import { membershipCommand } from "./change.ts";
 import { failoverCommand } from "./failover.ts";
 import { leaveCommand } from "./leave.ts";
@@ -7,7 +7,7 @@ import { logCommand } from "./log.ts";
 import { pauseCommand, resumeCommand } from "./pause.ts";
 import { readdressCommand } from "./readdress.ts";
 import { releaseCommand } from "./release.ts";
-import { statusCommands } from "./status.ts";
+import { detailCommands, statusCommand } from "./status.ts";
 import { switchoverCommand } from "./switchover.ts";
 import { verifyCommand } from "./verify.ts";
 
@@ -16,27 +16,34 @@ export const clusterCommand = group({
   description: "Inspect the cluster, switch over, and manage members",
   examples: ["xenon cluster status", "xenon help cluster add"],
   commands: [
-    membershipCommand(
-      "cluster",
-      "add",
-      "Bootstrap a cluster or add members, adopting existing replication",
-    ),
-    membershipCommand(
-      "cluster",
-      "addidle",
-      "Add idle members: replicas that neither vote nor acknowledge commits",
-    ),
-    membershipCommand("cluster", "remove", "Remove members, leaving their MySQL servers unchanged"),
-    membershipCommand("cluster", "removeidle", "Remove idle members only"),
-    switchoverCommand,
-    failoverCommand,
-    pauseCommand,
-    resumeCommand,
-    verifyCommand,
-    leaveCommand,
-    releaseCommand,
-    readdressCommand,
-    ...statusCommands,
-    logCommand,
+    section("Inspection", [statusCommand, logCommand, verifyCommand]),
+    section("Maintenance", [
+      switchoverCommand,
+      failoverCommand,
+      pauseCommand,
+      resumeCommand,
+    ]),
+    section("Membership", [
+      membershipCommand(
+        "cluster",
+        "add",
+        "Bootstrap a cluster or add members, adopting existing replication",
+      ),
+      membershipCommand(
+        "cluster",
+        "addidle",
+        "Add idle members: replicas that neither vote nor acknowledge commits",
+      ),
+      membershipCommand(
+        "cluster",
+        "remove",
+        "Remove members, leaving their MySQL servers unchanged",
+      ),
+      membershipCommand("cluster", "removeidle", "Remove idle members only"),
+      readdressCommand,
+      leaveCommand,
+      releaseCommand,
+    ]),
+    section("Compatibility with xenoncli", detailCommands),
   ],
 });

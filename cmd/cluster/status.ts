@@ -16,6 +16,7 @@ import {
 import {
   type CommandLine,
   jsonArgument,
+  type OptionsOf,
   outputOption,
   watchOption,
   withOutput,
@@ -45,43 +46,31 @@ import { askObserved, withObserved } from "./observed.ts";
 
 const defaultWatchMs = 1_000;
 
-export const statusCommands = [
-  command({
-    name: "status",
-    description: "Show the role, MySQL state and replication state of every node",
-    examples: [
-      "xenon cluster status",
-      "xenon cluster status json",
-      "xenon cluster status -o wide",
-      "xenon cluster status --wait --timeout 120",
-      "xenon cluster status --watch 5",
-    ],
-    options: (line) =>
-      line.addArgument(jsonArgument())
-        .addOption(outputOption())
-        .option("--wait", "Wait until the cluster is healthy (up to --timeout, default 60 s)")
-        .option(
-          "--wait-primary",
-          "Wait until there is a writable primary (up to --timeout, default 60 s)",
-        )
-        .addOption(
-          new Option("--wait-leader", "Former name of --wait-primary").hideHelp().implies({
-            waitPrimary: true,
-          }),
-        )
-        .addOption(watchOption().conflicts(["wait", "waitPrimary"])),
-    async run(context, { wait, waitPrimary, watch }) {
-      if (!wait && !waitPrimary) return await showView(context, clusterStatus, watch);
-      const { gathered, failed } = await waitUntil(await openCluster(context), {
-        condition: wait ? healthyAndCaughtUp() : primaryIsWritable,
-        wanted: wait ? "a healthy cluster" : "a writable primary",
-        limitMs: waitMs(context),
-        deadlineMs: roundDeadlineMs,
-      }, context.env);
-      const outcome = gathered === null ? success("") : render(statusOutput(gathered), context);
-      return withFailure(outcome, failed);
-    },
-  }),
+export const statusCommand = command({
+  name: "status",
+  description: "Show the role, MySQL state and replication state of every node",
+  examples: [
+    "xenon cluster status",
+    "xenon cluster status json",
+    "xenon cluster status -o wide",
+    "xenon cluster status --wait --timeout 120",
+    "xenon cluster status --watch 5",
+  ],
+  options: statusOptions,
+  run: showStatus,
+});
+
+/** `xenon status`. It differs from `cluster status` only in its default format. */
+export const briefStatusCommand = command({
+  name: "status",
+  description: "Show the primary, the replicas and any problem",
+  examples: ["xenon status", "xenon status --watch", "xenon status --wait", "xenon status -o json"],
+  options: statusOptions,
+  defaultFormat: "brief",
+  run: showStatus,
+});
+
+export const detailCommands = [
   command({
     name: "gtid",
     description: "Show the GTID sets of every node, the primary last",
@@ -111,6 +100,37 @@ export const statusCommands = [
     run: (context, { watch }) => showView(context, clusterXenon, watch),
   }),
 ];
+
+function statusOptions(line: CommandLine) {
+  return line.addArgument(jsonArgument())
+    .addOption(outputOption())
+    .option("--wait", "Wait until the cluster is healthy (up to --timeout, default 60 s)")
+    .option(
+      "--wait-primary",
+      "Wait until there is a writable primary (up to --timeout, default 60 s)",
+    )
+    .addOption(
+      new Option("--wait-leader", "Former name of --wait-primary").hideHelp().implies({
+        waitPrimary: true,
+      }),
+    )
+    .addOption(watchOption().conflicts(["wait", "waitPrimary"]));
+}
+
+async function showStatus(
+  context: CommandContext,
+  { wait, waitPrimary, watch }: OptionsOf<typeof statusOptions>,
+): Promise<Outcome> {
+  if (!wait && !waitPrimary) return await showView(context, clusterStatus, watch);
+  const { gathered, failed } = await waitUntil(await openCluster(context), {
+    condition: wait ? healthyAndCaughtUp() : primaryIsWritable,
+    wanted: wait ? "a healthy cluster" : "a writable primary",
+    limitMs: waitMs(context),
+    deadlineMs: roundDeadlineMs,
+  }, context.env);
+  const outcome = gathered === null ? success("") : render(statusOutput(gathered), context);
+  return withFailure(outcome, failed);
+}
 
 function withWatch(line: CommandLine) {
   return withOutput(line).addOption(watchOption());

@@ -27,9 +27,9 @@ export const switchoverCommand = command({
   name: "switchover",
   description: "Make a replica the primary, without data loss",
   examples: [
-    "xenon cluster switchover --dry-run",
-    "xenon cluster switchover --to 10.0.0.2",
-    "xenon cluster switchover --at 02:00",
+    "xenon switchover --dry-run",
+    "xenon switchover --to 10.0.0.2",
+    "xenon switchover --at 02:00",
   ],
   options: (line) =>
     line.option("--to <node>", "The new primary (default: the best candidate)", parseNode)

@@ -5,7 +5,7 @@ import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { askLocal } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
 import { mysqlStatusJson } from "../cluster/node_tables.ts";
-import { command, group } from "../command.ts";
+import { command, group, section } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 import { copyCommands } from "./backup_rebuild.ts";
@@ -22,28 +22,32 @@ export const mysqlCommand = group({
     "xenon mysql getuser -o table",
   ],
   commands: [
-    ...copyCommands,
-    command({
-      name: "status",
-      description: "Print the local server's replication status as JSON",
-      examples: ["xenon mysql status"],
-      options: withOutput,
-      defaultFormat: "compatible",
-      run: async (context) =>
-        await mysqlStatus(await openCluster(context), readDeadlineMs(context)),
-    }),
-    command({
-      name: "rewound",
-      alias: "takenback",
-      description: "List unacknowledged transactions that were rewound after a failover",
-      examples: ["xenon mysql rewound", "xenon mysql rewound -o json"],
-      options: withOutput,
-      defaultFormat: "table",
-      run: async (context) =>
-        await showRewound(await openCluster(context), readDeadlineMs(context)),
-    }),
-    ...serverCommands,
-    ...userCommands,
+    section("Local server", serverCommands),
+    section("Recovery", [
+      ...copyCommands,
+      command({
+        name: "rewound",
+        alias: "takenback",
+        description: "List unacknowledged transactions that were rewound after a failover",
+        examples: ["xenon mysql rewound", "xenon mysql rewound -o json"],
+        options: withOutput,
+        defaultFormat: "table",
+        run: async (context) =>
+          await showRewound(await openCluster(context), readDeadlineMs(context)),
+      }),
+    ]),
+    section("Accounts", userCommands),
+    section("Compatibility with xenoncli", [
+      command({
+        name: "status",
+        description: "Print the local server's replication status as JSON",
+        examples: ["xenon mysql status"],
+        options: withOutput,
+        defaultFormat: "compatible",
+        run: async (context) =>
+          await mysqlStatus(await openCluster(context), readDeadlineMs(context)),
+      }),
+    ]),
   ],
 });
 
