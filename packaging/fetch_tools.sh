@@ -44,6 +44,7 @@ fish       install fish
 gdb        install gdb-minimal gdb
 logrotate  install logrotate
 mbstream   install mariadb-backup
+mmdebstrap install mmdebstrap
 rpmbuild   install rpm
 ssh        install openssh-client
 sshd       install openssh-server

@@ -7,29 +7,48 @@
  */
 import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
+import { within } from "../../../lib/real_clock.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { newRunName } from "../../../lab/hosts/cleanup.ts";
 import { whyMissing, whyNoNamespaces } from "../../programs.ts";
 
-const commandMs = 120_000;
+const commandMs = 600_000;
 const goneMs = 30_000;
 
-/** The host's address, on an unconnected interface. */
+/** The address of a single host, on an unconnected interface. */
 export const address = "10.99.0.1";
 
-/**
- * $1 is a directory for its files, $2 its control group, $3 the system root, and $4 an optional
- * directory whose usr is overlaid on the system's.
- */
-const bootScript = `set -e
-echo $$ >"$2/cgroup.procs"
-exec unshare --cgroup --mount --uts --ipc --net --pid --fork --kill-child --propagation private \\
-  sh -c "$5" sh "$1" "$3" "$4"`;
+/** What a host of a network keeps from one boot to the next. */
+export interface Machine {
+  readonly name: string;
+  /** The name of its network namespace. */
+  readonly namespace: string;
+  /** The directory that receives its changes to the system. */
+  readonly disk: string;
+}
 
-const firstSteps = `set -e
+/** $1 is the control group, and the other arguments are the command. */
+const inGroup = 'echo $$ >"$1/cgroup.procs" && shift && exec "$@"';
+const unshare =
+  "unshare --cgroup --mount --uts --ipc --pid --fork --kill-child --propagation private";
+
+/** Gives a single host a disk and an interface. */
+const singleHostSteps = `set -e
 mount -t tmpfs tmpfs "$1"
+ip link set lo up
+ip link add eth0 type veth peer name eth1
+ip address add ${address}/24 dev eth0
+ip link set eth0 up
+ip link set eth1 up
+`;
+
+/**
+ * $1 is a directory for its files, $2 the system root, $3 an optional directory whose usr is overlaid
+ * on the system's, $4 the host name and $5 the unit to start.
+ */
+const firstSteps = `set -e
 cd "$1"
-mkdir upper work usr work-usr root
+mkdir -p upper work usr work-usr root
 mount -t overlay overlay -o "lowerdir=$2,upperdir=$1/upper,workdir=$1/work" root
 [ -z "$3" ] || mount -t overlay overlay \
   -o "lowerdir=$3/usr:$2/usr,upperdir=$1/usr,workdir=$1/work-usr" root/usr
@@ -47,16 +66,19 @@ mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
 mount -t tmpfs tmpfs dev/shm
 ln -s pts/ptmx dev/ptmx
 ln -s /proc/self/fd dev/fd
-ip link set lo up
-ip link add eth0 type veth peer name eth1
-ip address add ${address}/24 dev eth0
-ip link set eth0 up
-ip link set eth1 up
-hostname db1
+for fd in 0:stdin 1:stdout 2:stderr; do ln -s "fd/\${fd%:*}" "dev/\${fd#*:}"; done
+# Only the network's kernel settings are the host's own.
+mount --bind proc/sys proc/sys
+mount --bind proc/sys/net proc/sys/net
+mount -o remount,bind,ro proc/sys
+cat proc/sys/kernel/random/uuid >run/boot_id
+mount --bind run/boot_id proc/sys/kernel/random/boot_id
+hostname "$4"
+echo "$4" >etc/hostname
 pivot_root . .old
 exec chroot . sh -c 'umount -l /.old
 exec env -i container=laboratory PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
-  /lib/systemd/systemd --unit=basic.target --log-target=null --show-status=no'`;
+  /lib/systemd/systemd --unit="$0" --log-target=journal --show-status=no' "$5"`;
 
 /** Why this machine cannot run such a host; null if it can. */
 export function whyNoSystemd(): string | null {
@@ -86,20 +108,21 @@ export class SystemdHost implements AsyncDisposable {
   }
 
   /** Boots the system in a directory, with programs that were unpacked elsewhere. */
-  static async open(system: string, unpacked: string | null): Promise<SystemdHost> {
+  static async open(
+    system: string,
+    unpacked: string | null,
+    machine?: Machine,
+  ): Promise<SystemdHost> {
     const directory = new TemporaryDirectory();
     const group = `${controlGroups()}/${newRunName()}-systemd`;
     Deno.mkdirSync(group);
-    const args = [
-      "-c",
-      bootScript,
-      "sh",
-      directory.path,
-      group,
-      system,
-      unpacked ?? "",
-      firstSteps,
-    ];
+    // A single host may run on this machine's own system, whose enabled services must not start.
+    const [network, steps, unit] = machine === undefined
+      ? [["unshare", "--net"], singleHostSteps + firstSteps, "basic.target"]
+      : [["nsenter", `--net=/run/netns/${machine.namespace}`], firstSteps, "multi-user.target"];
+    const { disk, name } = machine ?? { disk: directory.path, name: "db1" };
+    const boot = ["sh", "-c", steps, "sh", disk, system, unpacked ?? "", name, unit];
+    const args = ["-c", inGroup, "sh", group, ...network, ...unshare.split(" "), ...boot];
     const output = { stdin: "null", stdout: "inherit", stderr: "inherit" } as const;
     const host = new SystemdHost(
       directory,
@@ -128,21 +151,23 @@ export class SystemdHost implements AsyncDisposable {
     this.#directory[Symbol.dispose]();
   }
 
-  /** Runs a shell command as root on this host. */
-  run(line: string): Promise<ProcessResult> {
+  /** Stops all units in order, and waits until systemd has exited. */
+  async shutDown(): Promise<void> {
+    // The shutdown may end the command before it returns.
+    await this.run("systemctl --no-block poweroff");
+    await within(commandMs, this.#boot.status, () => new Error("the host does not shut down"));
+  }
+
+  /** Wraps a command to run as root on this host. */
+  command(command: readonly string[]): readonly string[] {
     const spaces = ["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd"];
     const env = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C.UTF-8"];
-    const command = [
-      "nsenter",
-      `--target=${this.#first}`,
-      ...spaces,
-      "--",
-      ...env,
-      "sh",
-      "-c",
-      line,
-    ];
-    return run(command, { deadlineMs: commandMs });
+    return ["nsenter", `--target=${this.#first}`, ...spaces, "--", ...env, ...command];
+  }
+
+  /** Runs a shell command as root on this host. */
+  run(line: string): Promise<ProcessResult> {
+    return run(this.command(["sh", "-c", line]), { deadlineMs: commandMs });
   }
 
   /** Like `run`, but the command must succeed. Returns its output. */
