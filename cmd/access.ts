@@ -36,17 +36,18 @@ const create = command({
   options: (line) =>
     line.argument("<name>", "Name of the person or tool, as the audit log shows it", parseName)
       .addOption(
-        new Option("--role <role>", "A viewer can only read").choices(tokenRoles).default(
-          "viewer" as const,
-        ),
+        new Option("--role <role>", "A viewer can only read; site is for a standby cluster")
+          .choices(tokenRoles).default(
+            "viewer" as const,
+          ),
       )
       .option(
         "--expires <duration>",
-        'Such as "12h", or "never" (default: 90d)',
+        'Such as "12h", or "never" (default: 90d; never for a site)',
         (text) => text === "never" ? Infinity : parseLife(text),
       )
       .addOption(outputOption()),
-  async run(context, { role, expires = defaultLifeMs }, [name]) {
+  async run(context, { role, expires = role === "site" ? Infinity : defaultLifeMs }, [name]) {
     const token = tokenPrefix + (await context.services.openSetup()).newSecret();
     const { tokens: [info], missing } = await callLocal(context, {
       method: "token.create",

@@ -26,7 +26,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   transport: "http rpc tls",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
     adoption checks cluster operations failover members jobs release backup verify doctor metrics
-    reload auth dashboard api`,
+    reload auth dashboard api sites`,
   assembly: ".",
   exports: ".",
 }).flatMap(([layer, names]) =>
@@ -99,6 +99,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/rewind/offline_binlog.ts",
   "agent/features/rewind/stopped_server.ts",
   "agent/features/server/",
+  "agent/features/sites/site_peers.ts",
   "agent/features/verify/service.ts",
   "agent/features/vip/announcer.ts",
   "agent/features/vip/client_reset.ts",

@@ -23,13 +23,10 @@ export {
   callEach,
   type CallFailure,
   callPeer,
-  type CallResult,
-  errorResult,
   isError,
   isUnreachable,
   type NodeResult,
   reasonsOf,
-  type RpcRequest,
 } from "../base/schemas/calls.ts";
 export type { FailoverSurvey, SuccessorsAnswer } from "../base/schemas/cluster.ts";
 export { openEnvelope } from "../base/schemas/envelope.ts";

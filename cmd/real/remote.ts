@@ -3,20 +3,13 @@ import {
   type ApiClient,
   ApiError,
   createApiClient,
-  decodeRelayed,
   readSecretFile,
+  relayCall,
 } from "../../agent/exports/connection.ts";
 import type { Cluster } from "../../agent/exports/cluster.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { RemoteAccess } from "../ports.ts";
 import { CommandError } from "../exit.ts";
-import {
-  type CallDeadline,
-  type CallResult,
-  errorResult,
-  type RpcRequest,
-} from "../../agent/exports/client.ts";
-import { isRecord } from "../../lib/json.ts";
 
 const connectMs = 5_000;
 /** Added to a call's deadline for the way to the relaying member and back. */
@@ -29,7 +22,14 @@ export async function openRemote(access: RemoteAccess): Promise<Cluster> {
       const { node } = await client.whoami({}, { signal: AbortSignal.timeout(connectMs) });
       return {
         local: node,
-        call: (id, request, deadline) => relay(client, id, { ...request, ...deadline }),
+        // No command with a token may make a confidential call, so the password need not leave this host.
+        call: (id, { method, params, confidential }, { deadlineMs }) =>
+          relayCall(client, id, {
+            method,
+            params: confidential ? {} : params,
+            deadlineMs,
+            relayMs,
+          }),
       };
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -60,29 +60,5 @@ async function createClients(
     throw new CommandError(messageOf(error), {
       next: "check XENON_AGENT, XENON_CA_FILE and the token",
     });
-  }
-}
-
-async function relay(
-  client: ApiClient,
-  node: string,
-  { method, params, confidential, deadlineMs }: RpcRequest & CallDeadline,
-): Promise<CallResult> {
-  // No token may make such a call, so the password need not leave this host.
-  const call = {
-    node,
-    method,
-    params: !confidential && isRecord(params) ? params : {},
-    deadlineMs,
-  };
-  const signal = AbortSignal.timeout(Math.ceil(deadlineMs) + relayMs);
-  try {
-    return decodeRelayed(await client.rpc(call, { signal }));
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    const because = error.message;
-    return error.status === null
-      ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", because } }
-      : errorResult("refused", because);
   }
 }

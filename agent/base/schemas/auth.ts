@@ -2,7 +2,8 @@
 import * as v from "valibot";
 import { createHash } from "node:crypto";
 
-export const tokenRoles = ["viewer", "operator"] as const;
+/** "site" is for the agents of a standby cluster. */
+export const tokenRoles = ["viewer", "operator", "site"] as const;
 export type TokenRole = typeof tokenRoles[number];
 
 /** Including revoked and expired tokens. */

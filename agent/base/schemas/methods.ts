@@ -27,7 +27,7 @@ import * as sender from "./sender.ts";
 import * as standby from "./standby.ts";
 
 /** In ascending order. "admin" is the role of the cluster secret; no token has it. */
-export const accessRoles = ["viewer", "operator", "admin"] as const;
+export const accessRoles = ["viewer", "operator", "site", "admin"] as const;
 
 export type AccessRole = typeof accessRoles[number];
 
@@ -50,6 +50,8 @@ const read = withAccess({ role: "viewer", changes: false });
 /** A read that is expensive, or reveals who did what. */
 const inspect = withAccess({ role: "operator", changes: false });
 const change = withAccess({ role: "operator", changes: true });
+/** A change that a standby cluster may request. */
+const site = withAccess({ role: "site", changes: true });
 /** A change that could reveal a secret or the data, run a command as root, or lose transactions. */
 const admin = withAccess({ role: "admin", changes: true });
 /** Routine traffic between agents, and probes that connect to an address that the caller chooses. */
@@ -155,7 +157,7 @@ export const methods = {
   "copy.settings": internal(none, fixedSettingsSchema),
   "copy.inventory": internal(none, inventorySchema),
   "copy.position": internal(none, v.object({ executed: v.string(), owned: v.string() })),
-  "copy.offer": admin(none, offerSchema),
+  "copy.offer": site(none, offerSchema),
   "copy.admit": admin(none, none),
   "backup.check": internal(sender.checkParams, sender.checkedSchema),
   "backup.send": admin(sender.sendParams, none),

@@ -7,7 +7,13 @@ import {
   createHttpTransport,
   type HttpTransport,
 } from "../../transport/http/transport.ts";
-import { parseJson } from "../../../lib/json.ts";
+import { isRecord, parseJson } from "../../../lib/json.ts";
+import {
+  type CallDeadline,
+  type CallResult,
+  errorResult,
+  type RpcRequest,
+} from "../../base/schemas/calls.ts";
 import { accessOf } from "../../base/schemas/methods.ts";
 import {
   apiPrefix,
@@ -18,7 +24,7 @@ import {
   type RouteResult,
   routes,
 } from "./routes.ts";
-import { type ClusterDocument, clusterSchema, errorSchema } from "./schemas.ts";
+import { type ClusterDocument, clusterSchema, decodeRelayed, errorSchema } from "./schemas.ts";
 import { withPort } from "../../base/config/endpoint.ts";
 
 export interface ApiClientOptions {
@@ -108,6 +114,25 @@ export function createApiClient({ agent, token, ca }: ApiClientOptions): ApiClie
     events: (options = {}) => events(connection, options),
     [Symbol.dispose]: () => connection.shared.close(),
   };
+}
+
+/** Calls an RPC method of `node` through the client's agent, which gets `relayMs` more than the deadline. */
+export async function relayCall(
+  client: ApiClient,
+  node: string,
+  { method, params, deadlineMs, relayMs }: RpcRequest & CallDeadline & { readonly relayMs: number },
+): Promise<CallResult> {
+  const call = { node, method, params: isRecord(params) ? params : {}, deadlineMs };
+  const signal = AbortSignal.timeout(Math.ceil(deadlineMs) + relayMs);
+  try {
+    return decodeRelayed(await client.rpc(call, { signal }));
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    const because = error.message;
+    return error.status === null
+      ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", because } }
+      : errorResult("refused", because);
+  }
 }
 
 function baseUrl(agent: string): URL {

@@ -158,7 +158,7 @@ async function relay(
   const { options: { cluster, createLink }, principal } = call;
   // A token gets a link with at most its own role. A session gets none, or it could renew itself.
   if (method === "dashboard.link" && !principal.session) {
-    const role = params.viewer === true ? "viewer" : principal.role;
+    const role = params.viewer !== true && hasRole(principal, "operator") ? "operator" : "viewer";
     return {
       ok: await createLink({ name: principal.name, role, token: true }),
     };

@@ -1,0 +1,33 @@
+/**
+ * Calls the agents of another cluster. The sites share neither a secret nor a CA, so the calls go
+ * through the HTTP API, with a token of the role "site".
+ */
+import * as v from "valibot";
+import { parseJson } from "../../../lib/json.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
+import { type SiteAccess, siteAccessSchema } from "../../base/schemas/sites.ts";
+import { type ApiClient, createApiClient, relayCall } from "../api/client.ts";
+
+export function decodeSiteAccess(site: string | undefined): SiteAccess {
+  const decoded = v.safeParse(siteAccessSchema, parseJson(site ?? ""));
+  if (decoded.success) return decoded.output;
+  throw new Error('The token for the other cluster is missing: run "xenon cluster follow" again');
+}
+
+export function siteClient({ token, ca }: SiteAccess, agent: string): ApiClient {
+  return createApiClient(ca === null ? { agent: `http://${agent}`, token } : { agent, token, ca });
+}
+
+/** `site` is a `SiteAccess` as JSON. Each agent is called directly. */
+export function sitePeers(site: string | undefined): Peers & Disposable {
+  const access = decodeSiteAccess(site);
+  const clients = new Map<string, ApiClient>();
+  return {
+    call(id, request, deadline) {
+      const client = clients.get(id) ?? siteClient(access, id);
+      clients.set(id, client);
+      return relayCall(client, id, { ...request, ...deadline, relayMs: 0 });
+    },
+    [Symbol.dispose]: () => clients.forEach((client) => client[Symbol.dispose]()),
+  };
+}
