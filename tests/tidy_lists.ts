@@ -200,6 +200,7 @@ export const impureFiles: readonly string[] = [
   "mysql/operations/primary.ts",
   "mysql/replication/partial_transaction.ts",
   "mysql/server/server_directories.ts",
+  "mysql/server/package_upgrade.ts",
   "mysql/server/reach.ts",
   "mysql/server/running_servers.ts",
   "mysql/server/server.ts",

@@ -67,6 +67,10 @@ export interface Server {
    * address, or null. The agent must not touch that server or start a second one.
    */
   foreignServer?(): string | null;
+  /** The one exception: a temporary server for which a package script would wait forever. */
+  stopStuckPackageServer?(): Promise<void>;
+  /** Whether the package manager is upgrading MySQL now. */
+  isPackageUpgrading?(): Promise<boolean>;
   /** Synchronous and well under a millisecond, so it can run every 20 ms. */
   checkProcess(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
   /** Whether the process is a systemd unit's main process `pid`, or a descendant of it. */

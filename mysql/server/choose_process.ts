@@ -43,11 +43,20 @@ const printOption = /^--(help|validate-config|print-defaults|version)$/;
 
 export function chooseServer(candidates: readonly Candidate[]): Choice {
   const working = candidates.filter(({ args }) => !args.some((arg) => printOption.test(arg)));
+  const temporary = working.filter(({ args }) => packageServerOf(args) !== null);
   // A second server on the same data only waits for the first one's locks.
-  const near = working.filter((one) => one.home !== "container" && !isInitializing(one))
+  const near = working.filter((one) =>
+    one.home !== "container" && !isInitializing(one) && !temporary.includes(one)
+  )
     .toSorted((a, b) => Number(b.named) - Number(a.named) || a.startedAt - b.startedAt);
   const ours = near.find(usesOurDirectory);
   if (ours !== undefined) return { kind: "ours", pid: ours.pid };
+  const ofPackage = temporary.find((one) => one.home !== "container" && usesOurDirectory(one));
+  if (ofPackage !== undefined) {
+    const { pid } = ofPackage;
+    const reason = `process ${pid} of a package upgrade is using the data directory`;
+    return { kind: "foreignServer", pid, reason };
+  }
   const foreignServer = working.find(({ directory }) => directory === "ours");
   if (foreignServer === undefined) {
     // In another namespace the same path may be a different directory.
@@ -61,6 +70,21 @@ export function chooseServer(candidates: readonly Candidate[]): Choice {
     ? `process ${pid} is initializing the data directory`
     : `process ${pid} in a container is using the data directory`;
   return { kind: "foreignServer", pid, reason };
+}
+
+/** The package scripts of Debian, Ubuntu and Oracle put the socket in a directory from mktemp. */
+export function isPackageSocket(path: string): boolean {
+  return /\/tmp\.\w{10}\/mysqld\.sock$/.test(path);
+}
+
+/** Null unless these are the arguments of a package script's temporary server. */
+export function packageServerOf(
+  args: readonly string[],
+): { readonly socket: string; readonly hasInitFile: boolean } | null {
+  const socket = args.find((arg) => arg.startsWith("--socket="))?.slice("--socket=".length) ?? "";
+  const hasInitFile = args.some((arg) => arg.startsWith("--init-file="));
+  const isTemporary = hasInitFile || args.includes("--skip-networking");
+  return isTemporary && isPackageSocket(socket) ? { socket, hasInitFile } : null;
 }
 
 function isInitializing({ args }: Candidate): boolean {

@@ -83,3 +83,18 @@ Deno.test("serverArguments() recognizes mysqld behind a loader or wrapper script
   ];
   for (const other of others) deepEqual(of(other), null, other);
 });
+
+Deno.test("chooseServer() never selects the temporary server of a package script", () => {
+  const socket = "--socket=/tmp/tmp.Ab3dEf6hIj/mysqld.sock";
+  const initFile = "--init-file=/var/lib/mysql-files/accounts";
+  for (const args of [[initFile, socket], ["--daemonize", socket, "--skip-networking"]]) {
+    deepEqual(chooseServer([{ ...server, args }]).kind, "foreignServer");
+    deepEqual(chooseServer([{ ...starting, directory: "hidden", args }]).kind, "foreignServer");
+    deepEqual(chooseServer([{ ...starting, args }]), none);
+    deepEqual(chooseServer([{ ...server, directory: "another", args }]), none);
+    deepEqual(chooseServer([{ ...server, pid: 9, args }, server]), ours);
+  }
+  for (const args of [[socket], [initFile, "--socket=/tmp/mysqld.sock"]]) {
+    deepEqual(chooseServer([{ ...server, args }]), ours);
+  }
+});

@@ -34,6 +34,7 @@ import {
 } from "./server_settings.ts";
 import { parseVersion, type Version } from "../version.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { isPackageServerStuck } from "./package_upgrade.ts";
 import { StartError } from "./restart.ts";
 
 export type ShutdownResult =
@@ -86,6 +87,19 @@ export class MysqlServer {
    */
   get foreignServer(): string | null {
     return this.#finder.foreignServer;
+  }
+
+  /**
+   * Shuts the foreign server down if a package script would wait for it forever. The script then
+   * continues, and its refused statements do not become errant transactions.
+   */
+  async stopStuckPackageServer(): Promise<void> {
+    const process = livingProcess(this.#finder.foreignPid);
+    if (process === null || !await isPackageServerStuck(process.pid)) return;
+    this.#settings.warn?.(
+      `Stopping the package script's mysqld ${process.pid}, which cannot change accounts under super_read_only`,
+    );
+    this.#signal(process, "SIGTERM");
   }
 
   /** The server's paths as it reported them, or else from its option files. */

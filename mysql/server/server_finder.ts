@@ -4,6 +4,7 @@
  * option files determine the directory.
  */
 import { below, errorLogBelow, type ServerPaths } from "./server_paths.ts";
+import { isPackageSocket } from "./choose_process.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 import type { Endpoint } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -39,6 +40,7 @@ export class ServerFinder {
   /** The data directory in the option files, if the running server uses another. */
   #mismatch: string | null = null;
   #foreignServer: string | null = null;
+  #foreignPid = 0;
   /** Concurrent searches share one query, because every refused login counts toward a lockout. */
   #querying: Promise<void> | null = null;
 
@@ -49,6 +51,11 @@ export class ServerFinder {
   /** Describes a foreign server that the last search found; otherwise null. */
   get foreignServer(): string | null {
     return this.#foreignServer;
+  }
+
+  /** The foreign process that the last search found in the data directory; otherwise 0. */
+  get foreignPid(): number {
+    return this.#foreignPid;
   }
 
   /** The error log that the server last reported. */
@@ -70,6 +77,7 @@ export class ServerFinder {
   async find(): Promise<ServerProcess | null> {
     if (performance.now() >= this.#askAt) await this.#query();
     this.#foreignServer = this.#remoteServer();
+    this.#foreignPid = 0;
     if (this.#foreignServer !== null) return null;
     const written = await this.#settings.written();
     const directories = new Map(
@@ -84,6 +92,7 @@ export class ServerFinder {
         this.#seen = paths;
         return holder;
       }
+      this.#foreignPid = holder.pid;
       this.#foreignServer = `${holder.foreignServer}, ${JSON.stringify(paths.dataDirectory)}`;
     }
     return null;
@@ -122,6 +131,7 @@ export class ServerFinder {
   }
 
   async #accept(server: ReportedIdentity): Promise<void> {
+    if (isPackageSocket(server.socket ?? "")) return;
     this.#reported = server;
     const { dataDirectory } = await this.#settings.written();
     const mismatch = dataDirectory === server.dataDirectory ? null : dataDirectory;

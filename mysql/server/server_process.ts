@@ -25,7 +25,10 @@ export interface ServerFiles {
 }
 
 /** The process in a data directory. A `foreignServer` is a foreign process, which prevents a start. */
-export type Holder = ServerProcess | { readonly foreignServer: string } | null;
+export type Holder =
+  | ServerProcess
+  | { readonly foreignServer: string; readonly pid: number }
+  | null;
 
 const retryMs = 5;
 /** How long to wait for a process that is in the middle of exec. */
@@ -43,7 +46,7 @@ export async function findServer(files: ServerFiles): Promise<Holder> {
     const { candidates, undecided } = readCandidates(files);
     const choice = chooseServer(candidates);
     if (choice.kind === "ours") return livingProcess(choice.pid);
-    if (choice.kind === "foreignServer") return { foreignServer: choice.reason };
+    if (choice.kind === "foreignServer") return { foreignServer: choice.reason, pid: choice.pid };
     if (choice.kind === "starting") {
       if (scannedAt - begunAt >= startingMs) return livingProcess(choice.pid);
       undecidedAt = null;

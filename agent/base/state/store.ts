@@ -62,6 +62,8 @@ const memorySchema = v.object({
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
   /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
   unitStop: v.exactOptional(v.nullable(v.string())),
+  /** Whether that stop was part of a package upgrade. */
+  unitStopByPackage: v.exactOptional(v.boolean()),
   /** Whether the primary's semi-sync settings are verified and repaired at every poll. */
   semiSyncCheck: v.optional(v.boolean(), true),
   /** Null unless an adoption is unfinished. */

@@ -36,6 +36,7 @@ class World {
     this.answers = true;
   };
   store!: Store;
+  upgrading = false;
   unitStop!: UnitStop;
   bootId = "b";
 
@@ -47,7 +48,13 @@ class World {
       watch: new Watched(this),
       log: { write: () => {} },
     };
-    this.unitStop = new UnitStop({ ...parts, server: { bootId: () => this.bootId } });
+    this.unitStop = new UnitStop({
+      ...parts,
+      server: {
+        bootId: () => this.bootId,
+        isPackageUpgrading: () => Promise.resolve(this.upgrading),
+      },
+    });
     const commands = new ServerCommands({
       member: () => true,
       unitStop: this.unitStop,
@@ -374,6 +381,20 @@ Deno.test("a stop by systemd switches over, fences, and holds the server down un
   world.bootId = "next";
   await world.clock.advance(1_000);
   assert.deepEqual([world.store.current.memory.stopped, world.clock.waiting], [false, 0]);
+});
+
+Deno.test("a package upgrade's stop ends with the process, but an earlier stop outlasts the upgrade", async () => {
+  for (const byPackage of [true, false]) {
+    const node = new World();
+    node.upgrading = byPackage;
+    await (await node.commands())("mysql.prestop", { pid: 7 });
+    node.upgrading = true;
+    await node.clock.advance(1_000);
+    assert.equal(node.store.current.memory.stopped, true);
+    node.runs = false;
+    await node.clock.advance(1_000);
+    assert.equal(node.store.current.memory.stopped, !byPackage);
+  }
 });
 
 Deno.test("a stop by systemd fences a primary whose switchover is refused", async () => {

@@ -1,7 +1,7 @@
 /**
- * Records that systemd stopped the server, so that the agent neither restarts it during a package
- * upgrade nor lets it be elected while it stops. Unlike `mysql shutdown`, this ends with the next
- * start or boot.
+ * Records that systemd stopped the server, so that the agent neither undoes the stop nor lets the
+ * server be elected while it stops. Unlike `mysql shutdown`, this ends with the next start or boot.
+ * A package upgrade's stop ends with the process, and the monitor starts MySQL after the upgrade.
  */
 import { messageOf } from "../../../lib/text.ts";
 import type { Clock, Server, ServerIdentity } from "../../base/ports.ts";
@@ -9,7 +9,7 @@ import type { Context } from "../context.ts";
 
 export interface UnitStopOptions extends Pick<Context, "log" | "store"> {
   readonly clock: Pick<Clock, "after">;
-  readonly server: Pick<Server, "bootId">;
+  readonly server: Pick<Server, "bootId" | "isPackageUpgrading">;
   readonly watch: { readonly identity: ServerIdentity | null };
 }
 
@@ -24,7 +24,9 @@ export class UnitStop {
   }
 
   async record({ incarnation }: ServerIdentity): Promise<void> {
-    await this.#options.store.remember({ stopped: true, unitStop: incarnation });
+    const { server, store } = this.#options;
+    const unitStopByPackage = await server.isPackageUpgrading?.() ?? false;
+    await store.remember({ stopped: true, unitStop: incarnation, unitStopByPackage });
     this.start();
   }
 
@@ -32,11 +34,12 @@ export class UnitStop {
   start(): void {
     const { clock, store, server, watch, log } = this.#options;
     this.#cancel();
-    const { unitStop = null } = store.current.memory;
+    const { unitStop = null, unitStopByPackage = false } = store.current.memory;
     if (unitStop === null) return;
     const restarted = (watch.identity?.incarnation ?? unitStop) !== unitStop;
     const rebooted = !unitStop.startsWith(server.bootId?.() ?? "");
-    if (!restarted && !rebooted) {
+    const exitedForUpgrade = unitStopByPackage && watch.identity === null;
+    if (!restarted && !rebooted && !exitedForUpgrade) {
       this.#cancel = clock.after(checkEveryMs, () => this.start());
       return;
     }

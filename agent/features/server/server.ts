@@ -9,6 +9,7 @@ import {
   type RunningServer,
   runningServers,
 } from "../../../mysql/server/running_servers.ts";
+import { isPackageUpgrading } from "../../../mysql/server/package_upgrade.ts";
 import { livenessOf } from "../../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../../mysql/server/server.ts";
 import { isBelow, ProcessCheck, readBootId } from "../../../mysql/server/server_process.ts";
@@ -120,6 +121,8 @@ export function serverPort(server: MysqlServer): Server {
   return {
     identify: () => server.identify(),
     foreignServer: () => server.foreignServer,
+    stopStuckPackageServer: () => server.stopStuckPackageServer(),
+    isPackageUpgrading,
     checkProcess: ({ pid, startTime }) => livenessOf(checkProcess.read(pid), startTime),
     belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
     bootId: readBootId,

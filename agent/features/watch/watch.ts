@@ -319,15 +319,18 @@ export class Watch {
   async #findOrStart(requested: boolean): Promise<void> {
     if (this.#identity !== null) return;
     const { clock, server, log, store } = this.#options;
+    const wasForeign = this.#foreignServer !== null;
     this.#identity = await server.identify();
     this.#foreignServer = this.#identity === null ? server.foreignServer?.() ?? null : null;
     if (this.#identity !== null || this.#foreignServer !== null) this.#startedBy ??= "other";
     const waits = this.#identity === null ? null : await noSpace(server);
     if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
     if (this.#identity !== null) return;
+    if (this.#foreignServer !== null) await server.stopStuckPackageServer?.();
     const directory = await server.emptyDataDirectory();
     const failed = this.#startFailed();
-    if (failed !== null || this.#view.health !== "dead") {
+    const foreignExited = wasForeign && this.#foreignServer === null;
+    if (failed !== null || foreignExited || this.#view.health !== "dead") {
       this.#reportUnavailable("dead", failed ?? "the server is not running");
     }
     const controlReason = this.#options.jobs().controlReason;
@@ -343,6 +346,10 @@ export class Watch {
       if (!this.restartsServer || store.current.memory.stopped) return;
       if (clock.now() < this.#restartAt) return;
       if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#reportBackoff();
+    }
+    if (await server.isPackageUpgrading?.()) {
+      this.#restartAt = clock.now() + restartAfterMs;
+      return this.#notStarted("its package is being upgraded, and it starts after that", requested);
     }
     const blocker = await this.#options.startBlocker(requested);
     if (blocker !== null) return this.#notStarted(blocker, false);

@@ -1,0 +1,50 @@
+/**
+ * Upgrades of MySQL's Debian packages. Their scripts stop the unit, may run a temporary server in the
+ * data directory, and do not start a disabled unit again. RPM packages only restart the unit.
+ */
+import { run } from "../../lib/process.ts";
+import { within } from "../../lib/real_clock.ts";
+import { packageServerOf } from "./choose_process.ts";
+import { argumentsOf } from "./server_process.ts";
+
+const serverPackages = ["mysql*-server*", "percona-server-server*"];
+const queryMs = 10_000;
+const greetingMs = 5_000;
+
+/** Whether apt or dpkg is running, and has begun but not finished installing a server package. */
+export async function isPackageUpgrading(): Promise<boolean> {
+  if (!isDpkgLocked()) return false;
+  const query = ["dpkg-query", "--show", "--showformat=${Status}\n", ...serverPackages];
+  // The exit code is 1 if any pattern has no match.
+  const { stdoutTail } = await run(query, { deadlineMs: queryMs });
+  return /^(install|hold) \S+ (half-installed|unpacked|half-configured)$/m.test(stdoutTail);
+}
+
+/** Reads the kernel's list, because taking the lock needs root and could make apt fail. */
+function isDpkgLocked(): boolean {
+  try {
+    const { ino } = Deno.statSync("/var/lib/dpkg/lock-frontend");
+    return Deno.readTextFileSync("/proc/locks").includes(`:${ino} `);
+  } catch {
+    // This system has no dpkg.
+    return false;
+  }
+}
+
+/**
+ * Whether the process is a package script's server that will never exit. Its init file ends with
+ * SHUTDOWN, but MySQL abandons the file when super_read_only refuses a statement. A server greets
+ * clients only after its init file.
+ */
+export async function isPackageServerStuck(pid: number): Promise<boolean> {
+  const server = packageServerOf(argumentsOf(pid));
+  if (server === null || !server.hasInitFile) return false;
+  try {
+    using connection = await Deno.connect({ transport: "unix", path: server.socket });
+    const greeting = connection.read(new Uint8Array(1));
+    return await within(greetingMs, greeting, () => new Error("no greeting")) !== null;
+  } catch {
+    // It is still starting, or already stopping.
+    return false;
+  }
+}
