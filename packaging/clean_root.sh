@@ -17,7 +17,7 @@ if [ ! -d "$root" ]; then
   # Use the same archive as this machine.
   # shellcheck disable=SC2016 # apt-get fills the placeholder, not the shell.
   archive=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | grep -E '/debian/?$' | head -n 1)
-  mmdebstrap --variant=apt --include=systemd-sysv,dbus,iproute2,passwd,procps,logrotate \
+  mmdebstrap --variant=apt --include=systemd-sysv,dbus,iproute2,mount,passwd,procps,logrotate \
     ${packages:+"--include=$packages" --skip=cleanup/apt} \
     --aptopt='Acquire::Languages "none"' --aptopt='Acquire::Check-Valid-Until "false"' \
     "$release" "$root.new" "$archive" >&2

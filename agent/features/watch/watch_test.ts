@@ -20,6 +20,7 @@ class Stage {
   runs = true;
   follows = true;
   frozen = false;
+  upgrading = false;
   glances = 0;
   startable = true;
   startError: Error | null = null;
@@ -45,6 +46,7 @@ class Stage {
     } as Partial<Database> as Database,
     server: {
       identify: () => Promise.resolve(this.runs ? identity : null),
+      isPackageUpgrading: () => Promise.resolve(this.upgrading),
       checkProcess: () => {
         this.glances++;
         return !this.runs ? "dead" : this.frozen ? "stopped" : "running";
@@ -390,5 +392,19 @@ Deno.test("a suspension of the agent does not count against the server, but only
   stage.clock.freeze(5_000);
   await stage.clock.advance(200);
   assert.match(stage.watch.condition, /^hung: the server has not answered/);
+  stage.watch.stop();
+});
+
+Deno.test("a server is started after its package upgrade, not during it", async () => {
+  const stage = new Stage();
+  stage.runs = false;
+  stage.upgrading = true;
+  stage.watch.start();
+  await stage.clock.advance(10_000);
+  assert.deepEqual(stage.done, []);
+  assert.match(stage.watch.condition, /package is being upgraded/);
+  stage.upgrading = false;
+  await stage.clock.advance(1_000);
+  assert.deepEqual(stage.done, ["start"]);
   stage.watch.stop();
 });

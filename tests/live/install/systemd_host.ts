@@ -76,7 +76,7 @@ mount --bind run/boot_id proc/sys/kernel/random/boot_id
 hostname "$4"
 echo "$4" >etc/hostname
 pivot_root . .old
-exec chroot . sh -c 'umount -l /.old
+exec chroot . sh -ec 'umount -l /.old
 exec env -i container=laboratory PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
   /lib/systemd/systemd --unit="$0" --log-target=journal --show-status=no' "$5"`;
 
