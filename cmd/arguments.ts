@@ -3,6 +3,8 @@ import { Argument, type Command, InvalidArgumentError, Option } from "@commander
 import { withPort } from "../agent/exports/config.ts";
 import { outputFormats } from "./output/formats.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
+import { splitList } from "../lib/text.ts";
+import { formatQuantity, parseQuantity, type Unit, units } from "../lib/units.ts";
 
 /** A command that has no options or arguments yet. */
 export type CommandLine = Command;
@@ -32,21 +34,28 @@ export function watchOption() {
     .argParser(parseInterval);
 }
 
-/** Parses seconds and returns milliseconds. */
+/** A bare number of the unit, or one with a suffix. NaN for any other text. */
+function amountOf(text: string, unit: Unit): number {
+  return /^\d+(\.\d+)?$/.test(text) ? Number(text) : parseQuantity(text, unit) ?? NaN;
+}
+
+/** Parses seconds or a duration, and returns milliseconds. */
 export function parseTimeout(text: string): number {
-  const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : NaN;
+  const seconds = amountOf(text, units.seconds);
   if (!(seconds > 0 && seconds <= timeoutSecondsMax)) {
-    throw new InvalidArgumentError(`Expected a number of seconds up to ${timeoutSecondsMax}.`);
+    throw new InvalidArgumentError(
+      `Expected a number of seconds up to ${timeoutSecondsMax}, or a duration such as "2m".`,
+    );
   }
   return Math.max(1, Math.round(seconds * 1000));
 }
 
-/** Parses seconds and returns milliseconds. */
+/** Parses seconds or a duration, and returns milliseconds. */
 function parseInterval(text: string): number {
-  const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : NaN;
+  const seconds = amountOf(text, units.seconds);
   if (!(seconds >= watchSecondsMin && seconds <= watchSecondsMax)) {
     throw new InvalidArgumentError(
-      `Expected a number of seconds from ${watchSecondsMin} to ${watchSecondsMax}.`,
+      `Expected a number of seconds from ${watchSecondsMin} to ${watchSecondsMax}, or a duration such as "5s".`,
     );
   }
   return Math.round(seconds * 1000);
@@ -89,6 +98,19 @@ export function integerBetween(min: number, max: number): (text: string) => numb
   };
 }
 
+/** Like `integerBetween`, and also accepts a suffix, as in "30d" or "2GB". */
+export function quantityBetween(min: number, max: number, unit: Unit): (text: string) => number {
+  return (text) => {
+    const number = amountOf(text, unit);
+    if (Number.isInteger(number) && number >= min && number <= max) return number;
+    throw new InvalidArgumentError(
+      `Expected whole ${unit.name} from ${min} to ${max}, or a ${unit.kind} such as "${
+        formatQuantity(30, unit)
+      }".`,
+    );
+  };
+}
+
 /** The trailing `json` that radondb/xenon's commands accept. It selects the format "compatible". */
 export function jsonArgument() {
   return new Argument("[json]", "Print JSON in the format of radondb/xenon").argParser((text) => {
@@ -104,9 +126,10 @@ export function parseNode(text: string): string {
   return node;
 }
 
-/** Parses `host:port,host`. Leading and trailing commas, common in pasted lists, are ignored. */
+/** Parses `host:port,host`. Spaces also separate nodes. */
 export function parseNodes(text: string): readonly string[] {
-  const nodes = text.replace(/^,+|,+$/g, "").split(",").map((node) => withPort(node.trim()));
+  const nodes = splitList(text).map(withPort);
+  if (nodes.length === 0) throw new InvalidArgumentError("Expected a node as host or host:port.");
   for (const node of nodes) {
     const port = Number(/^(?:\[[0-9a-fA-F:]+\]|[^\s:[\]]+):(\d{1,5})$/.exec(node)?.[1]);
     if (!(port >= 1 && port <= 65535)) {

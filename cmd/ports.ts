@@ -46,6 +46,8 @@ export interface Services {
   openStoppedState(found: FoundConfig): Promise<StoppedAgentState>;
   /** Atomically writes a file with mode 0600. Overwrites only if `replace` is set. */
   writePrivate(path: string, text: string, how: { readonly replace: boolean }): Promise<void>;
+  /** Atomically replaces a file, and keeps its mode and owner. */
+  replaceInPlace(path: string, text: string): Promise<void>;
   /** Terminal output for streaming progress. */
   openScreen(): Promise<Screen>;
   /** Terminal output that is redrawn in place. */

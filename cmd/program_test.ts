@@ -101,6 +101,7 @@ function servicesOf(cluster = createFakeCluster({})) {
       return Promise.resolve(0);
     },
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
+    replaceInPlace: () => Promise.resolve(),
     writePrivate: () => Promise.resolve(),
     openAuthority: () => Promise.reject(new Error("not used")),
     openStoppedState: () => Promise.reject(new Error("its agent runs")),

@@ -1,4 +1,5 @@
 /** Parses times given on the command line. Nothing here reads the clock. */
+import { parseQuantity, units } from "../lib/units.ts";
 
 export type When =
   | { readonly kind: "at"; readonly ms: number }
@@ -6,12 +7,8 @@ export type When =
   | { readonly kind: "today"; readonly hours: number; readonly minutes: number; readonly s: number }
   | { readonly kind: "ago"; readonly ms: number };
 
-const unitMs: Readonly<Record<string, number>> = {
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+/** Keeps every resolved time within the range of `Date`. */
+const agoMsMax = 1_000_000 * units.days.size;
 
 /** The accepted formats, for error messages. */
 export const timeFormats =
@@ -19,10 +16,8 @@ export const timeFormats =
 
 /** Returns null if the text is in none of the accepted formats. */
 export function parseWhen(text: string): When | null {
-  const ago = /^(\d{1,6})([smhd])$/.exec(text);
-  if (ago !== null) {
-    return { kind: "ago", ms: Number(ago[1]) * (unitMs[ago[2] ?? ""] ?? 0) };
-  }
+  const ms = parseQuantity(text, units.ms);
+  if (ms !== null && ms < agoMsMax) return { kind: "ago", ms: Math.round(ms) };
   const day = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
   if (day !== null) {
     const [hours, minutes, s] = [day[1], day[2], day[3] ?? "0"].map(Number) as [

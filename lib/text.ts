@@ -22,3 +22,8 @@ export function formatAddress(host: string, port: number): string {
 export function quoteShell(argument: string): string {
   return /^[\w/.,:=@-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`;
 }
+
+/** Splits a list whose items are separated by commas, semicolons or spaces. */
+export function splitList(text: string): readonly string[] {
+  return text.split(/[\s,;]+/).filter(Boolean);
+}

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { parseConfig } from "../agent/base/config/config.ts";
-import type { Effect } from "../agent/base/config/config_key.ts";
+import { type Effect, formatValue, withUnit } from "../agent/base/config/config_key.ts";
 import { sectionNames, type Setting, settings } from "../agent/base/config/config_schema.ts";
 
 const effects: Readonly<Record<Effect, string>> = {
@@ -17,10 +17,28 @@ const effects: Readonly<Record<Effect, string>> = {
   restart: "restart",
 };
 
+const essentials = `[server]
+endpoint = "10.0.0.1:8801"   # this host, as the other members reach it
+
+[raft]
+election-timeout = "3s"      # tolerates disturbances of up to 2 s
+
+[mysql]
+socket = "/var/run/mysqld/mysqld.sock"
+passwd-file = "/etc/xenon/mysql.passwd"   # unless root logs in without a password
+
+[replication]
+passwd-file = "/etc/xenon/replication.passwd"
+
+[rpc]
+secret-file = "/etc/xenon/secret"   # the same on every member`;
+
 const example = [
+  comment('Most hosts need only these keys, which "xenon init" writes:'),
+  `#\n${essentials.replace(/^/gm, "#   ").replace(/ +$/gm, "")}\n#\n`,
   comment(
-    "Every xenon setting with its default. A key that is commented out is unset or derived by " +
-      "default, and shows a sample value. All times are in milliseconds.",
+    "Every setting follows, with its default. A key that is commented out is unset or derived by " +
+      "default, and shows a sample value.",
   ),
   ...sectionNames.map((name) => `\n[${name}]\n${keysOf(name).map(exampleEntry).join("")}`),
 ].join("");
@@ -49,6 +67,11 @@ Deno.test("the example equals the defaults, and parses without warnings", () => 
   assert.deepEqual(result.warnings, []);
 });
 
+Deno.test("the keys at the top of the example are a complete configuration", () => {
+  const result = parseConfig(essentials);
+  assert.deepEqual(result.kind === "config" ? result.warnings : result.problems, []);
+});
+
 Deno.test("the sample values of the example are valid", () => {
   for (const [line] of example.matchAll(/^#[a-z-]+ = .*$/gm)) {
     const result = parseConfig(example.replace(line, line.slice(1)));
@@ -70,16 +93,20 @@ function keysOf(name: string): readonly Setting[] {
   return settings.filter(({ section }) => section === name);
 }
 
-function exampleEntry({ name, doc, fallback, example }: Setting): string {
-  return `${comment(doc)}${fallback === null ? "#" : ""}${name} = ${JSON.stringify(example)}\n`;
+function exampleEntry(setting: Setting): string {
+  const { name, doc, fallback, example } = setting;
+  return `${comment(doc)}${fallback === null ? "#" : ""}${name} = ${
+    formatValue(example, setting)
+  }\n`;
 }
 
 function comment(text: string): string {
   return text.replace(/(.{1,98})(?: |$)/g, "# $1\n");
 }
 
-function tableRow({ name, doc, fallback, effect, derived, shared }: Setting): string {
-  const value = fallback === null ? (derived ? "derived" : "") : fallback;
+function tableRow(setting: Setting): string {
+  const { name, doc, fallback, effect, derived, shared } = setting;
+  const value = fallback === null ? (derived ? "derived" : "") : withUnit(setting, fallback);
   const summary = doc.split(/\.(?: |$)/)[0];
   return `| \`${name}\`${shared ? "†" : ""} | ${value} | ${effects[effect]} | ${summary} |\n`;
 }

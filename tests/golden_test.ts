@@ -33,6 +33,7 @@ async function printed(
       openRemote: () => Promise.reject(new Error("no token is set")),
       runAgent: () => Promise.resolve(1),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
+      replaceInPlace: () => Promise.resolve(),
       writePrivate: () => Promise.resolve(),
       openAuthority: () => Promise.reject(new Error("not used")),
       openStoppedState: () => Promise.reject(new Error("its agent runs")),

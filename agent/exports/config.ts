@@ -11,7 +11,8 @@ export {
   parseConfig,
   readConfigText,
 } from "../base/config/config.ts";
-export { editSetting, readWanted } from "../base/config/config_edit.ts";
+export { formatValue, withUnit } from "../base/config/config_key.ts";
+export { downgradeValues, editSetting, readWanted } from "../base/config/config_edit.ts";
 export {
   displayName,
   findSetting,

@@ -9,6 +9,7 @@ import type {
   Environment,
   RemoteAccess,
 } from "../ports.ts";
+import { splitList } from "../../lib/text.ts";
 
 export { roundDeadlineMs };
 /** A change waits for other nodes' servers too, not only for agents. */
@@ -63,9 +64,7 @@ export function remoteAccess({ variable }: Pick<Environment, "variable">): Remot
   }
   const token = text ? { text } : file ? { file } : null;
   if (token === null) return null;
-  const agents = (variable("XENON_AGENT") ?? "").split(",").map((agent) => agent.trim()).filter((
-    agent,
-  ) => agent !== "");
+  const agents = splitList(variable("XENON_AGENT") ?? "");
   if (agents.length > 0) return { agents, token, caFile: variable("XENON_CA_FILE") || undefined };
   throw new CommandError("A token is set, but XENON_AGENT is not", {
     next: "set XENON_AGENT to the address of a member, such as db1:8801",

@@ -1,14 +1,17 @@
-/** `xenon config`, and its commands that only read: `check`, `show` and `convert`. */
+/** `xenon config`, and its commands for local files: `check`, `show`, `convert` and `downgrade`. */
 import {
   countProblems,
   describeConfigMessage,
   describeFinding,
   displayName,
+  downgradeValues,
   type EffectiveSetting,
   effectiveSettings,
   findingsOf,
+  findSetting,
   hasReplacementCharacters,
   readConfigText,
+  withUnit,
 } from "../../agent/exports/config.ts";
 import { callPeer } from "../../agent/exports/client.ts";
 import { type CommandLine, withOutput } from "../arguments.ts";
@@ -82,11 +85,29 @@ const convert = command({
   },
 });
 
+const downgrade = command({
+  name: "downgrade",
+  description: "Rewrite units and arrays in the form that versions up to 0.3.0 read",
+  examples: ["xenon config downgrade"],
+  async run({ env, services, config }) {
+    const { path, text } = await findConfig(env, config);
+    const edited = downgradeValues(text);
+    if ("refused" in edited) {
+      throw new CommandError(`Cannot rewrite ${path}: ${edited.refused}`, {
+        next: "edit it by hand, with the values of xenon config show -o wide",
+      });
+    }
+    if (edited.text === text) return success(`${path} has no units or arrays\n`);
+    await services.replaceInPlace(path, edited.text);
+    return success(`Rewrote ${path}; no setting changed\n`);
+  },
+});
+
 export const configCommand = group({
   name: "config",
   description: "Check, show and change the agent's configuration",
   examples: ["xenon config check", "xenon config convert xenon.json"],
-  commands: [check, show, reloadCommand, setCommand, haproxyCommand, convert],
+  commands: [check, show, reloadCommand, setCommand, haproxyCommand, convert, downgrade],
 });
 
 function withFile(line: CommandLine) {
@@ -111,16 +132,32 @@ function showConfig(found: FoundConfig): Output {
         .map(({ key, value, origin }) => [key, { value, origin }]),
     ),
   ]));
-  const table = (name: (path: string) => string) => ({
+  const table = (style: Style) => ({
     header: ["Setting", "Value", "Origin"],
     rows: settings.map((
-      one,
-    ) => [name(`${one.section}.${one.key}`), `${one.value ?? ""}`, one.origin]),
+      { section, key, value, origin },
+    ) => [...style(`${section}.${key}`, [value]), origin]),
   });
-  // TSV is read by scripts, so like JSON it keeps the released names.
-  const wide = table((path) => path);
-  return { table: table(displayName), wide, value: { path: found.path, settings: value } };
+  return {
+    table: table(documented),
+    wide: table(released),
+    value: { path: found.path, settings: value },
+  };
 }
+
+/** Returns the cells for a key and its values. */
+type Style = (path: string, values: readonly EffectiveSetting["value"][]) => readonly string[];
+
+const documented: Style = (
+  path,
+  values,
+) => [
+  displayName(path),
+  ...values.map((value) => String(withUnit(findSetting(path), value ?? ""))),
+];
+
+/** TSV is read by scripts, so like JSON it keeps the released names and numbers. */
+const released: Style = (path, values) => [path, ...values.map((value) => String(value ?? ""))];
 
 async function checkConfig(found: FoundConfig, services: Services) {
   const { path, text } = found;
@@ -193,14 +230,14 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
   const rows = keys.map((key) => ({ key, own: known.map(({ settings }) => settings.get(key)) }))
     .filter(({ key, own }) => key !== "server.endpoint" && differ(own));
   const value = (one: EffectiveSetting | undefined) => one?.value ?? null;
-  const table = (name: (path: string) => string) => ({
+  const table = (style: Style) => ({
     header: ["Setting", ...known.map(({ id }) => id)],
-    rows: rows.map(({ key, own }) => [name(key), ...own.map((one) => String(value(one) ?? ""))]),
+    rows: rows.map(({ key, own }) => style(key, own.map(value))),
   });
   return {
     ...rows.length === 0 ? { text: "All settings are the same on these nodes\n" } : {},
-    table: table(displayName),
-    wide: table((path) => path),
+    table: table(documented),
+    wide: table(released),
     value: {
       differences: rows.map(({ key, own }) => ({
         setting: key,

@@ -3,11 +3,12 @@ import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { createHash } from "node:crypto";
 import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/exports/config.ts";
 import type { Gathered } from "../../agent/exports/cluster.ts";
-import { integerBetween } from "../arguments.ts";
+import { quantityBetween } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
+import { units } from "../../lib/units.ts";
 
 export interface HaproxyOptions {
   /** The addresses that HAProxy listens on, as `[HOST]:PORT`. */
@@ -31,7 +32,12 @@ export const haproxyCommand = command({
   options: (line) =>
     line.option("--write <address>", "Where HAProxy listens for writers", parseBind, "*:3306")
       .option("--read <address>", "Where HAProxy listens for readers", parseBind, "*:3307")
-      .option("--max-lag <seconds>", "Use no replica that lags more", integerBetween(0, 86_400), 5)
+      .option(
+        "--max-lag <seconds>",
+        "Use no replica that lags more",
+        quantityBetween(0, 86_400, units.seconds),
+        5,
+      )
       .option(
         "--user <name>",
         "The system account of HAProxy; empty for none",

@@ -6,6 +6,8 @@ import {
   describeChange,
   describeWaiting,
   displayName,
+  findSetting,
+  formatValue,
   readWanted,
 } from "../../agent/exports/config.ts";
 import {
@@ -27,11 +29,11 @@ export const setCommand = command({
   description: "Write a cluster-wide setting into the configuration, after confirmation",
   examples: [
     "xenon config set log.level DEBUG",
-    "xenon config set raft.election-timeout 1500 --cluster",
+    "xenon config set raft.election-timeout 3s --cluster",
   ],
   options: (line) =>
     line.argument("<key>", "The setting, such as raft.election-timeout")
-      .argument("<value>", "The value, without quotes")
+      .argument("<value>", "The value, such as 3s, 7d, 50GB or a,b")
       .option("--cluster", "On every node of the cluster, or on none if one refuses", false)
       .option("--dry-run", "Only show what would change", false)
       .option("--yes", "Do not ask for confirmation", false),
@@ -46,16 +48,17 @@ export const setCommand = command({
     const cluster = await openCluster(context);
     const ids = await nodesOf(cluster, all ? "all" : undefined, readDeadlineMs(context));
     const deadlineMs = changeDeadlineMs(context);
-    // Older agents know only the released name of a key.
-    const released = `${wanted.section}.${wanted.name}`;
+    // Older agents know only the released name of a key, and neither suffixes nor arrays.
+    const released = { key: `${wanted.section}.${wanted.name}`, value: String(wanted.value) };
     const call = (write: boolean) =>
-      ({ method: "node.set", params: { key: released, value, write }, deadlineMs }) as const;
+      ({ method: "node.set", params: { ...released, typed: value, write }, deadlineMs }) as const;
     const previews = await callEach(cluster, ids, call(false));
     const failures = failuresIn(previews);
     if (failures.length > 0) throw nothingChanged(key, failures);
     const seen = valuesIn(previews);
     const due = seen.filter(({ from, to }) => from !== to);
-    const lines = seen.map((one) => `${one.id} ${lineOf(one)}\n`).join("");
+    const warning = wanted.warning === undefined ? "" : `warning: ${wanted.warning}\n`;
+    const lines = warning + seen.map((one) => `${one.id} ${lineOf(one)}\n`).join("");
     if (dryRun || due.length === 0) return success(lines);
     if (!yes) {
       const next = "pass --yes to confirm, or --dry-run to preview";
@@ -83,7 +86,7 @@ export const setCommand = command({
 
 function lineOf(answer: SettingAnswer): string {
   return answer.from === answer.to
-    ? `${displayName(answer.key)}: already ${JSON.stringify(answer.to)}`
+    ? `${displayName(answer.key)}: already ${formatValue(answer.to ?? "", findSetting(answer.key))}`
     : describeChange(answer);
 }
 

@@ -1,5 +1,5 @@
 /** Renders settings as the text of a configuration file. */
-import { sectionNames, settings as declared } from "../../agent/exports/config.ts";
+import { formatValue, sectionNames, settings as declared } from "../../agent/exports/config.ts";
 
 export type TomlValue = string | number | boolean;
 
@@ -19,15 +19,11 @@ export function renderSettings(settings: Settings, { head, comments = {} }: {
     const about = comments[section];
     if (present.length === 0 && about === undefined) continue;
     lines.push("", ...(about === undefined ? [] : [`# ${about}`]), `[${section}]`);
-    for (const { path, name, alias } of present) {
+    for (const setting of present) {
+      const { path, name, alias } = setting;
       if (comments[path] !== undefined) lines.push(`# ${comments[path]}`);
-      lines.push(`${alias ?? name} = ${tomlValue(settings.get(path) ?? "")}`);
+      lines.push(`${alias ?? name} = ${formatValue(settings.get(path) ?? "", setting)}`);
     }
   }
   return `${lines.join("\n")}\n`;
-}
-
-/** A JSON string is valid TOML, except that TOML also requires DEL to be escaped. */
-function tomlValue(value: TomlValue): string {
-  return JSON.stringify(value).replaceAll("\u007f", "\\u007f");
 }

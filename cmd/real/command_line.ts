@@ -7,6 +7,7 @@ import { openCluster, readConfig } from "./cluster.ts";
 import { createEnvironment, writePrivate } from "./environment.ts";
 import { openRemote } from "./remote.ts";
 import { openPages, openScreen, print } from "./terminal.ts";
+import { replaceInPlace } from "../../lib/files.ts";
 
 /** Prints the outcome and returns the exit code. */
 export async function runCommandLine(args: readonly string[], version: string): Promise<number> {
@@ -30,6 +31,7 @@ export async function runCommandLine(args: readonly string[], version: string): 
         await (await import("./idle_state.ts")).openStoppedState(found),
       checkFiles: async (found) => (await import("./doctor.ts")).checkFiles(found),
       writePrivate,
+      replaceInPlace,
       openScreen: () => Promise.resolve(openScreen()),
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),

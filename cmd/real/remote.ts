@@ -10,6 +10,7 @@ import type { Cluster } from "../../agent/exports/cluster.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { RemoteAccess } from "../ports.ts";
 import { CommandError } from "../exit.ts";
+import { agentPort } from "../../agent/exports/config.ts";
 
 const connectMs = 5_000;
 /** Added to a call's deadline for the way to the relaying member and back. */
@@ -42,9 +43,19 @@ export async function openRemote(access: RemoteAccess): Promise<Cluster> {
     }
   }
   throw new CommandError(failures.join("; "), {
-    next:
+    next: portHint(access.agents) ??
       "check XENON_AGENT and XENON_CA_FILE; for a cluster without TLS, begin the address with http://",
   });
+}
+
+/** A URL without a port keeps its usual meaning, because a proxy may listen there. */
+function portHint(agents: readonly string[]): string | null {
+  const url = URL.parse(
+    agents.find((agent) => /^https?:\/\/(?![^/]*:\d+(\/|$))/i.test(agent)) ?? "",
+  );
+  if (url === null) return null;
+  return `${url.origin} means port ${url.protocol === "http:" ? 80 : 443}; for an agent on its ` +
+    `default port, set XENON_AGENT=${url.origin}:${agentPort}`;
 }
 
 async function createClients(

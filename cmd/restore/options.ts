@@ -6,8 +6,9 @@ import {
   type TablePattern,
 } from "../../backup/recovery/target.ts";
 import { emptySet, type GtidSet, parse, union } from "../../mysql/gtid.ts";
-import { type CommandLine, integerBetween, type OptionsOf } from "../arguments.ts";
+import { type CommandLine, integerBetween, type OptionsOf, quantityBetween } from "../arguments.ts";
 import { parseTimeOrAge, withRepositoryOptions } from "../backup/repository_options.ts";
+import { units } from "../../lib/units.ts";
 
 export function restoreOptions(line: CommandLine) {
   const own = line.addOption(
@@ -45,7 +46,7 @@ export function restoreOptions(line: CommandLine) {
     .option(
       "--buffer-pool <mb>",
       "InnoDB buffer pool during the restore",
-      integerBetween(16, 16_000_000),
+      quantityBetween(16, 16_000_000, units.megabytes),
     );
   return withRepositoryOptions(own);
 }

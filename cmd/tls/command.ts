@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/exports/config.ts";
 import { callEach, callPeer, TLS_DIRECTORY, type TlsMode } from "../../agent/exports/client.ts";
-import { integerBetween, withOutput } from "../arguments.ts";
+import { quantityBetween, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { nodesOf } from "../calls/gather.ts";
 import { callEachMember } from "../calls/request.ts";
@@ -16,8 +16,9 @@ import {
   writeAuthority,
   writeCertificate,
 } from "./certificates.ts";
+import { units } from "../../lib/units.ts";
 
-const days = integerBetween(1, 36_500);
+const days = quantityBetween(1, 36_500, units.days);
 
 export const tlsCommand = group({
   name: "tls",

@@ -44,7 +44,7 @@ export function parseSysvars(text: string): Sysvars {
   const settings: Setting[] = [];
   const statements: Statement[] = [];
   const dropped: string[] = [];
-  for (const entry of splitOutsideQuotes(text)) {
+  for (const entry of splitSysvars(text)) {
     if (entry.trim() === "") continue;
     const setting = parseSetting(entry.trim());
     const { name, value } = setting;
@@ -83,7 +83,8 @@ export function quoteVariable(name: string): string {
   return name.split(".").map(quoteIdentifier).join(".");
 }
 
-function splitOutsideQuotes(text: string): readonly string[] {
+/** Splits at `;` outside quotes. */
+export function splitSysvars(text: string): readonly string[] {
   return text.match(/(?:[^;'"]|'[^']*'|"[^"]*"|['"])+/g) ?? [];
 }
 

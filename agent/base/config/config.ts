@@ -15,7 +15,7 @@ import {
   settings,
 } from "./config_schema.ts";
 import { type Config, shapeConfig, type Values } from "./config_shape.ts";
-import { explainSyntax, normalizeToml, readValue } from "./config_typing.ts";
+import { explainSyntax, normalizeToml, readValue, unitWarning } from "./config_typing.ts";
 
 const charactersMax = 256 * 1024;
 
@@ -51,6 +51,8 @@ export interface DetailedConfig extends Valid {
   readonly values: Values;
   /** The keys that the file sets. */
   readonly given: ReadonlySet<string>;
+  /** Those whose value is written in another form than in `values`, such as "3s" for 3000. */
+  readonly converted: ReadonlySet<string>;
 }
 
 export type ConfigResult = Valid | Invalid;
@@ -75,7 +77,7 @@ export function readConfigText(typed: string): DetailedResult {
     list.push({ ...place, key, sentence });
   };
   const values = new Map<string, Value | null>(settings.map((one) => [one.path, one.fallback]));
-  const given = new Set<string>();
+  const [given, converted] = [new Set<string>(), new Set<string>()];
   const take = (section: string, name: string, written: unknown) => {
     const path = `${section}.${name}`;
     const setting = findSetting(path);
@@ -92,7 +94,12 @@ export function readConfigText(typed: string): DetailedResult {
     given.add(setting.path);
     // An invalid value keeps its default, so that the other keys can still be checked.
     const value = readValue(setting, written);
-    if (value !== null) return values.set(setting.path, value);
+    if (value !== null) {
+      const warning = unitWarning(setting, written);
+      if (warning !== null) report(warnings, setting.path, warning);
+      if (value !== written) converted.add(setting.path);
+      return values.set(setting.path, value);
+    }
     const found = setting.secret ? "another kind of value" : JSON.stringify(written).slice(0, 60);
     report(problems, setting.path, `Expected ${setting.wanted}, found ${found}`);
   };
@@ -112,7 +119,7 @@ export function readConfigText(typed: string): DetailedResult {
   const byLine = (left: ConfigMessage, right: ConfigMessage) => left.line - right.line;
   return problems.length > 0
     ? { kind: "wrong", problems: problems.sort(byLine) }
-    : { kind: "config", config, values, given, warnings: warnings.sort(byLine) };
+    : { kind: "config", config, values, given, converted, warnings: warnings.sort(byLine) };
 }
 
 /** `xenon.toml:12:1 raft.heartbeat-timeout: message`. */

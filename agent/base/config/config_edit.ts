@@ -3,19 +3,24 @@
  * The result is parsed again, and returned only if no other key changed. Pure.
  */
 import { nearestName, readConfigText } from "./config.ts";
-import type { Value } from "./config_key.ts";
+import { formatValue, type Value } from "./config_key.ts";
 import { findPlaces } from "./config_places.ts";
 import { displayName, findSetting, settings } from "./config_schema.ts";
-import { normalizeToml, readValue } from "./config_typing.ts";
+import { arrayValue, normalizeToml, readValue, unitWarning } from "./config_typing.ts";
 
 export interface Wanted {
   readonly section: string;
   /** The released name, so that the file still loads after a downgrade. */
   readonly name: string;
   readonly value: Value;
+  /** The value as TOML, if it was typed with a suffix or as an array. */
+  readonly toml?: string;
+  readonly warning?: string;
 }
 
 type Refused = { readonly refused: string };
+
+const hasErrors = "the configuration has errors: run xenon config check";
 
 /** Validates the arguments of `config set`. Never repeats the value of a secret. */
 export function readWanted(path: string, typed: string): Wanted | Refused {
@@ -30,9 +35,19 @@ export function readWanted(path: string, typed: string): Wanted | Refused {
     return { refused: `${path} is specific to one host: ${fix}` };
   }
   const { section, name, alias, wanted } = setting;
-  const value = readValue(setting, typed);
-  if (value !== null) return { section, name: alias ?? name, value };
-  return { refused: `${path} must be ${wanted}, not ${JSON.stringify(typed)}` };
+  // The shell may have removed the quotes of the items.
+  const items = setting.split && /^\s*\[(.*)\]\s*$/.exec(typed)?.[1]?.replace(/["']/g, "");
+  const value = readValue(setting, items === undefined ? typed : setting.split?.(items));
+  if (value === null) return { refused: `${path} must be ${wanted}, not ${JSON.stringify(typed)}` };
+  const hasSuffix = setting.unit !== undefined && Number.isNaN(Number(typed));
+  const warning = unitWarning(setting, typed);
+  return {
+    section,
+    name: alias ?? name,
+    value,
+    ...(hasSuffix || items !== undefined) && { toml: formatValue(value, setting) },
+    ...warning !== null && { warning },
+  };
 }
 
 export interface Edited {
@@ -46,9 +61,7 @@ export function editSetting(text: string, wanted: Wanted): Edited | Refused {
   const { section, name, value } = wanted;
   const path = `${section}.${name}`;
   const before = readConfigText(text);
-  if (before.kind === "wrong") {
-    return { refused: "the configuration has errors: run xenon config check" };
-  }
+  if (before.kind === "wrong") return { refused: hasErrors };
   const from = before.values.get(path) ?? null;
   if (from === value) return { text, from };
   const edited = replaceValue(text, wanted) ?? addKey(text, wanted) ?? text;
@@ -69,25 +82,52 @@ export function editSetting(text: string, wanted: Wanted): Edited | Refused {
   };
 }
 
-/** A key with its equals sign, a single-line value, and the rest of the line. */
-const keyLine = /^([^=#]*=\s*)(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s#"'[{][^\s#]*)(\s*(?:#.*)?\s*)$/;
+/** Rewrites suffixes and arrays as the numbers and strings that versions up to 0.3.0 read. */
+export function downgradeValues(text: string): { readonly text: string } | Refused {
+  const before = readConfigText(text);
+  if (before.kind === "wrong") return { refused: hasErrors };
+  let edited = text;
+  for (const { section, name, alias, path } of settings) {
+    const value = before.converted.has(path) ? before.values.get(path) ?? null : null;
+    if (value !== null) {
+      edited = replaceValue(edited, { section, name: alias ?? name, value }) ?? edited;
+    }
+  }
+  const after = readConfigText(edited);
+  const complete = after.kind === "config" && after.converted.size === 0 &&
+    [...before.values].every(([key, old]) => after.values.get(key) === old);
+  return complete ? { text: edited } : { refused: "it uses TOML syntax that xenon cannot edit" };
+}
 
-/** Null if the key has no line of its own, or its value spans several lines. */
-function replaceValue(text: string, { section, name, value }: Wanted): string | null {
+const scalarValue = /"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[^\s#"'[{][^\s#]*/.source;
+
+/** A key with its equals sign, and a value that only a comment follows. */
+const keyAndValue = new RegExp(
+  `^([^=#]*=\\s*)(?:${arrayValue}|${scalarValue})(?=\\s*(?:[#\\r\\n]|$))`,
+);
+
+/** Null if the key has no line of its own, or its value is a multi-line string. */
+function replaceValue(
+  text: string,
+  { section, name, value, toml = formatValue(value) }: Wanted,
+): string | null {
   const places = findPlaces(normalizeToml(text));
   const path = `${section}.${name}`;
-  const index = ((places.get(path) ?? places.get(displayName(path)))?.line ?? 0) - 1;
-  const lines = splitLines(text);
-  const [, start, rest] = keyLine.exec(lines[index] ?? "") ?? [];
-  if (start === undefined) return null;
-  return lines.with(index, `${start}${JSON.stringify(value)}${rest}`).join("");
+  const line = (places.get(path) ?? places.get(displayName(path)))?.line;
+  if (line === undefined) return null;
+  const head = splitLines(text).slice(0, line - 1).join("");
+  const [old, key] = keyAndValue.exec(text.slice(head.length)) ?? [];
+  return old === undefined ? null : `${head}${key}${toml}${text.slice(head.length + old.length)}`;
 }
 
 /** Adds the key after the last one of its section. Null if the section is an inline table. */
-function addKey(text: string, { section, name, value }: Wanted): string | null {
+function addKey(
+  text: string,
+  { section, name, value, toml = formatValue(value) }: Wanted,
+): string | null {
   const end = /\r\n|\n|\r/.exec(text)?.[0] ?? "\n";
   const ended = (part: string) => /[\r\n]$/.test(part) ? part : part + end;
-  const line = `${name} = ${JSON.stringify(value)}${end}`;
+  const line = `${name} = ${toml}${end}`;
   const header = findPlaces(normalizeToml(text)).get(section)?.line;
   if (header === undefined) return `${ended(text)}${end}[${section}]${end}${line}`;
   const lines = splitLines(text);

@@ -43,7 +43,7 @@ Deno.test("syntax that cannot be edited is refused, with the line to write", () 
 });
 
 Deno.test("a value that would keep an agent from starting is refused", () => {
-  assert.match(edit(server, "raft.election-timeout", "soon"), /must be a whole number/);
+  assert.match(edit(server, "raft.election-timeout", "soon"), /must be a duration/);
   assert.match(edit(server, "raft.election-timeout", "200"), /A call must end before an election/);
   assert.match(edit(`${server}[log]\nlevle = "INFO"\n`, "log.level", "DEBUG"), /config check/);
 });

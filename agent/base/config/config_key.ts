@@ -1,8 +1,13 @@
 /** The building blocks for declaring a configuration key. The keys are in config_schema.ts. */
 import * as v from "valibot";
 import { hasControl } from "../../../mysql/sql/quote.ts";
+import { splitList } from "../../../lib/text.ts";
+import { formatQuantity, parseQuantity, type Unit, units } from "../../../lib/units.ts";
 
-/** A value as it is written in the file. */
+/**
+ * A value in the form that every release reads, which RPC and JSON use: a duration or size is a
+ * number, and a list is one string.
+ */
 export type Value = string | number | boolean;
 
 /** When a running agent applies a changed value. */
@@ -26,6 +31,12 @@ export interface KeySpec {
   readonly example: Value;
   readonly effect: Effect;
   readonly doc: string;
+  /** The unit of a duration or size. */
+  readonly unit?: Unit;
+  /** A smaller bare number was probably meant in another unit. */
+  readonly plausibleMin?: number;
+  /** Splits the value of a list. */
+  readonly split?: (text: string) => readonly string[];
   readonly alias?: string;
   readonly shared?: true;
   readonly secret?: true;
@@ -76,9 +87,17 @@ export class Key<T> {
     return new Key({ ...this.spec, fallback: null }, convert);
   }
 
-  /** Narrows the valid values of a text key. */
-  accepts(valid: (text: string) => boolean): Key<T> {
-    return this.#with({ shape: v.pipe(this.spec.shape, v.check((text) => valid(String(text)))) });
+  /** Warns about a bare number below this value. */
+  plausibleFrom(plausibleMin: number): Key<T> {
+    return this.#with({ plausibleMin });
+  }
+
+  /** Narrows the valid values, which are passed as text. */
+  accepts(valid: (text: string) => boolean, wanted = this.spec.wanted): Key<T> {
+    return this.#with({
+      shape: v.pipe(this.spec.shape, v.check((text) => valid(String(text)))),
+      wanted,
+    });
   }
 
   /** Converts the value for the field in `Config`. */
@@ -95,15 +114,27 @@ export class Key<T> {
 export function key<T extends Value>(
   name: string,
   fallback: T,
-  { shape, wanted }: Pick<KeySpec, "shape" | "wanted">,
+  type: Pick<KeySpec, "shape" | "wanted" | "unit" | "split">,
 ): Key<T> {
-  const spec = { name, shape, wanted, fallback, example: fallback, doc: "" };
+  const spec = { name, ...type, fallback, example: fallback, doc: "" };
   return new Key({ ...spec, effect: "restart" }, (value) => value as T);
 }
 
+const plainText = v.pipe(v.string(), v.maxLength(4096), v.check((text) => !hasControl(text)));
+
 export function text(name: string, fallback: string, wanted: string): Key<string> {
-  const shape = v.pipe(v.string(), v.maxLength(4096), v.check((text) => !hasControl(text)));
-  return key(name, fallback, { shape, wanted });
+  return key(name, fallback, { shape: plainText, wanted });
+}
+
+/** An array of strings, or one string with separators. It is empty by default. */
+export function list(
+  name: string,
+  wanted: string,
+  { split = splitList, separator = ", " } = {},
+): Key<readonly string[]> {
+  const array = v.pipe(v.array(v.string()), v.transform((items) => items.join(separator)));
+  const shape = v.pipe(v.union([v.string(), array]), plainText);
+  return key<string>(name, "", { shape, wanted, split }).map(split);
 }
 
 export function path(name: string, fallback: string): Key<string> {
@@ -144,7 +175,32 @@ export function ms(
   fallback: number,
   [min, max = 3_600_000]: readonly [min: number, max?: number],
 ): Key<number> {
-  return count(name, fallback, [min, max, "a whole number of milliseconds"]);
+  return quantity(name, fallback, [min, max, units.ms]);
+}
+
+/** A duration or size, with a suffix or as a bare number of the unit. */
+export function quantity(
+  name: string,
+  fallback: number,
+  [min, max, unit]: readonly [min: number, max: number, unit: Unit],
+): Key<number> {
+  const shape = v.pipe(
+    v.unknown(),
+    v.transform((value): unknown => typeof value === "string" ? parseQuantity(value, unit) : value),
+    count(name, fallback, [min, max]).spec.shape,
+  );
+  const [sample, from, to] = [fallback || 50, min, max].map((one) => formatQuantity(one, unit));
+  const wanted = `a ${unit.kind} such as "${sample}", from ${from} to ${to} in whole ${unit.name}`;
+  return key(name, fallback, { shape, wanted, unit }).plausibleFrom(Math.min(1000, fallback / 10));
+}
+
+/** A size that is passed to a MySQL tool. Spellings that the tool rejects become whole MB. */
+export function toolSize(name: string, fallback: string): Key<string> {
+  const native = /^[1-9]\d{0,8}[KMGT]?B?$/i;
+  const convert = (size: string) =>
+    native.test(size) ? size : `${Math.round(parseQuantity(size, units.megabytes) ?? 0)}MB`;
+  const shape = v.pipe(v.string(), v.transform(convert), v.regex(native));
+  return key(name, fallback, { shape, wanted: 'a size such as "512MB" or "2GB"' });
 }
 
 export function port(name: string, fallback: number): Key<number> {
@@ -161,4 +217,20 @@ export function choice<const T extends string>(
   const shape = v.pipe(v.string(), v.transform((text) => find(text) ?? ""), v.nonEmpty());
   const wanted = `one of ${words.map((word) => `"${word}"`).join(", ")}`;
   return key<T>(name, fallback, { shape, wanted });
+}
+
+/** A duration or size with its suffix; any other value unchanged. */
+export function withUnit(spec: KeySpec | undefined, value: Value): Value {
+  return spec?.unit && typeof value === "number" && value !== 0
+    ? formatQuantity(value, spec.unit)
+    : value;
+}
+
+/** The value as TOML, with a suffix or as an array. Without a key, in the form of older releases. */
+export function formatValue(value: Value, spec?: KeySpec): string {
+  if (spec?.split) {
+    return `[${spec.split(String(value)).map((item) => formatValue(item)).join(", ")}]`;
+  }
+  // A JSON string is valid TOML, except that TOML also requires DEL to be escaped.
+  return JSON.stringify(withUnit(spec, value)).replaceAll("\u007f", "\\u007f");
 }

@@ -171,8 +171,7 @@ function* webhooks({ config: { webhooks: { urls, secretFile } } }: RuleInput): F
   const key = "webhooks.urls";
   for (const [index, url] of urls.map((text) => URL.parse(text)).entries()) {
     if (url !== null && /^https?:$/.test(url.protocol) && url.hash === "") continue;
-    const sentence = `URL ${index + 1} is invalid: use the form "https://alerts.example/path", ` +
-      "and separate URLs with spaces";
+    const sentence = `URL ${index + 1} is invalid: use the form "https://alerts.example/path"`;
     yield problem(key, [], sentence);
   }
   if (urls.length > 8) yield problem(key, [], `Found ${urls.length} URLs; the maximum is 8`);

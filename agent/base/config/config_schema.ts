@@ -5,7 +5,7 @@
  */
 import * as v from "valibot";
 import { sslModes } from "../../../mysql/client/transport.ts";
-import { parseSysvars, type Sysvars } from "../../../mysql/sql/sysvars.ts";
+import { parseSysvars, splitSysvars, type Sysvars } from "../../../mysql/sql/sysvars.ts";
 import {
   choice,
   count,
@@ -14,15 +14,19 @@ import {
   type Key,
   key,
   type KeySpec,
+  list,
   ms,
   password,
   path,
   port,
+  quantity,
   text,
+  toolSize,
 } from "./config_key.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
 import { TLS_DIRECTORY, tlsFileNames, tlsModes } from "../schemas/tls.ts";
 import { lagMsMax } from "../schemas/verify.ts";
+import { units } from "../../../lib/units.ts";
 
 const dayMs = 86_400_000;
 export const cronFormat = 'a cron expression such as "0 2 * * *", or "" for never';
@@ -35,6 +39,9 @@ const server = {
       "(to listen on all addresses, also set rpc.bind)",
   }).accepts((id) => !isWildcard(parseEndpoint(id)?.host ?? "*"))
     .doc("Node name and agent address.", "Other nodes reach the agent and MySQL on this host."),
+  clusterName: text("cluster-name", "", "a name of at most 64 characters").accepts(({ length }) =>
+    length <= 64
+  ).reload().shared().doc("Name of the cluster on the dashboard."),
 };
 
 const raft = {
@@ -45,15 +52,15 @@ const raft = {
   electionMs: ms("election-timeout", 1000, [100]).shared()
     .doc(
       "Time without heartbeats until an election.",
-      '"xenon init" writes 3000, which tolerates disturbances of up to 2 s.',
+      '"xenon init" writes 3s, which tolerates disturbances of up to 2 s.',
     ),
   leaseMs: ms("lease-timeout", 700, [20]).optional().derived().shared().doc(
     "Time without a quorum until the leader's lease ends.",
-    "Default: election-timeout - fence-timeout - 50.",
+    "Default: election-timeout - fence-timeout - 50ms.",
   ),
   fenceMs: ms("fence-timeout", 250, [20]).optional().derived().shared().doc(
     "Time for fencing until mysqld is killed.",
-    "Default: a quarter of election-timeout, at most 500.",
+    "Default: a quarter of election-timeout, at most 500ms.",
   ),
   missedHeartbeatsMax: count("max-missed-heartbeats", 10, [1, 1000]).optional().derived().shared()
     .alias("admit-defeat-hearbeat-count").doc(
@@ -68,14 +75,14 @@ const raft = {
     .doc("Site name.", "At equal priority, a failover prefers the zone of the old primary."),
   lagMsMax: ms("max-lag", 3000, [0]).reload().shared()
     .doc("Maximum apply lag of a switchover target."),
-  downtimeBudgetMs: key<number>("downtime-budget", 0, {
-    shape: v.pipe(v.number(), v.integer(), v.check((ms) => ms === 0 || ms >= 300 && ms <= dayMs)),
-    wanted: "0 for no budget, or a whole number of milliseconds from 300",
-  }).reload().shared().doc(
+  downtimeBudgetMs: ms("downtime-budget", 0, [0, dayMs]).accepts(
+    (ms) => ms === "0" || Number(ms) >= 300,
+    '0 for no budget, or a duration such as "5s", from 300ms to 1d',
+  ).reload().shared().doc(
     "Throttle commits above this predicted downtime.",
     "It limits replica lag at the cost of write throughput. 0 disables it.",
   ),
-  cooldownMs: ms("cooldown", 600_000, [0]).reload().shared().doc(
+  cooldownMs: ms("cooldown", 600_000, [0]).plausibleFrom(10_000).reload().shared().doc(
     "Window for flapping protection; 0 disables it.",
     "After two failovers for a slow MySQL within it, the next primary may be unresponsive for",
     "10 s, for the same period. A crashed primary is always replaced at once.",
@@ -96,10 +103,14 @@ const raft = {
     .doc("Can veto a switchover.", "It runs on the primary before anything changes."),
   // The switchover target waits at most 5 s for the leader's answer.
   checkCommandMs: ms("check-command-timeout", 2000, [100, 5000]).reload("next_change").shared()
-    .doc("Timeout of check hooks, at most 5000.", "A timeout is a veto."),
-  purgeBinlogIntervalMs: ms("purge-binlog-interval", 300_000, [1000]).reload("next_round").shared()
+    .doc("Timeout of check hooks, at most 5s.", "A timeout is a veto."),
+  purgeBinlogIntervalMs: ms("purge-binlog-interval", 300_000, [1000]).plausibleFrom(10_000).reload(
+    "next_round",
+  ).shared()
     .doc("Interval between binary log purges.", "Only logs that every member executed are purged."),
-  purgeBinlogRetentionMs: ms("purge-binlog-retention", 3 * dayMs, [0, 3650 * dayMs]).reload()
+  purgeBinlogRetentionMs: ms("purge-binlog-retention", 3 * dayMs, [0, 3650 * dayMs]).plausibleFrom(
+    3_600_000,
+  ).reload()
     .shared().doc("Minimum binary log retention.", "It is ignored if the disk is nearly full."),
   purgeBinlog: flag("purge-binlog-disabled", false).map((off) => !off).reload().shared().doc(
     "Never purge binary logs.",
@@ -160,7 +171,7 @@ const mysql = {
     '"xenon mysql startmonitor" and "stopmonitor" override this.',
   ),
   leaderSysvars: sysvars("master-sysvars").reload("next_promotion").doc(
-    "Variables for a primary: `a=1;b=default`.",
+    'Variables for a primary: `["a=1", "b=2"]`.',
     "Variables that xenon manages (read_only, super_read_only, offline_mode, rpl_semi_sync_*,",
     "gtid_*) are ignored with a warning, as is innodb_flush_log_at_trx_commit other than 1.",
     "Promotion fails unless sync_binlog is 1.",
@@ -189,7 +200,7 @@ const vip = {
   address: text("address", "", 'an IP address without a prefix, such as "192.168.0.11"')
     .accepts((address) => address === "" || isIpv4(address) || isIpv6(address)).shared().doc(
       "Virtual IP of the primary.",
-      "Requires an election-timeout of at least 1200, and root or CAP_NET_ADMIN and CAP_NET_RAW.",
+      "Requires an election-timeout of at least 1200ms, and root or CAP_NET_ADMIN and CAP_NET_RAW.",
     ),
   prefix: count("prefix", 24, [1, 128]).derived().shared().doc("Prefix length; 64 for IPv6."),
   // The kernel allows 15 characters, without slashes or spaces: netdevice(7).
@@ -219,8 +230,7 @@ const backup = {
     .doc("Location of xtrabackup and xbstream."),
   iopsMax: count("backup-iops-limits", 100_000, [1, 1e9]).reload("next_job").shared()
     .doc("XtraBackup throttle, in 10 MB/s."),
-  useMemory: text("backup-use-memory", "2GB", 'a size such as "512MB" or "2GB"')
-    .accepts((size) => /^[1-9]\d{0,8}[KMGT]?B?$/i.test(size)).reload("next_job").shared()
+  useMemory: toolSize("backup-use-memory", "2GB").reload("next_job").shared()
     .doc("Memory for XtraBackup's prepare step."),
   parallel: count("backup-parallel", 2, [1, 256]).reload("next_job").shared().doc("Copy threads."),
   localTransactionsMax: count("max-allowed-local-trx-count", 0, [0, 1e9]).reload("next_job")
@@ -229,7 +239,7 @@ const backup = {
     .doc("Keep the old data after a rebuild.", "It stays in the data directory as .xenon-old-N."),
   keepCount: count("keep-count", 0, [0, 100_000]).reload("next_job").shared()
     .doc("Backups to keep per directory; 0 keeps all."),
-  keepDays: count("keep-days", 0, [0, 36_500]).reload("next_job").shared()
+  keepDays: quantity("keep-days", 0, [0, 36_500, units.days]).reload("next_job").shared()
     .doc("Days to keep backups; 0 means forever."),
 };
 
@@ -244,8 +254,8 @@ const rpc = {
     "Listen port, behind a port forward.",
     "Default: the port of server.endpoint. If it is set, local commands bypass the forward.",
   ),
-  agents: text("agents", "", 'a quoted list of agents, such as "10.0.0.2, 10.0.0.3"').reload()
-    .map((list): readonly string[] => list.split(/[\s,]+/).filter(Boolean).map(withPort))
+  agents: list("agents", 'a list of agents, such as ["10.0.0.2", "10.0.0.3"]').reload()
+    .map((agents): readonly string[] => agents.map(withPort))
     .doc("Agents for commands run on another machine."),
 };
 
@@ -266,8 +276,8 @@ const clients = {
     "Time for open transactions in a switchover.",
     "New connections wait meanwhile. With 0, they are refused and no transaction is awaited.",
   ),
-  keepUsers: text("keep-users", "", 'a quoted list of user names, such as "exporter, pmm"').reload()
-    .shared().map((list): readonly string[] => list.split(/[\s,]+/).filter(Boolean)).doc(
+  keepUsers: list("keep-users", 'a list of user names, such as ["exporter", "pmm"]').reload()
+    .shared().doc(
       "Users whose sessions survive a switchover.",
       "List monitoring accounts here. A failover closes their sessions too.",
     ),
@@ -295,14 +305,16 @@ const repository = {
   timeZone: text("time-zone", "UTC", timeZoneFormat).reload().shared()
     .doc("Zone of both schedules."),
   keepCount: count("keep-count", 2, [0, 10_000]).reload().shared().doc("Backups that always stay."),
-  keepDays: count("keep-days", 7, [0, 36_500]).reload().shared()
+  keepDays: quantity("keep-days", 7, [0, 36_500, units.days]).reload().shared()
     .doc("Days that stay recoverable.", "With keep-count also 0, nothing is deleted."),
   archiveIntervalMs: ms("archive-interval", 5_000, [200]).reload().shared()
     .doc("Interval between binary log uploads."),
-  holdMegabytes: count("hold-limit-mb", 51_200, [0, 100_000_000]).reload().shared()
+  holdMegabytes: quantity("hold-limit-mb", 51_200, [0, 100_000_000, units.megabytes]).reload()
+    .shared()
     .doc("Unarchived binary logs to keep."),
-  bandwidthMegabytes: count("bandwidth-mb", 0, [0, 100_000]).reload().shared()
-    .doc("MB/s per transfer; 0 is unlimited."),
+  bandwidthMegabytes: quantity("bandwidth-mb", 0, [0, 100_000, units.megabytesPerSecond]).reload()
+    .shared()
+    .doc("Rate per transfer; 0 is unlimited."),
   workDirectory: path("work-dir", "").reload("next_job")
     .doc("Space for one database copy.", "The default is meta-datadir with the suffix -work."),
 };
@@ -332,9 +344,12 @@ const tls = {
 
 const webhooks = {
   // The path or query of a URL is often its only credential.
-  urls: text("urls", "", "a quoted list of URLs, separated by spaces").secret().reload()
-    .map((list): readonly string[] => list.split(/\s+/).filter(Boolean))
-    .doc("URLs notified of leader changes.", "Separate up to eight with spaces."),
+  urls: list("urls", 'a list of URLs, such as ["https://alerts.example/path"]', {
+    separator: " ",
+    // A URL may contain a comma or semicolon, so these separate only before another URL.
+    split: (urls) => urls.split(/[,;]?(?:\s+|$)|[,;](?=https?:\/\/)/i).filter(Boolean),
+  }).secret().reload()
+    .doc("URLs notified of leader changes.", "At most eight."),
   secretFile: path("secret-file", "/etc/xenon/webhook.secret").optional().reload()
     .doc("Signing key file, mode 0600."),
   caFile: path("ca-file", "/etc/xenon/webhook-ca.pem").optional().reload()
@@ -418,9 +433,12 @@ export function keyNames(section: string): readonly string[] {
 
 /** An invalid list converts to an empty one; config_rules.ts reports it. */
 function sysvars(name: string): Key<Sysvars> {
-  return text(name, "", '"name=value;name=value"').map((list) => {
+  return list(name, 'a list such as ["name=value", "name=value"]', {
+    separator: ";",
+    split: splitSysvars,
+  }).map((items) => {
     try {
-      return parseSysvars(list);
+      return parseSysvars(items.join(";"));
     } catch {
       return parseSysvars("");
     }

@@ -73,7 +73,7 @@ vip = { address = "192.168.0.11", interface = "eth0" }
 
 Deno.test("parseConfig() reports all errors at once, each with its position and a fix", () => {
   const shown = problemsOf(`[raft]
-heartbeat-timeout = "200ms"
+heartbeat-timeout = "fast"
   election_timeout = 1000
 rejoin = "auto"
 

@@ -7,6 +7,7 @@ import { findFirst } from "./config_places.ts";
 import type { KeySpec, Value } from "./config_key.ts";
 import { sectionNames, settings } from "./config_schema.ts";
 import { hasReplacementCharacters } from "./file_text.ts";
+import { formatQuantity } from "../../../lib/units.ts";
 
 /** Strings and comments, which are left unchanged. */
 const kept = /"""[\s\S]*?"""|'''[\s\S]*?'''|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#[^\n]*/.source;
@@ -20,9 +21,12 @@ const typeset = new RegExp(
   "g",
 );
 
+/** An array of strings, which may span lines and contain comments. */
+export const arrayValue = /\[(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#[^\r\n]*[\r\n]|[^[\]"'#])*\]/.source;
+
 /** An unquoted word as a value, a code fence, or a trailing semicolon or comma. */
 const typedLine = new RegExp(
-  `${kept}|^([ \\t]*[\\w.-]+[ \\t]*=[ \\t]*)([\\w./:@+-]+)(?=[ \\t]*$|[ \\t]+#)|^\`\`\`.*$` +
+  `${kept}|${arrayValue}|^([ \\t]*[\\w.-]+[ \\t]*=[ \\t]*)([\\w./:@+-]+)(?=[ \\t]*$|[ \\t]+#)|^\`\`\`.*$` +
     "|[;,](?=[ \\t]*$|[ \\t]+#)",
   "gm",
 );
@@ -55,6 +59,18 @@ export function readValue(key: KeySpec, value: unknown): Value | null {
     if (result.success) return result.output as string | number | boolean;
   }
   return null;
+}
+
+/** The warning for a bare number that was probably meant in another unit; otherwise null. */
+export function unitWarning(
+  { unit, example, plausibleMin = 0 }: KeySpec,
+  written: unknown,
+): string | null {
+  const value = Number(written);
+  if (unit === undefined || !(value > 0 && value < plausibleMin)) return null;
+  const sample = formatQuantity(Number(example), unit);
+  return `${value} without a unit means ${value} ${unit.name}: add the intended unit, as in ` +
+    `"${sample}", or write "${formatQuantity(value, unit)}" to keep it`;
 }
 
 function unquoted(value: unknown): unknown {
@@ -93,6 +109,7 @@ function adviseOn(line: string): string {
   if (keys.length === 0) return "";
   if (sign !== "=") return `write ${name} = and then the value`;
   if (value === "") return `add a value after ${name} =, or remove the line`;
+  if (keys.some(({ split }) => split)) return `write ${name} = ["...", "..."]`;
   const found = keys.some(({ secret }) => secret) ? "a value" : value.slice(0, 60);
   return `found ${found} without quotes: write ${name} = "..."`;
 }

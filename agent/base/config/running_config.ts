@@ -2,7 +2,7 @@
  * The configuration of a running agent. A reload applies the keys that need no restart; the others
  * keep the values that the agent started with.
  */
-import { type Effect, isHookName, type Value } from "./config_key.ts";
+import { type Effect, formatValue, isHookName, type Value } from "./config_key.ts";
 import { type DetailedConfig, readConfigText } from "./config.ts";
 import { checkRules } from "./config_rules.ts";
 import { displayName, findSetting, settings } from "./config_schema.ts";
@@ -147,7 +147,8 @@ export function effectOf(path: string): Effect {
 
 /** `log.level: "INFO" -> "DEBUG", effective immediately`. */
 export function describeChange({ key, from, to, effect }: SettingChange): string {
-  const shown = (value: Value | null) => value === null ? "unset" : JSON.stringify(value);
+  const shown = (value: Value | null) =>
+    value === null ? "unset" : formatValue(value, findSetting(key));
   const what = from === null && to === null ? "changed" : `${shown(from)} -> ${shown(to)}`;
   return `${displayName(key)}: ${what}, ${describeEffect(effect)}`;
 }

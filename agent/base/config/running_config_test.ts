@@ -20,7 +20,7 @@ Deno.test("RunningConfig applies only the changes that need no restart", () => {
     '[raft]\nelection-timeout = 3000\n[log]\nlevel = "debug"\n[backup]\nkeep-count = 7\n';
   const changes = config.compare(read(text));
   assert.deepEqual(changes.map(describeChange), [
-    "raft.election-timeout: 1000 -> 3000, effective after an agent restart",
+    'raft.election-timeout: "1s" -> "3s", effective after an agent restart',
     "backup.keep-count: 0 -> 7, effective for the next job",
     'log.level: "INFO" -> "DEBUG", effective immediately',
   ]);

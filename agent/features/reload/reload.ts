@@ -204,10 +204,10 @@ export function settingMethods(parts: SetSettingParts): RpcMethods {
 
 async function set(
   parts: SetSettingParts,
-  { key, value, write }: SetRequest,
+  { key, value, typed = value, write }: SetRequest,
 ): Promise<SettingAnswer> {
   const { path, check = checkFiles, logger } = parts;
-  const wanted = readWanted(key, value);
+  const wanted = readWanted(key, typed);
   if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
   const text = await refusing(() => readExactly(path));
   const edited = editSetting(text, wanted);

@@ -1,4 +1,4 @@
-/** Runs the rollback commands of docs/maintenance.md, exactly as printed, on a host with systemd. */
+/** Runs the rollback commands of docs/rollback.md, exactly as printed, on a host with systemd. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -50,7 +50,7 @@ export async function upgradeAgain(host: SystemdHost, packagePath: string): Prom
 }
 
 function documentedCommands(version: string): { readonly build: string; readonly install: string } {
-  const page = Deno.readTextFileSync(`${root}docs/maintenance.md`);
+  const page = Deno.readTextFileSync(`${root}docs/rollback.md`);
   const section = page.split(/^#+ /m).find((text) => text.startsWith(`Roll back to ${version}\n`));
   const [build, install, ...more] = [...(section ?? "").matchAll(/^```sh\n([^]*?)^```$/gm)]
     .map(([, commands]) => commands);
