@@ -1,4 +1,4 @@
-/** A real S3 server for tests and benchmarks: SeaweedFS or MinIO on loopback, with authentication and without telemetry. */
+/** A real S3 server for tests and benchmarks: SeaweedFS or MinIO, with authentication and without telemetry. */
 import { AwsClient } from "aws4fetch";
 import { nullOnTimeout, waitFor } from "./wait.ts";
 import { createHash } from "node:crypto";
@@ -34,13 +34,22 @@ export class S3Server implements AsyncDisposable {
   readonly credentialsFile = `${this.directory}/credentials`;
   readonly keys = { accessKeyId: "xenon", secretAccessKey: crypto.randomUUID() };
   readonly #ports = findFreePorts(8);
-  readonly endpoint = `http://127.0.0.1:${this.#ports[0]}`;
+  readonly endpoint: string;
   #process: AgentProcess | null = null;
 
-  static async start(program: string, kind: Kind = "seaweedfs"): Promise<S3Server> {
+  private constructor(readonly address: string) {
+    this.endpoint = `http://${address}:${this.#ports[0]}`;
+  }
+
+  /** For hosts in network namespaces, pass the `ownAddress` of their network. */
+  static async start(
+    program: string,
+    kind: Kind = "seaweedfs",
+    address = "127.0.0.1",
+  ): Promise<S3Server> {
     // S3 requests honour http_proxy, here and in child processes.
-    for (const name of ["no_proxy", "NO_PROXY"]) Deno.env.set(name, "127.0.0.1");
-    const server = new S3Server();
+    for (const name of ["no_proxy", "NO_PROXY"]) Deno.env.set(name, `127.0.0.1,${address}`);
+    const server = new S3Server(address);
     try {
       await server.#start(program, kind);
       return server;
@@ -112,6 +121,7 @@ export class S3Server implements AsyncDisposable {
       "-master.volumeSizeLimitMB=4096",
       "-volume.max=100",
       "-s3",
+      `-s3.ip.bind=${this.address}`,
       `-s3.config=${directory}/s3.json`,
       "-s3.port.iceberg=0",
       `-s3.localSocket=${directory}/s3.sock`,
@@ -132,7 +142,7 @@ export class S3Server implements AsyncDisposable {
       program,
       "server",
       "--quiet",
-      `--address=127.0.0.1:${this.#ports[0]}`,
+      `--address=${this.address}:${this.#ports[0]}`,
       `--certs-dir=${directory}/certs`,
       `${directory}/data`,
     ];

@@ -8,7 +8,6 @@ import { run, succeeded } from "../../lib/process.ts";
 import { waitFor } from "../wait.ts";
 import { disksDirectory, imagesOf, memoryDirectory, must, removeDisk, unmount } from "./cleanup.ts";
 
-const megabytes = 2_048;
 /** Enough memory for five full disks, their servers and the page cache. */
 const plentyBytes = 16 * 2 ** 30;
 const commandMs = 30_000;
@@ -27,7 +26,7 @@ export class HostDisk {
   }
 
   /** Creates and mounts a disk; `name` identifies its host. */
-  static async open(name: string): Promise<HostDisk> {
+  static async open(name: string, megabytes = 2_048): Promise<HostDisk> {
     const directory = `${disksDirectory}/${name}`;
     Deno.mkdirSync(directory, { mode: 0o700 });
     const image = await imageFor(directory);

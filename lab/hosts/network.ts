@@ -185,6 +185,11 @@ export class HostNetwork implements AsyncDisposable {
     }
   }
 
+  /** The address of this process after `join`. */
+  get ownAddress(): string {
+    return `${this.#subnet.four}.250`;
+  }
+
   host(number: number): Host {
     const host = this.hosts[number - 1];
     if (host === undefined) throw new RangeError(`There is no host ${number}`);
@@ -207,7 +212,7 @@ export class HostNetwork implements AsyncDisposable {
    */
   async join(): Promise<string> {
     const name = `xt${Deno.pid}`;
-    const address = `${this.#subnet.four}.250`;
+    const address = this.ownAddress;
     const place = ["netns", this.#switch];
     await must(["ip", "link", "add", name, "type", "veth", "peer", "name", "test", ...place]);
     this.#leg = name;
@@ -244,8 +249,8 @@ export class HostNetwork implements AsyncDisposable {
   }
 
   /** Creates a disk for a host (see disk.ts), which is removed with the network. */
-  async disk(host: Host): Promise<HostDisk> {
-    const disk = await HostDisk.open(`${host.namespace}disk`);
+  async disk(host: Host, megabytes?: number): Promise<HostDisk> {
+    const disk = await HostDisk.open(`${host.namespace}disk`, megabytes);
     this.#disks.push(disk.directory);
     return disk;
   }

@@ -19,17 +19,17 @@ export const patienceMs = 60_000;
 export const limit = { deadlineMs: 20_000 } as const;
 
 /** HAProxy can switch to its own account only if the package is installed and this is the real root. */
-function haproxyUserFlags(): readonly string[] {
+export function haproxyUserFlags(): readonly string[] {
   const installed = /^haproxy:/m.test(Deno.readTextFileSync("/etc/passwd"));
   return installed && Deno.uid() === 0 && Deno.statSync("/").uid === 0 ? [] : ["--user", ""];
 }
 
 export interface Haproxy extends AsyncDisposable {
   /** Starts a new process. The old one keeps its sessions. */
-  reload(): void;
+  reload(config?: string): void;
 }
 
-function startHaproxy(config: string, host: Host): Haproxy {
+export function startHaproxy(config: string, host: Host): Haproxy {
   const directory = new TemporaryDirectory();
   const path = `${directory.path}/haproxy.cfg`;
   Deno.writeTextFileSync(path, config);
@@ -41,7 +41,8 @@ function startHaproxy(config: string, host: Host): Haproxy {
   assert.ok(checked.success && warnings === "", `HAProxy rejects ${config}${warnings}`);
   const children = [new Deno.Command(program, { args, ...silent }).spawn()];
   return {
-    reload() {
+    reload(next = config) {
+      Deno.writeTextFileSync(path, next);
       const replacing = [...args, "-sf", String(children.at(-1)?.pid)];
       children.push(new Deno.Command(program, { args: replacing, ...silent }).spawn());
     },

@@ -16,6 +16,8 @@ import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 
 const checkout = new URL("../../../", import.meta.url).pathname;
 const packages = "mysql-server,python3,nftables,iputils-arping,zstd";
+/** A backup needs room for a copy of the data, and leaves 1 GiB free. */
+const diskMegabytes = 4_096;
 const bootstrapMs = 1_800_000;
 const session = "cd; export DEBIAN_FRONTEND=noninteractive; set -e\n";
 
@@ -55,7 +57,7 @@ export class DebianHosts implements AsyncDisposable {
     const { all, network } = hosts;
     await network.join();
     for (const link of network.hosts) {
-      all.push(new DebianHost(system, link, await network.disk(link)));
+      all.push(new DebianHost(system, link, await network.disk(link, diskMegabytes)));
     }
     for (const host of all) {
       const { directory } = host.disk;
