@@ -89,8 +89,8 @@ meta-datadir = "/x"
 passwd = 12345
 `);
   assert.deepEqual(shown, [
-    "x.toml:2:1 raft.heartbeat-timeout: Expected a whole number of milliseconds from 10 to 3600000, " +
-    'found "200ms"',
+    'x.toml:2:1 raft.heartbeat-timeout: Expected a duration such as "200ms", from 10ms to 1h ' +
+    'in whole milliseconds, found "fast"',
     "x.toml:3:3 raft.election_timeout: Unknown key, did you mean election-timeout?",
     'x.toml:4:1 raft.rejoin: Expected one of "rewind", "manual", "rebuild", found "auto"',
     "x.toml:7:1 server.endpoint: Expected the address at which other nodes reach this " +
