@@ -26,6 +26,7 @@ import type { Output } from "./output/formats.ts";
 import type { Table } from "./output/table.ts";
 import type { CommandContext } from "./ports.ts";
 
+const eventsShown = 20;
 const termMax = Number.MAX_SAFE_INTEGER;
 
 export const historyCommand = group({
@@ -88,13 +89,13 @@ async function showHistory(
   return { ...output, table, notes, complete };
 }
 
-function listOutput({ changes, disturbances }: ClusterHistory): Output {
-  const below = disturbancesSummary(disturbances);
+function listOutput({ changes, disturbances, events }: ClusterHistory): Output {
+  const below = eventsSummary(events) + disturbancesSummary(disturbances);
   return {
     table: changesTable(changes),
     below,
     brief: (columns) => changesBrief(changes, columns) + below,
-    value: { changes, disturbances },
+    value: { changes, disturbances, events },
   };
 }
 
@@ -179,6 +180,15 @@ function describeVote({ granted, held }: Change["votes"][number], all: Change["v
   return lacking === 0n
     ? `${verdict}; has ${held || "no transactions"}`
     : `${verdict}; ${plural(lacking, "transaction")} behind another voter: ${held}`;
+}
+
+/** Empty if there are none. */
+function eventsSummary(events: ClusterHistory["events"]): string {
+  if (events.length === 0) return "";
+  const lines = events.slice(0, eventsShown)
+    .map(({ at, node, message }) => `  ${timeOf(at)}  ${node}  ${oneLine(message)}\n`);
+  const more = events.length > eventsShown ? ` (all ${events.length} with -o json)` : "";
+  return `Other changes${more}:\n${lines.join("")}`;
 }
 
 function disturbancesTable(disturbances: readonly Disturbance[]): Table {

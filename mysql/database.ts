@@ -13,10 +13,11 @@ import {
   isReconciled,
   raiseConnections,
   reconcile,
+  startWrites,
   type WaitCountChange,
 } from "./operations/primary.ts";
 import { CloneDonor, type CloneDonorParts } from "./operations/clone_donor.ts";
-import { demote, DemoteRequest } from "./operations/demote.ts";
+import { demote, type DemoteParts } from "./operations/demote.ts";
 import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
 import type {
   DatabaseSettings,
@@ -77,7 +78,6 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #replica: ReplicaReconciler;
   readonly #events: EventScheduler;
   readonly #executor: Executor;
-  readonly #request = new DemoteRequest();
   /** The last facts that `poll` returned to the agent. */
   #lastPoll: ServerFacts | null = null;
   #throttled = false;
@@ -100,6 +100,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const parts: CloneDonorParts = {
       ...own,
       unfenced: () => this.#unfenced.signal,
+      executor: this.#executor,
       queued: (name, statements) =>
         this.#executor.change(name, {}, (runner) => runner.run(statements)),
       facts: () => this.#executor.readFacts("poll"),
@@ -195,7 +196,8 @@ export class MysqlDatabase implements AsyncDisposable {
           k: request.k,
           leaderSysvars: this.#settings.leaderSysvars,
           leaderSysvarsApplied: false,
-          staysReadOnly: request.staysReadOnly ?? false,
+          staysReadOnly: request.staysReadOnly === true || request.readOnly === true,
+          readOnly: request.readOnly === true,
           replicationAccounts: this.#accounts.wanted(request.replicas),
           xaPending: 0,
         },
@@ -221,12 +223,37 @@ export class MysqlDatabase implements AsyncDisposable {
    * again.
    */
   async demote(deadlineMs: number, scope: LeaderScope, drain = noDrain): Promise<string> {
-    const parts = { ...this.#drainParts(), sessions: this.#sessions, request: this.#request };
-    const work = (_: StatementRunner, signal: AbortSignal) =>
-      demote({ ...scope, ...parts, deadlineMs, drain, signal });
-    const executed = await this.#executor.change("demote", { scope }, work);
+    const executed = await this.#demote({ purpose: "switchover", deadlineMs, drain }, scope);
     this.#isPrimary = false;
     return executed;
+  }
+
+  /** Sets super_read_only on the primary and waits for the last commit. On failure it is writable again. */
+  async stopWrites(deadlineMs: number, scope: LeaderScope, drainMs: number): Promise<void> {
+    const drain = { ...noDrain, timeoutMs: drainMs };
+    await this.#demote({ purpose: "readOnly", deadlineMs, drain }, scope);
+  }
+
+  /** Makes the primary of a read-only cluster writable. */
+  startWrites(k: number | null, scope: LeaderScope): Promise<void> {
+    return this.#executor.change(
+      "start writes",
+      { scope },
+      (runner) => startWrites(this.#executor, runner, k),
+    );
+  }
+
+  #demote(
+    how: Pick<DemoteParts, "purpose" | "deadlineMs" | "drain">,
+    scope: LeaderScope,
+  ): Promise<string> {
+    const { sessions, request } = this.#executor;
+    const parts = { ...this.#drainParts(), sessions, request, isPrimary: this.#isPrimary };
+    return this.#executor.change(
+      "demote",
+      { scope },
+      (_, signal) => demote({ ...scope, ...parts, ...how, signal }),
+    );
   }
 
   /** Closes the sessions that have tried to write on this read-only server, and returns them. */
@@ -370,7 +397,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#replica.invalidateSysvars();
     try {
       const { waiting = "released" } = this.#settings;
-      const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
+      const parts = { sessions: this.#sessions, request: this.#executor.request, deadlineMs };
       const result = await runFence({ ...parts, waiting, wasPrimary: this.#isPrimary });
       this.#isPrimary = false;
       return result;

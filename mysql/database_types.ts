@@ -43,6 +43,8 @@ export interface DatabaseSettings {
   readonly threads?: ReplicationThreads;
   /** Outside a cluster, max_connections is never raised. */
   readonly isMember?: () => boolean;
+  /** Whether this node leads a read-only cluster, whose primary keeps super_read_only on. */
+  readonly leadsReadOnly?: () => boolean;
   /** Called when the server rejects an operator-configured setting, or runs out of connections. */
   readonly warn?: (message: string) => void;
   /** Called with the duration of each statement. */
@@ -89,6 +91,8 @@ export interface PromoteRequest {
   readonly allowed?: Promise<void>;
   /** Performs every step except the last: read_only stays ON. */
   readonly staysReadOnly?: boolean;
+  /** The cluster is read-only: super_read_only stays ON too. */
+  readonly readOnly?: boolean;
   /** Called once clients can write, before the final verification. */
   readonly onWritable?: () => void;
   /** Receives one message per step. */
@@ -116,7 +120,7 @@ export interface Round {
   /** Nothing was left to do. */
   readonly settled: boolean;
   readonly reason: string | null;
-  /** A log message if an external change to the primary was reverted. */
+  /** A log message if an external change was reverted. */
   readonly corrected?: string;
 }
 
@@ -141,6 +145,10 @@ export interface PrimaryGoal {
   readonly replicas: readonly ReplicaName[];
   /** A read-only leader that only holds the data for a successor. Only accounts are maintained. */
   readonly staysReadOnly?: boolean;
+  /** The cluster is read-only, so super_read_only is kept on. */
+  readonly readOnly?: boolean;
+  /** During a pause, an operator's offline_mode is left on. */
+  readonly paused?: boolean;
 }
 
 export type FenceResult =

@@ -48,6 +48,7 @@ export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
     leaderHeardAt: at,
     ...initialLeaderFields(config, at),
     stage: "leading",
+    readOnly: false,
     votes: {},
     promoteOp: 0,
     base: { position, origin },

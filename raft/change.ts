@@ -10,7 +10,16 @@
 import type { Effect } from "./effect.ts";
 import type { MemberChange, OperationDone } from "./event.ts";
 import type { Leader, LeaderChange } from "./state.ts";
-import type { Config, Member, Membership, Millis, NodeId, Override, Replica } from "./types.ts";
+import type {
+  Access,
+  Config,
+  Member,
+  Membership,
+  Millis,
+  NodeId,
+  Override,
+  Replica,
+} from "./types.ts";
 import { connected, hasAnswered, hasStored, isCaughtUp, isNeverPrimary } from "./peer_status.ts";
 import { failureOf, persisting, type Step, toAll } from "./common.ts";
 import { heartbeat, heartbeats } from "./leader.ts";
@@ -29,6 +38,7 @@ import {
 import { reasonMessage } from "./reason_messages.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
+import { setReadOnly } from "./access.ts";
 
 /**
  * Adds or removes a member. The request is answered when enough voters have stored the first new
@@ -61,7 +71,7 @@ export function changeMember(
   if (unreachable !== null) {
     return [state, [{ kind: "answer", request, refused: unreachable, temporary: true }]];
   }
-  return store(config, state, { members, target: change.id, request, at });
+  return storeList(config, state, { members, target: change.id, request, at });
 }
 
 /** An idle node that becomes a learner keeps its member entry. */
@@ -86,11 +96,12 @@ function leavingOrGone(membership: Membership, id: NodeId): readonly Member[] {
 }
 
 /** Persists a new list, sends it with heartbeats, and waits until enough voters have stored it. */
-function store(
+export function storeList(
   config: Config,
   state: Leader,
   wanted: {
-    readonly members: readonly Member[];
+    readonly members?: readonly Member[];
+    readonly access?: Omit<Access, "version">;
     readonly override?: Override;
     readonly target: NodeId;
     readonly request: number | null;
@@ -99,11 +110,18 @@ function store(
 ): Step {
   const current = state.durable.membership;
   if (current === null) return [state, []];
-  const members = [...wanted.members].sort((a, b) => (a.id < b.id ? -1 : 1));
+  const members = [...wanted.members ?? current.members].sort((a, b) => (a.id < b.id ? -1 : 1));
   const { term } = state.durable;
-  const { override } = wanted;
-  const kept = override === undefined ? current : { ...current, override };
-  const list: Membership = { ...kept, term, epoch: current.epoch + 1, members };
+  const { override, access } = wanted;
+  const epoch = current.epoch + 1;
+  const list: Membership = {
+    ...current,
+    ...override && { override },
+    ...access && { access: { ...access, version: `${term}.${epoch}` } },
+    term,
+    epoch,
+    members,
+  };
   // If the voters are unchanged, every quorum of one list intersects every quorum of the other.
   const membership = sameVoters(current, list) ? list : unsettled(current, list);
   // If the current list is not stored by enough voters yet, earlier lists can still elect too.
@@ -112,8 +130,9 @@ function store(
   const change: LeaderChange = {
     target: wanted.target,
     stage: "storing",
-    waitCountOp: 0,
+    op: 0,
     request: wanted.request,
+    ...access && { access },
   };
   const next: Leader = { ...state, durable, change, previous };
   const [after, effects] = changeProgress(config, next, wanted.at);
@@ -146,11 +165,14 @@ export function changeProgress(config: Config, state: Leader, at: Millis): Step 
   if (state.stage === "promoting") return settle(state);
   const { change } = state;
   if (change !== null && change.stage !== "storing") return [state, []];
+  if (change?.access?.readOnly === false) return setReadOnly(state, change, false);
   const answers: readonly Effect[] = change?.request
     ? [{ kind: "answer", request: change.request, refused: null }]
     : [];
   const [settled, written] = settle({ ...state, change: null, previous: [] });
-  const [after, effects] = nextStep(config, settled, { wasChanging: change !== null, at });
+  // A change of access must not be followed by a commit, which would extend the final GTID set.
+  const wasChanging = change !== null && change.access === undefined;
+  const [after, effects] = nextStep(config, settled, { wasChanging, at });
   return [after, [...written, ...answers, ...effects]];
 }
 
@@ -231,7 +253,7 @@ function withoutWitness(
   const members = before.members.filter((member) => member.id !== id);
   const after = { ...before, members };
   if (tooFewToStore(config, state, { before, after, at }) !== null) return [state, []];
-  return store(config, state, { members, target: id, request: null, at });
+  return storeList(config, state, { members, target: id, request: null, at });
 }
 
 function waiting(state: Leader, target: NodeId, k: number): Leader {
@@ -252,7 +274,7 @@ function setWaitCount(
 ): Step {
   const op = state.op + 1;
   const { target, stage, k, revoke, witness = false } = what;
-  const change: LeaderChange = { target, stage, waitCountOp: op, request: null, witness };
+  const change: LeaderChange = { target, stage, op, request: null, witness };
   const { term } = state.durable;
   return [{ ...state, op, change, why: null }, [{ kind: "setWaitCount", op, k, revoke, term }]];
 }
@@ -271,14 +293,19 @@ export function changeWaitCountSet(config: Config, state: Leader, event: Operati
   const { members: current, override } = durable.membership;
   if (change.stage === "revoking" && override !== undefined) {
     const shut = { members: current, override: { ...override, shut: override.shut + 1 } };
-    return store(config, state, { ...shut, target: change.target, request: null, at: event.at });
+    return storeList(config, state, {
+      ...shut,
+      target: change.target,
+      request: null,
+      at: event.at,
+    });
   }
   const members = current.flatMap((member): readonly Member[] => {
     if (member.id !== change.target) return [member];
     if (member.kind === "leaving") return [];
     return [{ ...member, kind: change.witness === true ? "witness" : "voter" }];
   });
-  return store(config, state, { members, target: change.target, request: null, at: event.at });
+  return storeList(config, state, { members, target: change.target, request: null, at: event.at });
 }
 
 /**
@@ -438,7 +465,7 @@ function tooFewAckers(
  * Enough voters of both the old and the new list must be reachable. Otherwise the change would stay
  * pending and take effect whenever they return. A pending change can still be reverted.
  */
-function tooFewToStore(
+export function tooFewToStore(
   config: Config,
   state: Leader,
   wanted: { readonly before: Membership; readonly after: Membership; readonly at: Millis },

@@ -46,6 +46,8 @@ export type Effect =
     readonly revoke: Replica | null;
     readonly term: number;
   }
+  /** On the leader: stop client writes and wait for the last commit, or allow writes again. */
+  | { readonly kind: "setReadOnly"; readonly op: number; readonly readOnly: boolean }
   /** The replication source to maintain from now on; null stops replication. */
   | { readonly kind: "follow"; readonly following: Following | null }
   | { readonly kind: "log"; readonly message: string };
@@ -66,6 +68,8 @@ export interface Promotion {
    * Skip the last step: the server stays read-only and the virtual IP is not taken. See interim.ts.
    */
   readonly staysReadOnly?: true;
+  /** The cluster is read-only, so super_read_only stays on throughout. */
+  readonly readOnly?: true;
   /**
    * Time since the end of a pause in which the old leader may have last been heard, or null. See
    * pause.ts.

@@ -1,6 +1,6 @@
 /** Inputs of the Raft core. Every event carries the monotonic time at which it happened. */
 import type { Envelope, PauseNotice } from "./message.ts";
-import type { Incarnation, Millis, NodeId, Position, ServerView } from "./types.ts";
+import type { Access, Incarnation, Millis, NodeId, Position, ServerView } from "./types.ts";
 
 export type Event =
   | { readonly kind: "tick"; readonly at: Millis }
@@ -56,6 +56,7 @@ export type OperationDone =
   }
   /** The semi-sync settings are applied, and a commit under them was acknowledged. */
   | { readonly kind: "waitCountSet"; readonly at: Millis; readonly op: number }
+  | { readonly kind: "readOnlySet"; readonly at: Millis; readonly op: number }
   | {
     readonly kind: "opFailed";
     readonly at: Millis;
@@ -83,6 +84,14 @@ export type OperatorRequest =
     readonly at: Millis;
     readonly request: number;
     readonly notice: PauseNotice;
+  }
+  | {
+    readonly kind: "setAccess";
+    readonly at: Millis;
+    readonly request: number;
+    readonly access: Omit<Access, "version">;
+    /** The request is refused unless this is the current version; "" stands for none. */
+    readonly expected?: string | undefined;
   }
   | {
     readonly kind: "changeMember";

@@ -7,6 +7,7 @@ import {
   type Candidate,
   type Fencing,
   hasMarker,
+  isReadOnly,
   type Leader,
   type State,
 } from "./state.ts";
@@ -46,6 +47,7 @@ import { checkedBy } from "./diverged.ts";
 import { fenceDeadline, gracePeriodMs, successionMs } from "./timing.ts";
 import { checkReplicasConnected } from "./followable.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
+import { onReadOnlySet } from "./access.ts";
 
 /** Starts the promotion and announces the election result. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
@@ -81,6 +83,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     leaderHeardAt: at,
     ...initialLeaderFields(config, at),
     stage: "promoting",
+    readOnly: isReadOnly(durable),
     votes: state.votes,
     promoteOp: op,
     ...diverged === null ? {} : { diverged },
@@ -97,6 +100,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     vipReleased: state.vipReleased,
     sincePauseMs: sincePause(config, state, at),
     ...readOnlyBy(config, leader) === null ? {} : { staysReadOnly: true } as const,
+    ...leader.readOnly && { readOnly: true } as const,
   };
   // The state is needed only for this node's next campaign, so persisting it does not delay the
   // promotion.
@@ -298,10 +302,10 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
   ) {
     return { name: "server_restarted" };
   }
-  if (
-    acceptsWrites(state) && view.health === "alive" && !view.writable &&
-    state.transfer === null
-  ) {
+  // During a pause, an operator may set read_only or offline_mode.
+  const mustBeWritable = acceptsWrites(state) && state.transfer === null && !state.readOnly &&
+    !state.paused;
+  if (mustBeWritable && view.health === "alive" && !view.writable) {
     return { name: "server_closed" };
   }
   if (state.stage === "interim" && view.writable) return { name: "server_open" };
@@ -394,8 +398,10 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
     return resign(config, state, { at: event.at, why });
   }
   if (event.op === state.transfer?.demoteOp) return transferDemoted(config, state, event);
-  if (event.op === state.change?.waitCountOp) return changeWaitCountSet(config, state, event);
-  return [state, []];
+  if (event.op !== state.change?.op) return [state, []];
+  return state.change.access === undefined
+    ? changeWaitCountSet(config, state, event)
+    : onReadOnlySet(config, state, event);
 }
 
 function promoted(config: Config, promoting: Leader, at: Millis): Step {
@@ -403,16 +409,18 @@ function promoted(config: Config, promoting: Leader, at: Millis): Step {
   const state: Leader = { ...promoting, noReplicasSince: null };
   const because = readOnlyBy(config, state);
   return because === null
-    ? becomeWritable(config, state, at)
+    ? becomePrimary(config, state, at)
     : interim(config, state, { at, because });
 }
 
-function becomeWritable(config: Config, state: Leader, at: Millis): Step {
-  const server = { ...state.server, superWritable: true, writable: true };
+function becomePrimary(config: Config, state: Leader, at: Millis): Step {
+  const writable = !state.readOnly;
+  const server = { ...state.server, superWritable: writable, writable };
   const durable = { ...state.durable, resumable: { term: state.durable.term, attempts: 0 } };
   const next: Leader = { ...state, stage: "leading", server, durable };
   const tookMs = Math.round(at - state.since);
-  const message = `leading term ${state.durable.term}, writable ${tookMs} ms after the election`;
+  const access = writable ? "writable" : "read-only";
+  const message = `leading term ${state.durable.term}, ${access} ${tookMs} ms after the election`;
   const [answered, standAnswers] = finishRequest(next, { kind: "campaign", refused: null });
   const refused = { name: "elected_again" } as const;
   const [after, more] = finishRequest(answered, { kind: "disable", refused });

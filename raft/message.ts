@@ -47,7 +47,7 @@ export interface Heartbeat {
   readonly skip?: Position;
   /** The end of the primary's binary log at the last poll. Opaque to the protocol. */
   readonly logEnd: string | null;
-  /** The promotion is complete: marker acknowledged, server writable. */
+  /** The promotion is complete: marker acknowledged, and server writable if the cluster is. */
   readonly writable: boolean;
   /**
    * The marker is acknowledged and the server stays read-only (interim.ts). Older releases see a

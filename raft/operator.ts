@@ -11,6 +11,7 @@ import { divergedBy } from "./errant.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import { keepsLeading, leaveWritable } from "./resume.ts";
+import { setAccess } from "./access.ts";
 
 /** Handles a request. Each is answered exactly once, immediately or when its outcome is known. */
 export function onOperatorRequest(config: Config, state: State, event: OperatorRequest): Step {
@@ -22,6 +23,9 @@ export function onOperatorRequest(config: Config, state: State, event: OperatorR
       return leave(config, state, event);
     case "changeMember":
       if (state.role === "leader") return changeMember(config, state, event);
+      return refuse(state, request, { name: "not_leading", role: state.role });
+    case "setAccess":
+      if (state.role === "leader") return setAccess(config, state, event);
       return refuse(state, request, { name: "not_leading", role: state.role });
     case "pause":
       return onPauseRequest(config, state, event);

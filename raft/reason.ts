@@ -30,6 +30,7 @@ export const fixedMessages = {
   server_stopped: "an operator stopped MySQL",
   server_restarted: "MySQL was restarted",
   server_closed: "MySQL was made read-only outside xenon",
+  access_changed: "another command has changed whether the cluster is read-only",
   server_open: "MySQL is writable although its agent is not the leader",
   divergence_cleared: "an operator accepted the data of this server, so it can become the primary",
   data_suspect: "the data of this server is suspect",
@@ -189,6 +190,7 @@ export interface Facts {
   change_pending: Node;
   change_waiting: Node & { readonly acknowledgements: number };
   change_failed: Node & Because;
+  access_failed: Because;
   agents_outdated: { readonly nodes: readonly NodeId[] };
   member_not_idle: { readonly kind: MemberKind };
   member_already: { readonly kind: MemberKind; readonly wanted: "learner" | "idle" };

@@ -222,6 +222,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     } to connect`,
   change_failed: ({ node, because }) =>
     `the membership change for ${node} failed and will be retried: ${reasonMessage(because)}`,
+  access_failed: ({ because }) => reasonMessage(because),
   agents_outdated: ({ nodes }) =>
     `an earlier version of xenon still runs on ${nodes.join(", ")}: upgrade all agents first`,
   member_not_idle: ({ kind }) =>

@@ -28,6 +28,7 @@ export function memberBlocker(state: State): string | null {
   if (state.role !== "leader" || !acceptsWrites(state)) {
     return "an election or a fence is in progress";
   }
+  if (state.readOnly) return 'the cluster is read-only: run "xenon cluster read-write" first';
   if (state.transfer !== null) return "a switchover is in progress";
   return state.change === null ? null : "a change of the member list is in progress";
 }

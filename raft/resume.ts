@@ -4,12 +4,13 @@
  * writable, which an election would not allow.
  */
 import type { Event } from "./event.ts";
-import type { Fencing, Leader, State } from "./state.ts";
+import { type Fencing, isReadOnly, type Leader, type State } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, ServerView } from "./types.ts";
 import { commonOf, persisting, persistingInBackground, type Step } from "./common.ts";
 import { fenceServer, heartbeats, initialLeaderFields } from "./leader.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import { sameRun } from "./uncertain.ts";
+import { quorum } from "./quorum.ts";
 
 /** If no poll succeeds within this time, the server is fenced as after a normal start. */
 const firstPollMs = 5_000;
@@ -48,7 +49,7 @@ export function beginResume(state: State, at: Millis): Step {
 }
 
 /**
- * Handles the first poll. If the same mysqld process is still writable, the node resumes leading.
+ * Handles the first poll. If the same mysqld process is still the primary, the node resumes leading.
  */
 export function onResumed(
   config: Config,
@@ -56,11 +57,13 @@ export function onResumed(
   { view, at }: Event & { readonly kind: "server" },
 ): Step {
   // The first poll can finish before the process has been identified.
-  if (view.health === "unknown" || view.writable && view.incarnation === null) return [state, []];
+  const unchanged = isStillPrimary(state, view);
+  if (view.health === "unknown" || unchanged && view.incarnation === null) return [state, []];
   // The restart may have been for a configuration that keeps this node read-only.
   const may = mayResume(config.id, state.durable, at + state.wallClockOffset) &&
     readOnlyPolicy(config) === null;
-  if (!may || !isStillWritable(state.durable, view)) {
+  const { incarnation } = state.durable;
+  if (!may || !unchanged || incarnation === null || !sameRun(incarnation, view.incarnation)) {
     return onResumeFailed({ ...state, server: view });
   }
   const durable = withAttempts(state.durable, (state.durable.resumable?.attempts ?? 0) + 1);
@@ -72,6 +75,7 @@ export function onResumed(
     leaderHeardAt: at,
     ...initialLeaderFields(config, at),
     stage: "leading",
+    readOnly: isReadOnly(durable),
     votes: {},
     promoteOp: 0,
     // The GTID set at the election; everything since then was written by this server.
@@ -79,7 +83,9 @@ export function onResumed(
     acks: {},
   };
   const { term } = state.durable;
-  const message = `resumed leading term ${term}: MySQL stayed writable`;
+  const message = `resumed leading term ${term}: MySQL stayed ${
+    view.writable ? "writable" : "read-only"
+  }`;
   return [leader, [
     { kind: "resumeLeading", term },
     // First, so that an agent that cannot write its state does not delay the election.
@@ -120,8 +126,11 @@ export function keepsLeading(state: State): boolean {
     state.transfer === null && state.durable.membership?.unsettled !== true;
 }
 
-function isStillWritable({ incarnation }: Durable, view: ServerView): boolean {
-  const responds = view.health === "alive" || view.health === "blocked";
-  return responds && view.writable && incarnation !== null &&
-    sameRun(incarnation, view.incarnation);
+function isStillPrimary({ durable, paused }: State, view: ServerView): boolean {
+  const { membership, resumable, term } = durable;
+  if (membership === null || view.health !== "alive" && view.health !== "blocked") return false;
+  if (view.writable) return !isReadOnly(durable);
+  // A fence also makes the server read-only, and turns semi-sync off to release waiting commits.
+  const unfenced = resumable?.term === term && (view.waitsFor ?? 0) >= quorum(membership).k;
+  return unfenced && (isReadOnly(durable) || paused);
 }

@@ -13,6 +13,7 @@ import type {
 import type { Following } from "./effect.ts";
 import type { Reason } from "./reason.ts";
 import type {
+  Access,
   Durable,
   Incarnation,
   Membership,
@@ -150,6 +151,8 @@ export interface Leader extends Common {
   /** interim: the promotion is complete, but the server stays read-only; see interim.ts. */
   readonly stage: "promoting" | "interim" | "leading";
   readonly since: Millis;
+  /** The server is kept read-only because the cluster is, or is about to be; see access.ts. */
+  readonly readOnly: boolean;
   /** An earlier agent process was elected, and this one continues its term; see resume.ts. */
   readonly resumed?: true;
   /** The votes that elected this leader, for the history. */
@@ -197,9 +200,19 @@ export interface LeaderChange {
   /**
    * storing: voters are storing a new list. verifying: setting the wait count before a vote
    * changes. settling: setting it afterwards. revoking: revoking the access of an evicted node.
+   * stoppingWrites and startingWrites: see access.ts.
    */
-  readonly stage: "storing" | "verifying" | "settling" | "revoking";
-  readonly waitCountOp: number;
+  readonly stage:
+    | "storing"
+    | "verifying"
+    | "settling"
+    | "revoking"
+    | "stoppingWrites"
+    | "startingWrites";
+  /** Number of the running operation. */
+  readonly op: number;
+  /** The requested access, if that is what changes. */
+  readonly access?: Omit<Access, "version">;
   /** The learner that gets its vote is a witness. */
   readonly witness?: boolean;
   /** The operator's request, answered when the new list is stored. */
@@ -239,9 +252,21 @@ export interface Succession {
   readonly writable: boolean;
 }
 
-/** Whether this node is the leader and its server has been made writable. */
+/** Whether the stored member list makes the cluster read-only. */
+export function isReadOnly({ membership }: Pick<Durable, "membership">): boolean {
+  return membership?.access?.readOnly === true;
+}
+
+/** Whether this node is the leader and serves clients, who can write unless the cluster is read-only. */
 export function acceptsWrites(state: State): state is Leader & { readonly stage: "leading" } {
   return state.role === "leader" && state.stage === "leading";
+}
+
+/** Whether the primary rejects writes because the cluster is read-only, or an operator set that in a pause. */
+export function isReadOnlyPrimary(state: State): boolean {
+  if (!acceptsWrites(state)) return false;
+  const { readOnly, paused, server, transfer } = state;
+  return readOnly || paused && transfer === null && !server.writable;
 }
 
 /**

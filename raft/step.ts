@@ -138,6 +138,7 @@ function dispatch(config: Config, state: State, event: Event): Step {
     case "vipReleased":
     case "demoted":
     case "waitCountSet":
+    case "readOnlySet":
     case "opFailed":
       return operationDone(config, state, event);
     case "campaign":
@@ -145,6 +146,7 @@ function dispatch(config: Config, state: State, event: Event): Step {
     case "enable":
     case "leave":
     case "pause":
+    case "setAccess":
     case "changeMember":
       return onOperatorRequest(config, state, event);
     default:

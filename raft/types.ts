@@ -90,6 +90,17 @@ export interface Membership {
    * with the configured name belongs to the operator. Every later list keeps it.
    */
   readonly ownAccounts?: true;
+  /** Omitted until an operator first changes it. Every later list keeps it. */
+  readonly access?: Access;
+}
+
+/** Whether the cluster accepts writes; see `access.ts`. */
+export interface Access {
+  /** Unique for each change, including one that repeats the current state. */
+  readonly version: string;
+  readonly readOnly: boolean;
+  /** The operator's text; may be empty. */
+  readonly reason: string;
 }
 
 /** A forced failover; see `forced_quorum.ts`. */

@@ -51,6 +51,7 @@ export function toEvent(words: Words, state: State): Event {
     case "promoted":
     case "fenced":
     case "waitCountSet":
+    case "readOnlySet":
       return { kind: name, at, op };
     case "opFailed":
       return {

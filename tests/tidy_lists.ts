@@ -191,6 +191,7 @@ export const impureFiles: readonly string[] = [
   "mysql/operations/clone_donor.ts",
   "mysql/operations/demote.ts",
   "mysql/operations/drain.ts",
+  "mysql/operations/exclusive_write.ts",
   "mysql/operations/executor.ts",
   "mysql/operations/fence.ts",
   "mysql/operations/replica.ts",

@@ -15,6 +15,7 @@ const unrated = { level: "neutral", message: "Unknown" } as const;
 
 const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [Tone, string]>> = {
   writes_open: ["ok", "Healthy"],
+  read_only: ["warn", "Read-only"],
   no_cluster: ["neutral", "Not in a cluster"],
   writes_wait: ["bad", "Commits are blocked"],
   leader_opening: ["warn", "Promoting the new primary"],

@@ -6,17 +6,18 @@ import { DisturbanceRecorder } from "../features/history/disturbances.ts";
 import { guardHistory, Recorder } from "../features/history/recorder.ts";
 import { History } from "../features/history/history.ts";
 import { HistorySync, writableLeader } from "../features/history/history_sync.ts";
-import type { Part } from "../base/schemas/history.ts";
+import { type Part, truncateMessage } from "../base/schemas/history.ts";
 import type { HistoryRecorder } from "../base/ports.ts";
 import { DisturbanceLengths } from "../features/metrics/change_metrics.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
 import { serve } from "../transport/rpc/serve.ts";
 import { createWebhookPost } from "../features/webhooks/post.ts";
 import { Webhooks } from "../features/webhooks/webhooks.ts";
-import type { AgentContext } from "../features/context.ts";
+import type { AgentContext, Context } from "../features/context.ts";
 
 export interface OpenHistory {
   readonly historyRecorder: HistoryRecorder;
+  readonly recordEvent: Context["recordEvent"];
   readonly methods: RpcMethods;
   readonly parts: () => readonly Part[];
   readonly disturbanceLengths: DisturbanceLengths;
@@ -37,6 +38,8 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
     webhooks.checkSoon();
   };
   const date = () => new Date().toISOString();
+  const recordEvent = (kind: string, message: string) =>
+    history.addEvent({ at: date(), node: self, kind, message: truncateMessage(message) });
   const disturbanceLengths = new DisturbanceLengths();
   const disturbances = new DisturbanceRecorder({
     protocol,
@@ -66,6 +69,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
     }),
     parts,
     disturbanceLengths,
+    recordEvent,
     changes: (cluster) => changesOf(history.parts, cluster),
     async close() {
       sync.stop();

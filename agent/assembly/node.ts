@@ -4,7 +4,7 @@
 import { messageOf } from "../../lib/text.ts";
 import type { Finding } from "../base/schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
-import { acceptsWrites, type State } from "../../raft/state.ts";
+import { acceptsWrites, isReadOnlyPrimary, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
 import type { Durable, NodeId, ServerView } from "../../raft/types.ts";
 import type { Traffic } from "../features/clients/traffic.ts";
@@ -152,14 +152,18 @@ export class Node implements RunningNode {
   }
 
   /**
-   * Whether this node is the writable primary. During a switchover it is, until writes stop. Without
+   * Whether this node is the primary. During a switchover it is, until writes stop. Without
    * a lease it is not, because another may have been elected; a pause rules that out.
    */
-  isWritable(): boolean {
+  isPrimary(): boolean {
     const { clock, protocol } = this.#services;
     const { state } = this;
     if (!acceptsWrites(state) || this.traffic.phase === "readOnly") return false;
     return state.paused || clock.now() < leaseEnd(protocol, state);
+  }
+
+  isWritable(): boolean {
+    return this.isPrimary() && !isReadOnlyPrimary(this.state);
   }
 
   get traffic(): Traffic {
@@ -181,6 +185,7 @@ export class Node implements RunningNode {
       ...failover.methods(),
       ...operations.methods(),
       ...errants.methods(),
+      ...this.#parts.access.methods(),
       ...this.#parts.suspicion.methods(),
     };
   }

@@ -43,6 +43,7 @@ import type { Services } from "./build.ts";
 import { offlineBinlog } from "../features/rewind/stopped_server.ts";
 import { readApplierSettings } from "../features/server/variables.ts";
 import { runPublishCommand } from "../features/publish/command.ts";
+import { ClusterAccess } from "../features/operations/access.ts";
 
 /** Calls from the parts to the node that owns them. */
 export interface NodeCallbacks {
@@ -71,6 +72,7 @@ export class NodeParts {
   readonly reconciler: Reconciler;
   readonly operations: Operations;
   readonly membership: MembershipCalls;
+  readonly access: ClusterAccess;
   readonly failover: FailoverCalls;
   readonly adoption: AdoptionSteps;
   readonly leaderProbe: LeaderProbe;
@@ -118,6 +120,7 @@ export class NodeParts {
     const archiveHold = () => backups.purgeHold();
     this.operations = new Operations({ ...context, ...node, watch, archiveHold });
     this.membership = this.#createMembership();
+    this.access = new ClusterAccess({ ...context, exchanges });
     this.failover = new FailoverCalls({ ...context, exchanges });
     this.adoption = new AdoptionSteps({
       ...context,
@@ -159,6 +162,7 @@ export class NodeParts {
       ...services,
       state: () => this.loop.state,
       post: this.post,
+      recordEvent: services.history.recordEvent,
       facts: () => this.watch.facts,
       pollNow: () => this.watch.pollNow(),
       reportFindings: (source, findings) => this.health.found(source, findings),

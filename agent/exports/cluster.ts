@@ -16,6 +16,7 @@ export {
   nodesVote,
   primaryIsWritable,
   receiverRuns,
+  servesClients,
 } from "../features/cluster/conditions.ts";
 export { explainCluster, type Explained, explainNode } from "../features/cluster/explain.ts";
 export {
@@ -81,3 +82,4 @@ export {
   applyAddresses,
   whyNotReaddressed,
 } from "../features/members/readdress.ts";
+export { type AccessResult, setAccess } from "../features/cluster/access.ts";

@@ -81,6 +81,8 @@ export interface Context extends AgentContext {
   /** The latest poll of the local server; null while it is not responding. */
   readonly facts: () => ServerFacts | null;
   readonly jobs: () => JobView;
+  /** Adds an entry to `xenon history`. `kind` is a stable name. */
+  readonly recordEvent: (kind: string, message: string) => void;
   readonly pollNow: RunningNode["pollNow"];
   readonly reportFindings: RunningNode["reportFindings"];
 }
@@ -94,6 +96,8 @@ export interface RunningNode {
   leader(): { readonly leader: string; readonly mysql: string; readonly term: number } | null;
   /** Whether this node is the writable primary. */
   isWritable(): boolean;
+  /** The same, but also true in a read-only cluster. */
+  isPrimary(): boolean;
   /** Polls MySQL without waiting for the next interval. */
   pollNow(): void;
   /** Replaces the health warnings of one source. */

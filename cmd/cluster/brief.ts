@@ -67,6 +67,7 @@ function labelsOf(
   const state = () => {
     if (role === "WITNESS") return "votes only";
     if (mysql.state !== "ALIVE") return "MySQL is down";
+    if (node.ok.readOnlyPrimary) return "read-only";
     if (role === "LEADER") return mysql.option === "READWRITE" ? "writable" : "still read-only";
     if (leader === "") return "waiting for a primary";
     if (!mysql.receiverRunning || !mysql.applierRunning) return "not replicating";

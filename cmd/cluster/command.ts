@@ -10,6 +10,7 @@ import { releaseCommand } from "./release.ts";
 import { detailCommands, statusCommand } from "./status.ts";
 import { switchoverCommand } from "./switchover.ts";
 import { verifyCommand } from "./verify.ts";
+import { readOnlyCommand, readWriteCommand } from "./access.ts";
 
 export const clusterCommand = group({
   name: "cluster",
@@ -22,6 +23,8 @@ export const clusterCommand = group({
       failoverCommand,
       pauseCommand,
       resumeCommand,
+      readOnlyCommand,
+      readWriteCommand,
     ]),
     section("Membership", [
       membershipCommand(

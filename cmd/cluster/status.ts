@@ -107,7 +107,7 @@ function statusOptions(line: CommandLine) {
     .option("--wait", "Wait until the cluster is healthy (up to --timeout, default 60 s)")
     .option(
       "--wait-primary",
-      "Wait until there is a writable primary (up to --timeout, default 60 s)",
+      "Wait until a primary serves clients (up to --timeout, default 60 s)",
     )
     .addOption(
       new Option("--wait-leader", "Former name of --wait-primary").hideHelp().implies({

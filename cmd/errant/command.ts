@@ -1,6 +1,11 @@
 /** Runs `xenon errant ...`, from any member. */
 import type { NodeReplication, NodeStatus } from "../../agent/exports/client.ts";
-import { collectTopology, createCluster, type Gathered } from "../../agent/exports/cluster.ts";
+import {
+  collectTopology,
+  createCluster,
+  type Gathered,
+  servesClients,
+} from "../../agent/exports/cluster.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
@@ -149,7 +154,7 @@ async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: Node
     refuse("it has no errant transactions", "find the affected replica with xenon errant list");
   }
   const { view } = seen;
-  if (view.role !== "LEADER" || view.mysql.option !== "READWRITE" || view.id === id) {
+  if (!servesClients(view) || view.id === id) {
     refuse(
       "no other node is a writable primary, so it may have the latest writes",
       "run xenon why",

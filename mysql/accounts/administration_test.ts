@@ -5,6 +5,7 @@ import { Administration } from "./administration.ts";
 import { CloneDonor } from "../operations/clone_donor.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { Sessions } from "../client/sessions.ts";
+import type { Executor } from "../operations/executor.ts";
 
 const account = { user: "app", host: "%" } as const;
 const password = "a good password";
@@ -46,7 +47,7 @@ function openServer(clients: number, { found = 1 } = {}) {
   return {
     sent,
     administration: new Administration({ ...parts, ...names }),
-    cloning: new CloneDonor(parts),
+    cloning: new CloneDonor({ ...parts, executor: { leadsReadOnly: false } as Executor }),
   };
 }
 

@@ -187,8 +187,7 @@ export class ReplicaAccounts {
     runner: StatementRunner,
     request: { readonly replicas: readonly ReplicaName[]; readonly facts: ServerFacts },
   ): Promise<void> {
-    const { superReadOnly, semiSyncSource } = request.facts;
-    if (superReadOnly || missingAcknowledgers(semiSyncSource) !== null) return;
+    if (missingAcknowledgers(request.facts.semiSyncSource) !== null) return;
     const { sessions, statementMs, replication: { password } } = this.#parts;
     const deadlineMs = statementMs();
     const users = request.replicas.map((replica) => this.nameOf(replica));

@@ -15,13 +15,16 @@ import { quoteAccount, quoteString } from "../sql/quote.ts";
 import { parseVersion } from "../version.ts";
 import {
   alreadyInstalled,
+  disableBinaryLog,
   installPlugin,
   superReadOnlyOff,
   superReadOnlyOn,
 } from "../plans/statements.ts";
+import type { Executor } from "./executor.ts";
 
 export interface CloneDonorParts {
   readonly sessions: Sessions;
+  readonly executor: Executor;
   readonly statementMs: () => number;
   /** Aborted by the next fence. */
   readonly unfenced: () => AbortSignal;
@@ -60,6 +63,7 @@ export class CloneDonor {
       throw new Error(`cloning requires MySQL 8.0.17 or later, but this server is ${version}`);
     }
     const load = "load the clone plugin";
+    if (this.#parts.executor.leadsReadOnly) return await this.#runReadOnly([installClone]);
     // The promotion occupies the queue until a replica acknowledges, and that replica needs this copy.
     if (await this.awaitsReplica()) return await this.#runUnlogged([installClone]);
     if (!flag(row, "closed")) return await this.#parts.queued(load, [installClone]);
@@ -82,7 +86,8 @@ export class CloneDonor {
    * @throws {Error} with the reason.
    */
   async admit(account: { readonly user: string; readonly password: string }): Promise<void> {
-    const { sessions, statementMs, unfenced, facts } = this.#parts;
+    const { sessions, statementMs, unfenced, facts, executor } = this.#parts;
+    if (executor.leadsReadOnly) return await this.#runReadOnly(accountStatements(account));
     if (await this.awaitsReplica()) return await this.#runUnlogged(accountStatements(account));
     const [row = {}] = await this.ask("SELECT @@GLOBAL.read_only AS closed");
     if (flag(row, "closed")) {
@@ -112,6 +117,21 @@ export class CloneDonor {
     const { readOnly, semiSyncSource } = await this.#parts.facts();
     return !readOnly && semiSyncSource.waitSessions > 0 &&
       missingAcknowledgers(semiSyncSource) !== null;
+  }
+
+  /** On the primary of a read-only cluster. The queue keeps it from becoming writable meanwhile. */
+  async #runReadOnly(statements: readonly Statement[]): Promise<void> {
+    const { executor, facts, unfenced } = this.#parts;
+    const { semiSyncSource } = await facts();
+    const alone = missingAcknowledgers(semiSyncSource) !== null;
+    const all = [...alone ? [disableBinaryLog] : [], ...statements];
+    const commitTimeout = { kind: "bounded", deadlineMs: accountChangeMs } as const;
+    if (alone && semiSyncSource.waitSessions > 0) {
+      // The waiting commit may occupy the queue.
+      await using runner = executor.runner({ commitTimeout, signal: unfenced() });
+      return await runner.run(all);
+    }
+    await executor.change("prepare for a clone", { commitTimeout }, (runner) => runner.run(all));
   }
 
   /** Statements that are not written to the binary log get no GTID and need no acknowledgement. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { CloneDonor } from "./clone_donor.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import type { Sessions } from "../client/sessions.ts";
+import type { Executor } from "./executor.ts";
 
 /** A read-only server without the plugin, which records the changes sent to it. */
 function closedServer(version: string, { library }: { readonly library: boolean }) {
@@ -11,6 +12,7 @@ function closedServer(version: string, { library }: { readonly library: boolean 
   const connection = { query: () => Promise.resolve([{ version, closed: 1, loaded }]) };
   const sessions = { fresh: () => Promise.resolve(connection), release: () => {} };
   const cloning = new CloneDonor({
+    executor: { leadsReadOnly: false } as Executor,
     sessions: sessions as unknown as Sessions,
     statementMs: () => 1_000,
     unfenced: () => new AbortController().signal,

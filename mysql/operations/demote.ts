@@ -10,6 +10,7 @@ import {
   awaitStatements,
   awaitTransactions,
   closeSessions,
+  closeXaSessions,
   type DrainParts,
   withAgentHost,
 } from "./drain.ts";
@@ -152,6 +153,12 @@ export function isAlreadyReadOnly(seen: FenceFacts): boolean {
 
 export interface DemoteParts extends Omit<DrainParts, "connection" | "check"> {
   readonly drain: Drain;
+  /**
+   * switchover: close the application sessions. readOnly: the server remains the primary, so they stay open.
+   */
+  readonly purpose: "switchover" | "readOnly";
+  /** Applications may be connected although the server is read-only. */
+  readonly isPrimary: boolean;
   readonly sessions: Sessions;
   readonly request: DemoteRequest;
   readonly signal: AbortSignal;
@@ -179,9 +186,9 @@ export async function demote(parts: DemoteParts): Promise<string> {
   let seen = await readDemoteFacts(connection, request, deadlineMs + undoMs);
   // An interim leader was never writable, and its readers stay.
   const wasWritable = !seen.readOnly;
-  if (wasWritable && seen.xaPending === 0) await drain(draining, parts);
+  let sessionsOpen = wasWritable || parts.isPrimary;
+  if (sessionsOpen && seen.xaPending === 0) await drain(draining, parts);
   const time = new TimeLeft(deadlineMs);
-  let sessionsOpen = wasWritable;
   let action = planDemote(seen, false);
   while (action.kind !== "done" && action.kind !== "giveUp") {
     if (action.kind === "requestSuperReadOnly") {
@@ -197,7 +204,10 @@ export async function demote(parts: DemoteParts): Promise<string> {
     if (sessionsOpen && request.state === "completed") {
       sessionsOpen = false;
       const closing = { ...draining, connection: await sessions.get("request") };
-      const reason = await closeSessions(closing, request.sessions, time).catch(messageOf);
+      const closed = parts.purpose === "switchover"
+        ? closeSessions(closing, request.sessions, time)
+        : closeXaSessions(closing);
+      const reason = await closed.catch(messageOf);
       if (reason !== null) {
         action = { kind: "giveUp", reason };
         break;
@@ -207,21 +217,22 @@ export async function demote(parts: DemoteParts): Promise<string> {
     action = planDemote(seen, time.over);
   }
   if (action.kind === "done") return seen.executed;
-  if (!wasWritable) throw new Error(`Cannot demote the primary: ${action.reason}`);
+  if (!wasWritable) throw new Error(`${cannot(parts)}: ${action.reason}`);
   await undoDemote(parts, connection);
-  throw new Error(`Cannot demote the primary: ${action.reason}; it is writable again`);
+  throw new Error(`${cannot(parts)}: ${action.reason}; it is writable again`);
 }
 
 /** The server stays writable throughout. */
-async function drain(draining: DrainParts, { drain, deadlineMs }: DemoteParts): Promise<void> {
+async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
+  const { drain, deadlineMs } = parts;
   const large = await largeTransaction(draining.connection, deadlineMs + undoMs);
-  if (large !== null) throw new Error(`Cannot demote the primary: ${large}`);
+  if (large !== null) throw new Error(`${cannot(parts)}: ${large}`);
   draining.check();
   const time = new TimeLeft(drain.timeoutMs);
   await drain.holdConnections();
   if (await awaitTransactions(draining, time)) return;
   const reason = await awaitStatements(draining, new TimeLeft(deadlineMs));
-  if (reason !== null) throw new Error(`Cannot demote the primary: ${reason}`);
+  if (reason !== null) throw new Error(`${cannot(parts)}: ${reason}`);
 }
 
 /**
@@ -246,6 +257,12 @@ async function readDemoteFacts(
     xaPending: prepared.length,
     executed: text(set, "executed"),
   };
+}
+
+function cannot({ purpose }: DemoteParts): string {
+  return purpose === "switchover"
+    ? "Cannot demote the primary"
+    : "Cannot stop writes on the primary";
 }
 
 async function undoDemote(parts: DemoteParts, connection: Connection): Promise<void> {
@@ -274,7 +291,7 @@ async function undoDemote(parts: DemoteParts, connection: Connection): Promise<v
     }
     throw new Error(`it took more than ${undoMs} ms`);
   } catch (cause) {
-    throw new Error("Cannot demote the primary or make it writable again: it must be fenced", {
+    throw new Error(`${cannot(parts)} or make it writable again: it must be fenced`, {
       cause,
     });
   }
@@ -282,9 +299,9 @@ async function undoDemote(parts: DemoteParts, connection: Connection): Promise<v
 
 /** Throws if a fence has started or the server has restarted. */
 function throwIfSuperseded(parts: DemoteParts): void {
-  if (!parts.isElectedProcess()) throw new Error("Cannot demote the primary: it was restarted");
+  if (!parts.isElectedProcess()) throw new Error(`${cannot(parts)}: it was restarted`);
   if (!parts.signal.aborted) return;
-  throw new Error("Cannot demote the primary: it is being fenced", {
+  throw new Error(`${cannot(parts)}: it is being fenced`, {
     cause: parts.signal.reason,
   });
 }

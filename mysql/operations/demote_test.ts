@@ -33,6 +33,8 @@ class Server {
     const holdConnections = () => Promise.resolve(duringDrain());
     const demoted = demote({
       sessions: { get: () => Promise.resolve(connection) } as unknown as Sessions,
+      purpose: "switchover",
+      isPrimary: false,
       kept: () => ({ ...accounts, agentConnectionIds: new Set([1]) }),
       drain: { timeoutMs: 10, holdConnections, onReadOnly: () => {} },
       request: new DemoteRequest(),

@@ -3,7 +3,7 @@ import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import { type Connection, unknownThread } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { sessionOf } from "../client/orphaned_sessions.ts";
-import { fenceSql, type Session, xaPendingReason } from "../plans/plan_fence.ts";
+import { fenceSql, isSystem, type Session, xaPendingReason } from "../plans/plan_fence.ts";
 import {
   drainSql,
   isApplication,
@@ -132,6 +132,15 @@ export async function closeSessions(
     ids = new Set(left.map(({ id }) => id));
     results = undefined;
   }
+}
+
+/** An open XA transaction could still be prepared and committed under super_read_only. */
+export async function closeXaSessions(parts: DrainParts): Promise<null> {
+  const recorded = (await optionalRows(parts, drainSql.recordsTransactions)).length > 0;
+  if (!recorded) await pause(innodbPollMs);
+  const rows = await optionalRows(parts, recorded ? drainSql.inXa : drainSql.writingInInnodb);
+  await kill(parts, rows.map(sessionOf).filter((session) => !isSystem(session)));
+  return null;
 }
 
 /** Closes the sessions that have tried to write on this read-only server, and returns them. */

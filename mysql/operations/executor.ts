@@ -12,12 +12,14 @@ import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
 import { ShutdownGuard } from "./shutdown_guard.ts";
 import { type RunnerOptions, StatementRunner } from "./statement_runner.ts";
 import { WorkQueue } from "./work_queue.ts";
+import { DemoteRequest } from "./demote.ts";
 
 /** A reconciliation commit that is not acknowledged within this time stops blocking the queue. */
 const reconcileCommitMs = 1_000;
 
 export class Executor {
   readonly queue = new WorkQueue();
+  readonly request = new DemoteRequest();
   readonly log: BinaryLogEnd;
   readonly guard: ShutdownGuard;
   readonly settings: DatabaseSettings;
@@ -36,6 +38,10 @@ export class Executor {
   /** The most recent result of `readFacts`. */
   get lastFacts(): ServerFacts | null {
     return this.#lastFacts;
+  }
+
+  get leadsReadOnly(): boolean {
+    return this.settings.leadsReadOnly?.() ?? false;
   }
 
   /** Runs an operation in the queue, once all abandoned statements are confirmed dead. */
@@ -67,6 +73,7 @@ export class Executor {
       commitTimeout: { kind: "bounded", deadlineMs: reconcileCommitMs },
       warn,
       ...(timing === undefined ? {} : { timing }),
+      ...this.leadsReadOnly && { readOnlyRequest: this.request },
       ...options,
     });
   }

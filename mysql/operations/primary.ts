@@ -6,9 +6,14 @@ import { DatabaseError } from "../client/client_error.ts";
 import type { PrimaryGoal, Round } from "../database_types.ts";
 import type { EventScheduler } from "./event_scheduler.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import type { Plan, Statement } from "../plans/plan.ts";
-import { commitsWithoutAcks, reconcilePrimary } from "../plans/primary_settings.ts";
-import { reconcilePlan } from "../plans/plan_promote.ts";
+import { type Plan, run, type Statement } from "../plans/plan.ts";
+import {
+  commitsWithoutAcks,
+  durable,
+  reconcilePrimary,
+  semiSync,
+} from "../plans/primary_settings.ts";
+import { admitLogins, reconcilePlan } from "../plans/plan_promote.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 import { type ReplicaRevocation, revokeReplica } from "../accounts/revoke_replica.ts";
@@ -22,6 +27,7 @@ import {
 } from "../client/connection_limit.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { pollServer } from "../facts/read_facts.ts";
+import { readOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
 
 export interface ReconcileParts {
   readonly runner: StatementRunner;
@@ -43,9 +49,9 @@ export function isReconciled(
   goal: PrimaryGoal,
   events: Pick<EventScheduler, "isDue">,
 ): boolean {
-  if (reconcilePrimary(facts, goal.k).kind !== "done") return false;
+  if (settingsOf(facts, goal).kind !== "done") return false;
   return goal.staysReadOnly === true ||
-    !events.isDue(goal.term) && cleanupPlan(facts, goal).kind === "done";
+    (goal.readOnly || !events.isDue(goal.term)) && cleanupPlan(facts, goal).kind === "done";
 }
 
 /**
@@ -59,7 +65,7 @@ export async function reconcile(
   facts: ServerFacts,
 ): Promise<ReconcileResult> {
   const { runner, goal, accounts, events } = parts;
-  const settingsPlan = reconcilePrimary(facts, goal.k);
+  const settingsPlan = settingsOf(facts, goal);
   if (settingsPlan.kind === "refuse") return unsettled({ reason: settingsPlan.reason });
   // The round ends here: the next poll shows whether an account change could be acknowledged. This
   // must come first, because LOCK INSTANCE FOR BACKUP can block account changes for hours.
@@ -74,6 +80,8 @@ export async function reconcile(
     await runner.run(cleanup.statements);
     return unsettled({});
   }
+  // Scheduled events are restored once they can write.
+  if (goal.readOnly) return { settled: true, reason: null, mustFence: false };
   const [account = null] = goal.replicas.map((replica) => accounts.nameOf(replica)).sort();
   await events.keep(runner, { facts, term: goal.term, account });
   return { ...events.round, mustFence: false };
@@ -99,15 +107,54 @@ async function restoreSettings(
     return unsettled({ corrected, mustFence: true });
   }
   const all = plan.statements.map(({ what }) => what).join(", ");
-  return unsettled({ corrected: `Reverted an external change to the primary's settings: ${all}` });
+  return unsettled({
+    corrected: `Reverted an external change to the primary's settings: ${all}; ${
+      adviceFor(facts, goal)
+    }`,
+  });
 }
 
-function cleanupPlan(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Plan {
-  return reconcilePlan(facts, { clusterUuid, term: BigInt(term) });
+/** What to do instead of the manual change. */
+function adviceFor(facts: ServerFacts, { k, readOnly }: PrimaryGoal): string {
+  if (k !== null && semiSync(facts, k).length > 0) {
+    return 'to manage semi-sync by hand, use "xenon raft disablechecksemisync"';
+  }
+  if (!readOnly || durable(facts).length > 0) {
+    return 'a failover depends on it, so it can change only after "xenon cluster release"';
+  }
+  return facts.superReadOnly
+    ? 'to set offline_mode, first use "xenon cluster pause"'
+    : 'to allow writes, use "xenon cluster read-write"';
+}
+
+/** The statements that undo manual changes. */
+function settingsOf(facts: ServerFacts, { k, readOnly, paused }: PrimaryGoal): Plan {
+  const plan = reconcilePrimary(facts, k, readOnly);
+  if (plan.kind !== "done" || !readOnly) return plan;
+  return run(...facts.superReadOnly ? [] : [superReadOnlyOn], ...paused ? [] : admitLogins(facts));
+}
+
+function cleanupPlan(
+  facts: ServerFacts,
+  { clusterUuid, term, readOnly = false }: PrimaryGoal,
+): Plan {
+  return reconcilePlan(facts, { clusterUuid, term: BigInt(term), readOnly });
 }
 
 function unsettled(changes: Partial<ReconcileResult>): ReconcileResult {
   return { settled: false, reason: null, mustFence: false, ...changes };
+}
+
+/** Restores the primary's settings, then turns read_only off. */
+export async function startWrites(
+  executor: Executor,
+  runner: StatementRunner,
+  k: number | null,
+): Promise<void> {
+  const facts = await executor.readFacts("work");
+  const plan = reconcilePrimary(facts, k, true);
+  const settings = plan.kind === "run" ? plan.statements : [];
+  await runner.run([...settings, ...admitLogins(facts), readOnlyOff]);
 }
 
 /** The new wait count, and a replica whose acknowledgements must no longer count. */
@@ -125,7 +172,7 @@ export async function changeWaitCount(
   const { statementMs, replication: { user } } = executor.settings;
   const facts = await executor.readFacts("work");
   const work = await executor.sessions.get("work");
-  const plan = reconcilePrimary(facts, k);
+  const plan = reconcilePrimary(facts, k, executor.leadsReadOnly);
   if (plan.kind === "refuse") {
     throw new Error(`Cannot set the semi-sync wait count: ${plan.reason}`);
   }
@@ -153,7 +200,7 @@ export async function commitNoop(
   const facts = await sessions.withFresh((connection) =>
     pollServer({ connection, log }, deadlineMs)
   );
-  const plan = noopCommit(facts, purposeUuid(facts.serverUuid));
+  const plan = noopCommit(facts, purposeUuid(facts.serverUuid), executor.leadsReadOnly);
   if (plan.kind === "refuse") throw new Error(`Cannot run a no-op commit: ${plan.reason}`);
   const signal = AbortSignal.any([AbortSignal.timeout(deadlineMs), unfenced]);
   await using runner = executor.runner({ signal });

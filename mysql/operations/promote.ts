@@ -239,5 +239,5 @@ function requirePromised(parts: PromotionParts, facts: ServerFacts): void {
 function withMarker(facts: ServerFacts, goal: PromoteGoal): ServerFacts {
   const marker = fromInterval(goal.clusterUuid, { first: goal.term, last: goal.term });
   const executed = format(union(parse(facts.executed), marker));
-  return { ...facts, superReadOnly: false, executed };
+  return { ...facts, superReadOnly: goal.readOnly === true, executed };
 }

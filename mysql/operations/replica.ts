@@ -70,6 +70,8 @@ export class ReplicaReconciler {
   readonly #channel: Channel;
   /** The SQL of the replica settings that are in effect; null if they must be applied again. */
   #appliedSysvars: string | null = null;
+  /** The last facts that needed no change. */
+  #settled: ServerFacts | null = null;
 
   constructor(executor: Executor, accounts: ReplicaAccounts) {
     const { settings, sessions } = executor;
@@ -98,10 +100,15 @@ export class ReplicaReconciler {
     const isOwn = request.source === null || facts.replication?.user === own;
     const isDone = () => this.#channel.plan(request, facts, own).kind === "done";
     if (!sysvarsDue && fresh && isOwn && isDone()) {
+      this.#settled = request.source === null ? null : facts;
       if (request.source !== null) await this.#accounts.tryLogins(request.replicas ?? [], facts);
       return settledRound;
     }
     if (this.#executor.queue.busyWith !== null) return busy(this.#executor.queue.busyWith);
+    // If those facts are still fresh, the agent has changed nothing since.
+    const before = this.#settled !== null && this.#executor.isFresh(this.#settled)
+      ? this.#settled
+      : facts;
     const warnings: string[] = [];
     const warn = (message: string) => void warnings.push(message);
     return await this.#executor.change("configure replication", { warn }, async (runner) => {
@@ -120,9 +127,35 @@ export class ReplicaReconciler {
         if (request.source !== null) this.#channel.recordApplied(plan, { ...request.source, user });
       }
       for (const message of warnings) this.#settings.warn?.(message);
-      return { settled: plan.kind === "done", reason: warnings[0] ?? null };
+      return {
+        settled: plan.kind === "done",
+        reason: warnings[0] ?? null,
+        ...plan.kind === "run" && manualChange(before, facts),
+      };
     });
   }
+}
+
+/** Describes what was changed between two polls of a replica, if it is something that `follow` reverts. */
+function manualChange(before: ServerFacts, now: ServerFacts): Pick<Round, "corrected"> {
+  const differs = (read: (facts: ServerFacts) => unknown[]) =>
+    read(before).join() !== read(now).join();
+  const reverted = (what: string, advice: string) => ({
+    corrected: `Reverted an external change to the replica's ${what}; ${advice}`,
+  });
+  if (
+    differs((
+      { replication: one },
+    ) => [one?.sourceHost, one?.sourcePort, one?.user, one?.autoPosition])
+  ) {
+    return reverted("source", 'use "xenon cluster switchover", or first "xenon cluster remove"');
+  }
+  if (differs((facts) => [facts.semiSyncReplica.enabled, facts.semiSyncSource.enabled])) {
+    return reverted("semi-sync settings", 'to stop acknowledging, use "xenon raft disable"');
+  }
+  return differs(({ durability }) => [durability.flushLogAtTrxCommit])
+    ? reverted("innodb_flush_log_at_trx_commit", 'it can change only after "xenon cluster remove"')
+    : {};
 }
 
 /** "writable": the server is writable and must be fenced first. */

@@ -9,6 +9,8 @@ import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "..
 import type { Sessions } from "../client/sessions.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { after, stopwatch } from "../../lib/real_clock.ts";
+import type { DemoteRequest } from "./demote.ts";
+import { exclusiveWrite } from "./exclusive_write.ts";
 
 /** How long a commit may wait for its acknowledgements. */
 export type CommitTimeout =
@@ -26,6 +28,8 @@ export interface RunnerOptions {
   /** Timeout of a quick statement. */
   readonly statementMs: number;
   readonly commitTimeout: CommitTimeout;
+  /** On the primary of a read-only cluster: turns super_read_only back on after `exclusiveWrite`. */
+  readonly readOnlyRequest?: DemoteRequest;
   /** Reports the failure of a statement marked `mayFail`. */
   readonly warn: (message: string) => void;
   /** Called with the duration of each statement. */
@@ -42,6 +46,7 @@ export interface GuardedCall<T> {
 
 /** The longest timer, 24 days. A waiting commit ends by acknowledgement or abort. */
 const longestMs = 2_147_483_647;
+const optionPreventsStatement = 1290;
 
 /** Runs statements for one operation. */
 export class StatementRunner implements AsyncDisposable {
@@ -108,12 +113,28 @@ export class StatementRunner implements AsyncDisposable {
         this.#send(connection, next);
       const send = () => sessions.threads?.track(next.kind, untracked) ?? untracked();
       const run = () => next.stalls ? sessions.stalls.during(send) : send();
-      await this.guarded(connection, { what: next.what, waits, run });
+      await this.#despiteReadOnly(connection, { what: next.what, waits, run });
     } catch (error) {
       if (next.connection === "marker") await this.#dropMarker(next.deadline === "acknowledged");
       this.#handleError(next, error);
     }
     this.#options.timing?.(next.what, elapsedMs());
+  }
+
+  async #despiteReadOnly(connection: Connection, call: GuardedCall<void>): Promise<void> {
+    const { sessions, readOnlyRequest: request } = this.#options;
+    const write = () => this.guarded(connection, call);
+    try {
+      await write();
+    } catch (error) {
+      const rejected = error instanceof DatabaseError && error.errno === optionPreventsStatement;
+      if (!rejected || request === undefined) throw error;
+      const query = (on: Connection, sql: string) => {
+        const run = () => on.query(sql, { deadlineMs: deadlinesMs.thread });
+        return this.guarded(on, { what: call.what, run });
+      };
+      await exclusiveWrite({ sessions, request, connection, query }, write);
+    }
   }
 
   async #send(connection: Connection, next: Statement): Promise<void> {

@@ -125,6 +125,13 @@ export const drainSql = {
     "x.trx_id AS trx FROM information_schema.PROCESSLIST p " +
     "LEFT JOIN information_schema.INNODB_TRX x ON x.trx_mysql_thread_id = p.ID " +
     "WHERE p.COMMAND <> 'Sleep' OR x.trx_id IS NOT NULL",
+  inXa: `SELECT ${sessionColumns} FROM performance_schema.threads t ` +
+    "JOIN performance_schema.events_transactions_current x ON x.THREAD_ID = t.THREAD_ID " +
+    "WHERE x.STATE = 'ACTIVE' AND x.XID_GTRID IS NOT NULL AND t.NAME NOT REGEXP '/(slave|replica)'",
+  /** InnoDB does not show which of these transactions use XA. */
+  writingInInnodb: "SELECT p.ID AS Id, p.USER AS User, p.HOST AS Host, p.COMMAND AS Command " +
+    "FROM information_schema.PROCESSLIST p JOIN information_schema.INNODB_TRX x " +
+    "ON x.trx_mysql_thread_id = p.ID WHERE x.trx_rows_modified > 0",
   logins: `SELECT ${sessionColumns} FROM performance_schema.threads t ` +
     "WHERE t.PROCESSLIST_ID IS NOT NULL AND t.PROCESSLIST_USER IS NOT NULL",
   /** Unlike the process list, this has the statement that the client sent, such as a CALL. */

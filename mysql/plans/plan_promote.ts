@@ -32,7 +32,7 @@ import type { Sysvars } from "../sql/sysvars.ts";
 import { createAccounts, givePassword } from "../accounts/replication_account.ts";
 import { whyIneligible } from "../eligibility.ts";
 import { plural } from "../../lib/text.ts";
-import { superReadOnlyOff, threadStatement } from "./statements.ts";
+import { readOnlyOff, superReadOnlyOff, threadStatement } from "./statements.ts";
 
 /** One replica's replication account. All share one password. */
 export interface ReplicationAccount {
@@ -60,6 +60,8 @@ export interface PromoteGoal {
   readonly replicationAccounts: readonly ReplicationAccount[];
   /** Everything but the last step: read_only stays ON. */
   readonly staysReadOnly: boolean;
+  /** The cluster is read-only: super_read_only stays ON too. */
+  readonly readOnly?: boolean;
   /** The number of prepared XA transactions; read only if offline_mode is ON. */
   readonly xaPending: number;
 }
@@ -69,7 +71,7 @@ export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
   const marker = fromInterval(goal.clusterUuid, { first: goal.term, last: goal.term });
   const marked = contains(parse(facts.executed), marker);
   if (!facts.readOnly) {
-    return marked && isPromoted(facts, goal) ? run() : refuse(
+    return marked && !goal.readOnly && isPromoted(facts, goal) ? run() : refuse(
       "the server became writable outside this promotion: fence it first",
     );
   }
@@ -77,7 +79,7 @@ export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
   if (reasons.length > 0) return refuse(reasons.join("; "));
   return stopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
     verifySafe(facts, goal) ??
-    (!marked ? mark(facts, goal, marker) : goal.staysReadOnly ? run() : makeWritable(facts));
+    (!marked ? mark(facts, goal, marker) : goal.staysReadOnly ? run() : makeWritable(facts, goal));
 }
 
 /** Reading this much of a binary log takes about as long as a rotation. */
@@ -137,9 +139,9 @@ const lowerMarkersMax = 32;
  */
 export function reconcilePlan(
   facts: ServerFacts,
-  goal: Pick<PromoteGoal, "clusterUuid" | "term">,
+  goal: Pick<PromoteGoal, "clusterUuid" | "term" | "readOnly">,
 ): Plan {
-  if (facts.readOnly) return refuse("the server is read-only");
+  if (facts.readOnly && !goal.readOnly) return refuse("the server is read-only");
   const left = unapplied(facts);
   if (!isEmpty(left)) {
     // Resetting the channel would discard them. A promotion never leaves this state.
@@ -199,11 +201,11 @@ function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Sta
   statements.push(...createAccounts(users, first?.password ?? "", { mayFail }));
   statements.push(...givePassword(old, old[0]?.password ?? "", facts.version));
   if (statements.length === 0) return [];
-  return [...allowSuper(facts), ...statements];
+  return [...allowSuper(facts, goal), ...statements];
 }
 
-function allowSuper(facts: ServerFacts): readonly Statement[] {
-  return facts.superReadOnly ? [superReadOnlyOff] : [];
+function allowSuper(facts: ServerFacts, goal: PromoteGoal): readonly Statement[] {
+  return facts.superReadOnly && !goal.readOnly ? [superReadOnlyOff] : [];
 }
 
 /** Verifies the settings as the server reports them. */
@@ -237,7 +239,7 @@ function semiSyncUnverified(facts: ServerFacts, k: number): readonly string[] {
 function mark(facts: ServerFacts, goal: PromoteGoal, marker: GtidSet): Plan {
   if (contains(parse(facts.owned), marker)) return waitForMarker(goal);
   const what = `write the marker of term ${goal.term}, acknowledged by ${goal.k}`;
-  return run(...allowSuper(facts), ...emptyTransaction(goal.clusterUuid, goal.term, what));
+  return run(...allowSuper(facts, goal), ...emptyTransaction(goal.clusterUuid, goal.term, what));
 }
 
 /** A second session that wrote the same GTID would only queue behind the first. */
@@ -248,18 +250,15 @@ function waitForMarker(goal: PromoteGoal): Plan {
   return run(statement(sql, what, { deadline: "wait" }));
 }
 
-function makeWritable(facts: ServerFacts): Plan {
-  const writable = statement("SET GLOBAL read_only = OFF", "make the server writable", {
-    kind: "makeWritable",
-  });
-  return run(...allowSuper(facts), ...admitLogins(facts), writable);
+function makeWritable(facts: ServerFacts, goal: PromoteGoal): Plan {
+  return run(...allowSuper(facts, goal), ...admitLogins(facts), readOnlyOff);
 }
 
 /**
  * Replicas must be able to log in to acknowledge the marker. read_only still stops ordinary
  * clients.
  */
-function admitLogins({ offlineMode }: ServerFacts): readonly Statement[] {
+export function admitLogins({ offlineMode }: ServerFacts): readonly Statement[] {
   if (!offlineMode) return [];
   return [statement("SET GLOBAL offline_mode = OFF", "turn offline_mode off")];
 }

@@ -105,11 +105,12 @@ export function crashSafeSettings({ durability }: ServerFacts): readonly Stateme
 /**
  * Restores k acknowledgements and durable commits. k = 0 turns semi-sync off, which confirms
  * waiting commits, so it must come from the stored membership. Null leaves semi-sync unchanged.
+ * `readOnly` means that the cluster is read-only.
  */
-export function reconcilePrimary(facts: ServerFacts, k: number | null): Plan {
+export function reconcilePrimary(facts: ServerFacts, k: number | null, readOnly = false): Plan {
   // A leader that never accepts client writes keeps read_only ON, but the agent still commits
   // there.
-  if (facts.superReadOnly) {
+  if (facts.superReadOnly && !readOnly) {
     return refuse("super_read_only is ON, so the server is not the primary");
   }
   // Short timeouts: while semi-sync is off, commits are unprotected.

@@ -14,6 +14,15 @@ export const superReadOnlyOn: Statement = statement(
   "turn super_read_only back on",
 );
 
+/** Also turns super_read_only off. */
+export const readOnlyOff: Statement = statement(
+  "SET GLOBAL read_only = OFF",
+  "make the server writable",
+  {
+    kind: "makeWritable",
+  },
+);
+
 /** Applies to the "marker" statements that follow it, which share its connection. */
 export const disableBinaryLog: Statement = statement(
   "SET SESSION sql_log_bin = 0",

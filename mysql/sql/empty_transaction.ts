@@ -11,7 +11,7 @@ import { quoteString } from "./quote.ts";
 /**
  * The statements that commit an empty transaction with this GTID. Their connection is closed
  * afterwards, so `gtid_next` need not be reset. With semi-sync on, the commit waits for
- * acknowledgements. super_read_only must be off; read_only may be on.
+ * acknowledgements. MySQL allows it under super_read_only.
  *
  * @throws {SyntaxError} if the source is not a UUID (with or without a tag) or the number is below
  * 1.
@@ -46,9 +46,12 @@ export function enoughNoopCommits({ owned }: Pick<ServerFacts, "owned">, source:
  *
  * Call it only on the primary, when k voters report having the waiting transactions. It does
  * nothing while two no-op commits are waiting, since more would only use up connections.
+ * `readOnly` means that the cluster is read-only.
  */
-export function noopCommit(facts: ServerFacts, source: string): Plan {
-  if (facts.superReadOnly) return refuse("super_read_only is ON, so the server is not the primary");
+export function noopCommit(facts: ServerFacts, source: string, readOnly = false): Plan {
+  if (facts.superReadOnly && !readOnly) {
+    return refuse("super_read_only is ON, so the server is not the primary");
+  }
   if (enoughNoopCommits(facts, source)) return done;
   const taken = union(parse(facts.executed), parse(facts.owned));
   const next = lastOf(taken, source) + 1n;

@@ -15,7 +15,9 @@ groups:
           description: "Run on any member: xenon why"
 
       - alert: XenonWritesClosed
-        expr: max by (cluster) (xenon_writes_open) == 0 and max by (cluster) (xenon_leader_known) == 1
+        expr: >-
+          max by (cluster) (xenon_writes_open) == 0 and max by (cluster) (xenon_leader_known) == 1
+          unless min by (cluster) (xenon_cluster_read_only) == 1
         for: 30s
         labels:
           severity: critical

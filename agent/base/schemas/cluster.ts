@@ -1,6 +1,6 @@
 /** Parameters and results of the RPC methods for membership, switchover and failover. */
 import * as v from "valibot";
-import { membersMax } from "./membership.ts";
+import { accessReason, membersMax } from "./membership.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { DeepReadonly } from "../../../lib/json.ts";
 
@@ -255,3 +255,8 @@ export function serverTraits(facts: ServerFacts) {
     facts;
   return { uuid, serverId, version: version.text, dataFolder, lowerCaseTableNames };
 }
+
+export const accessParams = v.object({ readOnly: v.boolean(), reason: accessReason });
+
+/** `executed` is the primary's GTID set after the change. */
+export const accessResultSchema = v.object({ executed: v.string() });

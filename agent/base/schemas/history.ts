@@ -214,3 +214,15 @@ export type Disturbance = Readonly<v.InferOutput<typeof disturbanceSchema>>;
 
 /** Versions up to 0.3.0 have no such list. */
 export const disturbancesSchema = v.fallback(v.pipe(v.array(disturbanceSchema), v.readonly()), []);
+
+/** A change other than that of the primary, such as a manual change that the agent reverted. */
+const eventSchema = v.object({
+  at: shortText,
+  node: shortText,
+  kind: shortText,
+  message: v.string(),
+});
+
+export type HistoryEvent = Readonly<v.InferOutput<typeof eventSchema>>;
+
+export const eventsSchema = v.fallback(v.pipe(v.array(eventSchema), v.readonly()), []);

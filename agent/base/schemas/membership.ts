@@ -29,6 +29,8 @@ const overrideSchema = v.object({
   former: v.pipe(v.array(v.object({ id, since: count })), v.maxLength(formerMax)),
   shut: count,
 });
+export const accessReason = v.pipe(v.string(), v.maxLength(idMax));
+const accessSchema = v.object({ version: id, readOnly: v.boolean(), reason: accessReason });
 export const membershipSchema = v.object({
   cluster: id,
   term: v.exactOptional(count),
@@ -39,4 +41,5 @@ export const membershipSchema = v.object({
   override: v.exactOptional(overrideSchema),
   adoptedPrimary: v.exactOptional(id),
   ownAccounts: v.exactOptional(v.literal(true)),
+  access: v.exactOptional(accessSchema),
 });

@@ -109,6 +109,7 @@ export const methods = {
   "cluster.remove": admin(cluster.nodesParams, report),
   "cluster.removeIdle": admin(cluster.nodesParams, report),
   "cluster.change": admin(cluster.changeParams, cluster.changedSchema),
+  "cluster.setAccess": change(cluster.accessParams, cluster.accessResultSchema),
   "cluster.failover": admin(cluster.failoverParams, none),
 
   "standby.follow": { ...admin(standby.followParams, none), confidential: true },

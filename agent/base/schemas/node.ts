@@ -1,6 +1,6 @@
 /** Parameters and results of the RPC methods for one agent's configuration, log, history and rewinds. */
 import * as v from "valibot";
-import { disturbancesSchema, readParts } from "./history.ts";
+import { disturbancesSchema, eventsSchema, readParts } from "./history.ts";
 
 // Records of the rewinds on this host. See rewind.ts.
 
@@ -49,6 +49,7 @@ const value = v.nullable(v.union([text, v.number(), v.boolean()]));
 export const historySchema = v.object({
   parts: v.pipe(v.array(v.unknown()), v.readonly(), v.transform((parts) => readParts(parts))),
   disturbances: v.optional(disturbancesSchema, []),
+  events: v.optional(eventsSchema, []),
 });
 
 export const rewindsSchema = v.object({ taken: v.array(rewindSchema) });

@@ -147,6 +147,12 @@ export const nodeStatusSchema = v.object({
   priority: v.optional(count, 100),
   /** `[raft] zone`; empty for none. */
   zone: v.optional(name, ""),
+  /** See `features.ts`. */
+  features: v.exactOptional(v.pipe(v.array(name), v.readonly())),
+  /** Null unless the cluster is read-only. */
+  readOnly: v.exactOptional(v.nullable(v.object({ reason: text }))),
+  /** This node is the primary, and rejects writes on purpose: see `readOnly`, or by hand during a pause. */
+  readOnlyPrimary: v.exactOptional(v.boolean()),
   /** The last pause of failovers; null before the first. */
   pause: v.exactOptional(v.nullable(v.object({
     /** A later pause or resume has a higher number. */

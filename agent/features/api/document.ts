@@ -45,6 +45,7 @@ export function clusterDocument(
     tolerance,
     predictedDowntime: leader?.away ? { ms: leader.away.ms, message: leader.away.sentence } : null,
     pause: pause && { until: pause.until, reason: pause.reason },
+    readOnly: view?.readOnly ?? null,
     ...verification && { verification },
     vip,
     tls,

@@ -71,6 +71,7 @@ export const clusterSchema = v.object({
     "If the primary's host failed now",
     v.nullable(v.object({ ms: v.number(), message: text })),
   ),
+  readOnly: v.exactOptional(v.nullable(v.object({ reason: text }))),
   pause: v.nullable(v.object({ until: time, reason: text })),
   verification: v.exactOptional(about(
     "The last result of xenon cluster verify; absent before the first",

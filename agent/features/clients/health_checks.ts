@@ -60,7 +60,8 @@ export class HealthChecks {
         : "no switchover has drained this node";
     }
     const lagMax = secondsOf(url, "max-lag") ?? Infinity;
-    if (url.pathname === "/replica" || !this.#options.node.isWritable()) {
+    const isPrimary = this.#options.node.isWritable() || this.#ownStatus().readOnlyPrimary === true;
+    if (url.pathname === "/replica" || !isPrimary) {
       return whyNoReplica(this.#ownStatus(), lagMax);
     }
     const replica = this.#replicaStatuses().find((one) => whyNoReplica(one, lagMax) === null);

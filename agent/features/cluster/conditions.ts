@@ -17,12 +17,17 @@ function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
   )[0];
 }
 
+/** Whether the node has finished its promotion. In a read-only cluster, its server stays read-only. */
+export function servesClients({ role, mysql, readOnlyPrimary }: NodeStatus): boolean {
+  return role === "LEADER" && (mysql.option === "READWRITE" || readOnlyPrimary === true);
+}
+
 export function primaryIsWritable(gathered: Gathered): string | null {
   const leader = leaderOf(gathered);
   if (leader === undefined) return noPrimary;
   if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
   const { mysql, promotion } = leader;
-  if (mysql.state === "ALIVE" && mysql.option === "READWRITE" && promotion === "") return null;
+  if (mysql.state === "ALIVE" && servesClients(leader) && promotion === "") return null;
   if (leader.reasons.some(({ name }) => name === "diverged")) {
     return `${leader.id} has diverged, and stays read-only until another node can take over`;
   }

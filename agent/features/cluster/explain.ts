@@ -46,7 +46,7 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
   const { nodes, view } = seen;
   const advice = clusterAdvice(seen, verdict);
   // While the primary is writable, only the nodes that need attention are listed.
-  const shown = verdict.name === "writes_open"
+  const shown = verdict.name === "writes_open" || verdict.name === "read_only"
     ? nodes.filter(({ id }) => advice.some(({ node }) => node === id))
     : nodes;
   const statuses = {

@@ -1,6 +1,11 @@
 /** The failover history and the audit log, merged from all reachable members. */
 import { type Change, changesOf } from "../history/changes.ts";
-import { type Disturbance, joinParts, type Part } from "../../base/schemas/history.ts";
+import {
+  type Disturbance,
+  type HistoryEvent,
+  joinParts,
+  type Part,
+} from "../../base/schemas/history.ts";
 import type { Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
@@ -10,6 +15,8 @@ export interface ClusterHistory {
   readonly changes: readonly Change[];
   /** Newest first. */
   readonly disturbances: readonly Disturbance[];
+  /** Newest first. */
+  readonly events: readonly HistoryEvent[];
   /** Members that reported their status but no history. */
   readonly silent: readonly string[];
 }
@@ -34,6 +41,8 @@ export async function askHistory(
   return {
     changes: changesOf(parts, view?.cluster ?? parts[0]?.cluster ?? ""),
     disturbances: replies.flatMap((one) => one.history?.disturbances ?? [])
+      .sort((left, right) => right.at.localeCompare(left.at)),
+    events: replies.flatMap((one) => one.history?.events ?? [])
       .sort((left, right) => right.at.localeCompare(left.at)),
     silent: replies.filter((one) => one.history === null).map(({ id }) => id),
   };

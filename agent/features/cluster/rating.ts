@@ -33,6 +33,7 @@ export function rateMember(seen: ClusterView, node: StatusResult): Rating {
   }
   if (view.role === "LEADER" && node.id === view.id) {
     if (assessCluster(seen).name === "writes_wait") return rating("bad", "Commits are blocked");
+    if (view.readOnlyPrimary) return rating(level, "Read-only");
     return writable ? rating(level, "Writable") : rating("warn", "Not writable yet");
   }
   if (writable) return rating("bad", "Writable, but not the primary");

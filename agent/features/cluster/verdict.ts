@@ -11,6 +11,8 @@ export const verdictNames = [
   "no_cluster",
   "writes_open",
   "writes_wait",
+  // The primary rejects writes on purpose.
+  "read_only",
   // Elected, but its server is not writable yet.
   "leader_opening",
   // Other members reach the leader, but this host does not.
@@ -89,6 +91,12 @@ function assessWrites(seen: ClusterView): Verdict {
     const cause = lacksServers(seen) ? "; too few servers are reachable to acknowledge writes" : "";
     return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}${cause}` };
   }
+  if (view.readOnlyPrimary) {
+    return {
+      name: "read_only",
+      sentence: `${describeReadOnly(view)}. ${oneLine(view.margin.sentence)}`,
+    };
+  }
   const lock = readLockOf(view);
   if (lock !== null) {
     return {
@@ -105,6 +113,15 @@ function assessWrites(seen: ClusterView): Verdict {
     : ` and writable${full ? ", but WRITES MAY FAIL because its disk is nearly full" : ""}`;
   const sentence = `${view.id} is the primary${state}. ${oneLine(view.margin.sentence)}`;
   return { name: blocked ? "writes_wait" : "writes_open", sentence };
+}
+
+function describeReadOnly({ id, readOnly, pause }: NodeStatus): string {
+  if (!readOnly && pause?.leftMs) {
+    return `${id} is the primary, but REJECTS WRITES because read_only or offline_mode was set by hand. ` +
+      'To avoid a failover when the pause ends, undo that or run "xenon cluster read-only"';
+  }
+  const reason = readOnly?.reason ? ` (${oneLine(readOnly.reason)})` : "";
+  return `${id} is the primary, and THE CLUSTER IS READ-ONLY${reason} until "xenon cluster read-write"`;
 }
 
 /** Distinguishes a lost quorum from an election in progress, which no single node can do. */

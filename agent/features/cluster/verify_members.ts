@@ -4,10 +4,11 @@ import type { StatusResult } from "../cluster/gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { isCompared, type Member } from "./verify_report.ts";
 import type { Checkpoint, VerifyRequest } from "../../base/schemas/verify.ts";
+import { servesClients } from "./conditions.ts";
 
 /** Null unless the leader has finished its promotion. */
 export function primaryOf({ view }: ClusterView): NodeStatus | null {
-  return view?.role === "LEADER" && view.mysql.option === "READWRITE" ? view : null;
+  return view !== null && servesClients(view) ? view : null;
 }
 
 /** Why a member cannot be compared now, or null. */

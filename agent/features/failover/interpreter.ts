@@ -5,7 +5,7 @@
 import type { Effect, Following, Promotion } from "../../../raft/effect.ts";
 import type { OperationDone } from "../../../raft/event.ts";
 import type { Message } from "../../../raft/message.ts";
-import { ackers, replicaOf, replicas } from "../../../raft/quorum.ts";
+import { ackers, quorum, replicaOf, replicas } from "../../../raft/quorum.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { reasonMessage } from "../../../raft/reason_messages.ts";
 import { sameRun } from "../../../raft/uncertain.ts";
@@ -25,6 +25,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { atMost, wait } from "../../../lib/clock.ts";
 import type { ErrantTracker } from "../errant/tracker.ts";
 import type { Context } from "../context.ts";
+import { isReadOnly } from "../../../raft/state.ts";
 
 type InterpreterContext = Pick<
   Context,
@@ -39,6 +40,7 @@ type InterpreterContext = Pick<
   | "database"
   | "server"
   | "post"
+  | "recordEvent"
 >;
 
 export interface InterpreterOptions extends InterpreterContext {
@@ -126,6 +128,8 @@ export class Interpreter {
         return this.#operate(effect.op, () => this.#fence(effect.op, effect.reason));
       case "demote":
         return this.#operate(effect.op, () => this.#demote(effect.op));
+      case "setReadOnly":
+        return this.#operate(effect.op, () => this.#setReadOnly(effect.op, effect.readOnly));
       case "setWaitCount":
         return this.#operate(effect.op, () => this.#setWaitCount(effect));
     }
@@ -157,7 +161,7 @@ export class Interpreter {
       watch.changed();
       post(event);
       // Otherwise the status would show a writable primary as read-only.
-      if (event.kind === "promoted") watch.pollNow();
+      if (event.kind === "promoted" || event.kind === "readOnlySet") watch.pollNow();
     });
   }
 
@@ -201,6 +205,7 @@ export class Interpreter {
       promised: promotion.position,
       replicas: this.#replicas(),
       staysReadOnly,
+      readOnly: promotion.readOnly === true,
       progress,
     };
     const claim = { ...promotion, signal: scope.signal };
@@ -275,6 +280,13 @@ export class Interpreter {
     const serverDied = this.#elected !== null && server.checkProcess(this.#elected) === "dead";
     if (vip.holds() && !serverDied) await atMost(config.raft.fenceMs + killedMs, clock, fence);
     await Promise.all([this.#dropAddress(op, { serverDied }), fence]);
+    if (why.name === "server_open") {
+      this.#options.recordEvent(
+        "change_reverted",
+        "Set super_read_only on a server that was writable but is not the primary; " +
+          'to write there, use "xenon cluster switchover"',
+      );
+    }
     return { kind: "fenced", at: clock.now(), op };
   }
 
@@ -323,6 +335,18 @@ export class Interpreter {
     // Replication cannot be set up until this is done, so poll as soon as it is.
     void database.disableSemiSync().then(() => watch.pollNow());
     return { kind: "demoted", at: clock.now(), op, position: held, incarnation };
+  }
+
+  async #setReadOnly(op: number, readOnly: boolean): Promise<OperationDone> {
+    const { database, clock, config, protocol, store, watch } = this.#options;
+    const { durable, memory } = store.current;
+    if (!readOnly) {
+      const k = memory.semiSyncCheck && durable.membership ? quorum(durable.membership).k : null;
+      await database.startWrites(k, this.#scope());
+    } else if (!isReadOnly(durable) || watch.facts?.superReadOnly !== true) {
+      await database.stopWrites(protocol.electionMs, this.#scope(), config.clients.drainMs);
+    }
+    return { kind: "readOnlySet", at: clock.now(), op };
   }
 
   async #setWaitCount(effect: Effect & { readonly kind: "setWaitCount" }): Promise<OperationDone> {

@@ -31,7 +31,14 @@ const resumeMs = 10_000;
 export interface ReconcilerOptions extends
   Pick<
     Context,
-    "store" | "takesConnections" | "protocol" | "clock" | "log" | "database" | "state"
+    | "store"
+    | "takesConnections"
+    | "protocol"
+    | "clock"
+    | "log"
+    | "database"
+    | "state"
+    | "recordEvent"
   > {
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
@@ -138,7 +145,8 @@ export class Reconciler {
       mayShareAccount,
       ...may,
     };
-    const { settled, reason } = await database.follow(request, facts);
+    const { settled, reason, corrected } = await database.follow(request, facts);
+    this.#reportRepair(corrected);
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
     return reason;
   }
@@ -167,7 +175,7 @@ export class Reconciler {
     state: Leader,
     seen: { readonly view: ServerView; readonly facts: ServerFacts },
   ): Promise<string | null> {
-    const { database, interpreter, log } = this.#options;
+    const { database, interpreter } = this.#options;
     const { membership, term } = state.durable;
     if (membership === null) return null;
     // This also runs during a promotion, because the term marker's acknowledgement can be lost too.
@@ -180,14 +188,25 @@ export class Reconciler {
       await database.prepare(true);
       this.#prepared = run;
     }
-    if (!hasMarker(state) || state.change !== null) return null;
+    // An operation may have started meanwhile.
+    if (!hasMarker(state) || state.change !== null || this.#options.state().op !== state.op) {
+      return null;
+    }
+    const { readOnly, paused } = state;
     const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
-    const staysReadOnly = !acceptsWrites(state);
+    const staysReadOnly = !acceptsWrites(state) || paused && !readOnly && seen.facts.readOnly;
     const all = replicas(membership);
-    const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysReadOnly };
-    const { reason, corrected = "" } = await database.reconcilePrimary(request, seen.facts);
-    if (corrected !== "" && corrected !== this.#lastRepair) log.write("warning", corrected, {});
-    this.#lastRepair = corrected;
+    const request = {
+      clusterUuid: membership.cluster,
+      term,
+      k,
+      replicas: all,
+      staysReadOnly,
+      readOnly,
+      paused,
+    };
+    const { reason, corrected } = await database.reconcilePrimary(request, seen.facts);
+    this.#reportRepair(corrected);
     // The applier is not running now, and will have the right size after a demotion.
     await this.#options.applier.seen(seen.facts);
     return reason;
@@ -236,6 +255,14 @@ export class Reconciler {
       "All connections were in use, which locked out the replicas that commits wait for: " +
       `max_connections is ${connectionsMax} until the next restart; raise it in my.cnf`;
     log.write("warning", message, {});
+  }
+
+  #reportRepair(message = ""): void {
+    if (message !== "" && message !== this.#lastRepair) {
+      this.#options.log.write("warning", message, {});
+      this.#options.recordEvent("change_reverted", message);
+    }
+    this.#lastRepair = message;
   }
 
   #logBlocker(because: string): void {

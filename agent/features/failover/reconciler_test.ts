@@ -44,6 +44,7 @@ class Stage {
       },
     },
     log: { write: (_: string, sentence: string) => void this.lines.push(sentence) },
+    recordEvent: () => {},
     throttle: { adjust: () => null },
     applier: { seen: () => Promise.resolve(false) },
     interpreter: { busy: false, following: null },

@@ -122,7 +122,7 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
     case "server_restarted":
       return `MySQL on ${node} was restarted`;
     case "server_closed":
-      return `MySQL on ${node} was made read-only outside xenon`;
+      return `MySQL on ${node} was made read-only outside xenon; to stop writes, use "xenon cluster read-only"`;
     case "agent_started":
       return `the agent or the host of ${node} went down`;
     case "quorum_silent":

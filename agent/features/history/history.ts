@@ -1,6 +1,6 @@
 /**
  * The file of leadership changes that this node took part in or learned from others, and of the
- * disturbances that it observed. No vote depends on it, so a damaged file is set aside and a new
+ * disturbances and events that it observed. No vote depends on it, so a damaged file is set aside and a new
  * one is started.
  */
 import * as v from "valibot";
@@ -11,6 +11,8 @@ import {
   type Disturbance,
   disturbancesSchema,
   encodePart,
+  eventsSchema,
+  type HistoryEvent,
   joinParts,
   type Part,
   readParts,
@@ -22,6 +24,7 @@ const historyVersion = 1;
 /** Delays the write, because a promotion has more urgent disk work. */
 const saveAfterMs = 500;
 const disturbancesMax = 200;
+const eventsMax = 200;
 
 export interface HistoryOptions extends Pick<Context, "log" | "files"> {
   readonly path: string;
@@ -33,6 +36,7 @@ export class History {
   readonly #writable: boolean;
   #parts: readonly Part[];
   #disturbances: readonly Disturbance[];
+  #events: readonly HistoryEvent[];
   #cancel: (() => void) | null = null;
 
   private constructor(
@@ -43,6 +47,7 @@ export class History {
     this.#options = options;
     this.#parts = readParts(stored.parts);
     this.#disturbances = v.parse(disturbancesSchema, stored.disturbances);
+    this.#events = v.parse(eventsSchema, stored.events);
     this.#writable = writable;
   }
 
@@ -95,9 +100,18 @@ export class History {
     this.#scheduleSave();
   }
 
+  addEvent(event: HistoryEvent): void {
+    this.#events = [event, ...this.#events].slice(0, eventsMax);
+    this.#scheduleSave();
+  }
+
   /** The content of the file, and the result of `node.history`. */
   encode() {
-    return { parts: this.#parts.map(encodePart), disturbances: this.#disturbances };
+    return {
+      parts: this.#parts.map(encodePart),
+      disturbances: this.#disturbances,
+      events: this.#events,
+    };
   }
 
   #scheduleSave(): void {

@@ -134,7 +134,7 @@ export class Recorder {
     const opened = state.stage === "leading" &&
       (former.role !== "leader" || former.stage === "promoting");
     if (!opened || this.#won === null || this.#campaign === null) return;
-    this.#step("open", "is writable", at);
+    this.#step("open", state.readOnly ? "serves reads" : "is writable", at);
     this.#recordWon({ ...this.#won, openMs: Math.round(at - this.#campaign.at) });
     this.#onWritable(state.durable.term, at);
     this.#campaign = null;

@@ -50,7 +50,12 @@ function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
     gauge(
       "xenon_writes_open",
       "1 while this node knows a writable primary.",
-      writesOpen,
+      writesOpen && !status.readOnly,
+    ),
+    gauge(
+      "xenon_cluster_read_only",
+      "1 while the cluster is read-only on purpose.",
+      Boolean(status.readOnly),
     ),
     gauge(
       "xenon_pause_left_seconds",

@@ -40,6 +40,10 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
     },
     renewPassword,
     isMember: () => store.current.durable.membership !== null,
+    leadsReadOnly() {
+      const state = node()?.state;
+      return state?.role === "leader" && state.readOnly;
+    },
     threads: new ReplicationThreads(threadMemory(options)),
     replication: {
       user: replication.user,

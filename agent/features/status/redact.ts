@@ -39,7 +39,7 @@ const openKeys = [
     "counters",
   ] as const,
   ...["ageMs", "agentVersion", "promotion", "repository", "commitThrottleMs"] as const,
-  ...["suspect", "verification", "standbys"] as const,
+  ...["suspect", "verification", "standbys", "features", "readOnlyPrimary"] as const,
   // Their messages are built from numbers and node ids only.
   ...["margin", "away", "cooldown"] as const,
 ];
@@ -51,6 +51,8 @@ export function redactStatus(status: NodeStatus): NodeStatus {
   return {
     ...pick(status, openKeys),
     ...pause !== undefined && { pause: pause && { ...pause, reason: hide(pause.reason) } },
+    ...status.readOnly !== undefined &&
+      { readOnly: status.readOnly && { reason: hide(status.readOnly.reason) } },
     ...switchover !== undefined &&
       { switchover: switchover && { ...switchover, refused: switchover.refused && redacted } },
     ...readers !== undefined &&

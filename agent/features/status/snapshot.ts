@@ -5,7 +5,7 @@ import { describe, reasonOf } from "../../../raft/describe.ts";
 import { pauseRefusal } from "../../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters } from "../../../raft/quorum.ts";
 import { certainAfterRestart } from "../../../raft/uncertain.ts";
-import type { State } from "../../../raft/state.ts";
+import { isReadOnlyPrimary, type State } from "../../../raft/state.ts";
 import { chain } from "../../../raft/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../../raft/eligibility.ts";
 import { peerReasonMessage, serverStateMessage } from "../../../raft/reason_messages.ts";
@@ -19,6 +19,7 @@ import type { NodeStatus, PublishStatus, Role } from "../../base/schemas/status.
 import type { NodeMemory } from "../../base/state/store.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Cooldown } from "../watch/cooldown.ts";
+import { features } from "../../base/schemas/features.ts";
 
 export interface SnapshotContext {
   readonly config: Config;
@@ -80,6 +81,9 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     ...throttleOf(context.facts),
     priority: config.priority,
     zone: config.zone,
+    features,
+    readOnlyPrimary: isReadOnlyPrimary(state),
+    readOnly: membership?.access?.readOnly ? { reason: membership.access.reason } : null,
     pause: pauseOf(state, context.now),
     cooldown: context.cooldown,
     sentence: [

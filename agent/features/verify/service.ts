@@ -98,7 +98,7 @@ export function openVerification(
     ...context,
     jobs,
     cluster: createCluster(peers, self),
-    isPrimary: () => node()?.isWritable() ?? false,
+    isPrimary: () => node()?.isPrimary() ?? false,
   });
   resources.use(service.startSchedule());
   return { kind: service.kind, methods: { ...sessions.methods(), ...service.methods() } };

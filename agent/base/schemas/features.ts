@@ -1,0 +1,17 @@
+/** Features that every member must support before they are used. Each agent lists its own in its status. */
+
+export const features = ["read-only"] as const;
+
+export type Feature = typeof features[number];
+
+/** Names the agents that must be upgraded first; null if all of these support the feature. */
+export function featureRefusal(
+  statuses: readonly { readonly id: string; readonly features?: readonly string[] }[],
+  feature: Feature,
+): string | null {
+  const old = statuses.filter((one) => !one.features?.includes(feature)).map(({ id }) => id);
+  if (old.length === 0) return null;
+  return `the xenon version on ${
+    old.join(", ")
+  } does not support "${feature}": upgrade all agents first`;
+}

@@ -1,0 +1,54 @@
+/** `xenon cluster read-only` and `read-write`. The procedure is in agent/features/cluster/access.ts. */
+import { type AccessResult, setAccess } from "../../agent/exports/cluster.ts";
+import { outputOption, parseReason, withOutput } from "../arguments.ts";
+import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
+import { gatherForChange } from "../calls/gather.ts";
+import { command } from "../command.ts";
+import type { Output } from "../output/formats.ts";
+import type { CommandContext } from "../ports.ts";
+
+export const readOnlyCommand = command({
+  name: "read-only",
+  description: "Stop all writes, also across failovers and restarts",
+  examples: ["xenon cluster read-only --reason cutover", "xenon cluster read-write"],
+  options: (line) =>
+    line.option("--reason <text>", "Reason to show in the cluster status", parseReason)
+      .addOption(outputOption()),
+  run: (context, { reason = "" }) => change(context, true, reason),
+});
+
+export const readWriteCommand = command({
+  name: "read-write",
+  description: "Allow writes again in a read-only cluster",
+  examples: ["xenon cluster read-write"],
+  options: withOutput,
+  run: (context) => change(context, false, ""),
+});
+
+async function change(context: CommandContext, readOnly: boolean, reason: string): Promise<Output> {
+  const cluster = await openCluster(context);
+  const deadlineMs = changeDeadlineMs(context);
+  const seen = await gatherForChange(cluster, deadlineMs);
+  const value = await setAccess(cluster, seen, { readOnly, reason, deadlineMs });
+  return {
+    text: linesOf(value).map((line) => `${line}\n`).join(""),
+    table: {
+      header: ["Read_Only", "Primary", "Executed_GTID_Set"],
+      rows: [[String(readOnly), value.primary, value.executed]],
+    },
+    value,
+  };
+}
+
+function linesOf({ readOnly, primary, executed, unreachable }: AccessResult): readonly string[] {
+  const missed = unreachable.map((id) =>
+    `${id} did not respond: a forced failover to it would undo this until it has rejoined`
+  );
+  if (!readOnly) return [`The cluster is writable, with ${primary} as the primary`, ...missed];
+  return [
+    `The cluster is read-only, with ${primary} as the primary`,
+    `Final GTID set: ${executed}`,
+    ...missed,
+    'Allow writes again with "xenon cluster read-write"',
+  ];
+}
