@@ -1,5 +1,11 @@
 /** Options and argument parsers that several commands share. */
-import { Argument, type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import {
+  Argument,
+  type Command,
+  InvalidArgumentError,
+  Option,
+  type OptionValues,
+} from "@commander-js/extra-typings";
 import { withPort } from "../agent/exports/config.ts";
 import { outputFormats } from "./output/formats.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
@@ -140,4 +146,17 @@ export function parseNodes(text: string): readonly string[] {
     throw new InvalidArgumentError(`Expected at most ${nodesMax} nodes, but got ${nodes.length}.`);
   }
   return [...new Set(nodes)];
+}
+
+export const parsePort = integerBetween(1, 65_535);
+
+/** How `xenon init` and `xenon join` find the local MySQL and log in to it. */
+export function serverOptions<Options extends OptionValues>(line: Command<[], Options>) {
+  return line.option("--mysql-port <port>", "Port of the local MySQL", parsePort, 3306)
+    .option("--mysql-socket <path>", "MySQL socket, used instead of the port")
+    .option("--mysql-admin <name>", "The agent's MySQL account", "root")
+    .option("--mysql-passwd-file <file>", "File with that account's password, mode 0600")
+    .option("--mysqld <file>", "Path of mysqld, if it is not below /usr")
+    .option("--service <name>", "systemd unit of MySQL; detected by default")
+    .option("--defaults-file <file>", "MySQL option file; detected by default");
 }

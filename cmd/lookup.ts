@@ -22,6 +22,14 @@ export async function findConfig(env: Environment, flag: string | undefined): Pr
   );
 }
 
+/** Where `xenon init` and `xenon join` write the config. */
+export function newConfigPath({ config, env }: CommandContext): string {
+  return resolvePath(
+    env.workingDirectory,
+    config ?? (env.variable("XENON_CONFIG") || packagedConfig),
+  );
+}
+
 export interface Lookup {
   /** Null if there is no config yet. An explicitly specified file that is missing throws. */
   readonly found: FoundConfig | null;
@@ -96,7 +104,7 @@ async function read(env: Environment, path: string): Promise<string | undefined>
   }
 }
 
-function resolvePath(directory: string, path: string): string {
+export function resolvePath(directory: string, path: string): string {
   return path.startsWith("/") ? path : `${directory.replace(/\/+$/, "")}/${path}`;
 }
 

@@ -9,6 +9,7 @@ import type { FindOptions, RepositoryFlags } from "./backup/repository_options.t
 import type { Outcome } from "./exit.ts";
 import type { Output, OutputFormat } from "./output/formats.ts";
 import type { RestoreOptions } from "./restore/options.ts";
+import type { InviteRequest, JoinRequest } from "./join/options.ts";
 
 export type { Cluster, FileFindings, FoundConfig, KnownMembers };
 
@@ -55,12 +56,15 @@ export interface Services {
   /** Prompts and host inspection, mainly for `xenon init`. */
   openSetup(): Promise<Setup>;
   openAuthority(): Promise<typeof authority>;
+  /** The CA that xenon created, if this host has its key. */
+  readOwnCa(found: FoundConfig): Promise<authority.KeyPair | null>;
   openDoctor(): Promise<Doctor>;
   /** Runs the demo and returns the exit code. */
   runDemo(options: DemoOptions, env: Environment): Promise<number>;
   /** Loads the code that opens the backup repository, which would slow down other commands. */
   loadRepository(): Promise<RepositoryCommands>;
   loadRestore(): Promise<RestoreCommand>;
+  loadJoin(): Promise<JoinCommands>;
 }
 
 export interface RepositoryCommands {
@@ -72,6 +76,13 @@ export interface RepositoryCommands {
 
 export interface RestoreCommand {
   restore(context: CommandContext, options: RestoreOptions): Promise<Outcome>;
+}
+
+export interface JoinCommands {
+  /** Prepares this host, starts its agent, and invites the other hosts of a new cluster. */
+  startFirstHost(context: CommandContext, nodes: readonly string[]): Promise<Output>;
+  invite(context: CommandContext, request: InviteRequest): Promise<Output>;
+  join(context: CommandContext, request: JoinRequest): Promise<Output>;
 }
 
 export interface RemoteAccess {
@@ -189,8 +200,8 @@ export type SecretSource =
   | { readonly kind: "given"; readonly text: string }
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "stdin" }
-  /** Prompted for on the terminal, without echo. */
-  | { readonly kind: "prompt" };
+  /** Prompted for on the terminal, without echo: twice, or once with a `label`. */
+  | { readonly kind: "prompt"; readonly label?: string };
 
 /** The process a command runs in. */
 export interface Environment {

@@ -23,6 +23,7 @@ import { exitCodes, explain, failure, type Outcome, success } from "./exit.ts";
 import { historyCommand } from "./history.ts";
 import { initCommand } from "./init/command.ts";
 import { jobsCommand } from "./jobs.ts";
+import { inviteCommand, joinCommand } from "./join/command.ts";
 import { mysqlCommand } from "./mysql/command.ts";
 import { perfCommand } from "./perf.ts";
 import type { CommandContext } from "./ports.ts";
@@ -116,6 +117,8 @@ const commands = [
   section("Setup", [
     demoCommand,
     initCommand,
+    inviteCommand,
+    joinCommand,
     doctorCommand,
     configCommand,
     webhookCommand,

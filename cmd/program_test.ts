@@ -116,6 +116,8 @@ function servicesOf(cluster = createFakeCluster({})) {
     openPages: () => Promise.resolve(createFakePages(1)),
     loadRepository: () => Promise.reject(new Error("no repository")),
     loadRestore: () => Promise.reject(new Error("no repository")),
+    loadJoin: () => Promise.reject(new Error("no repository")),
+    readOwnCa: () => Promise.resolve(null),
     runDemo: (options: DemoOptions) => {
       started.push(`demo ${options.writers}`);
       return Promise.resolve(7);

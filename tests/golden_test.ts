@@ -46,6 +46,8 @@ async function printed(
       runDemo: () => Promise.resolve(1),
       loadRepository: () => Promise.reject(new Error("no repository")),
       loadRestore: () => Promise.reject(new Error("no repository")),
+      loadJoin: () => Promise.reject(new Error("no repository")),
+      readOwnCa: () => Promise.resolve(null),
     },
   });
   const { result } = await cluster.finish(outcome);

@@ -26,7 +26,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   transport: "http rpc tls",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
     adoption checks cluster operations failover members jobs release backup verify doctor metrics
-    reload auth dashboard api sites`,
+    reload auth join dashboard api sites`,
   assembly: ".",
   exports: ".",
 }).flatMap(([layer, names]) =>
@@ -89,6 +89,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/jobs/rebuild_tools.ts",
   "backup/temporary/isolation.ts",
   "agent/features/jobs/service.ts",
+  "agent/features/join/",
   "agent/features/members/config_traits.ts",
   "agent/features/metrics/service.ts",
   "agent/features/publish/command.ts",
@@ -160,6 +161,13 @@ export const impureFiles: readonly string[] = [
   "cmd/demo/live_view.ts",
   "cmd/demo/recovery_act.ts",
   "cmd/demo/run.ts",
+  "cmd/join/configure.ts",
+  "cmd/join/data.ts",
+  "cmd/join/host.ts",
+  "cmd/join/invite.ts",
+  "cmd/join/membership.ts",
+  "cmd/join/progress.ts",
+  "cmd/join/run.ts",
   "cmd/real/",
   "lab/",
   "lib/certificate_chain.ts",

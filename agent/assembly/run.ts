@@ -45,6 +45,7 @@ import { type Listener, serveHttp } from "../transport/http/server.ts";
 import { createHandler, type Endpoints } from "../transport/rpc/handler.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import type { Context } from "../features/context.ts";
+import { JoinService } from "../features/join/service.ts";
 
 /** Time limit for writing the log before the process ends. */
 const flushMs = 500;
@@ -96,19 +97,21 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path: found.path, config, secrets, security, logger });
+    const join = await JoinService.open({ ...services, config, tls: security.tls.files });
     const methods = release.methods(node, {
       ...node.methods(),
       ...reload.methods(),
       ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
       ...security.methods(() => reload.run()),
       ...services.methods,
+      ...join.methods(),
       ...logMethods(ring, () => new Date().toISOString()),
     });
     const metrics = resources.use(openMetrics({ ...services, node, jobs }));
     const shown = release.shown(node);
     const pages = endpointsOf(shown, metrics.text);
     const api = resources.use(await openApi({ ...services, node, methods }));
-    const listener = await listen({ ...services, logger, node, api, pages, shown });
+    const listener = await listen({ ...services, logger, node, api, join, pages, shown });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} started as node ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();
@@ -152,6 +155,7 @@ interface Listening extends Pick<Context, "config" | "clock" | "peers"> {
   readonly logger: Logger;
   readonly node: Node;
   readonly api: OpenApi;
+  readonly join: JoinService;
   readonly pages: Endpoints;
   /** The node as load balancers see it. */
   readonly shown: ShownNode;
@@ -160,7 +164,7 @@ interface Listening extends Pick<Context, "config" | "clock" | "peers"> {
 async function listen(
   parts: Listening,
 ): Promise<Listener> {
-  const { node, api, pages, config, security, clock, logger } = parts;
+  const { node, api, join, pages, config, security, clock, logger } = parts;
   const onFault = (error: unknown) => {
     // After a violated invariant it is safer to exit: that costs only a failover.
     if (error instanceof InvariantError) fatal(logger, error);
@@ -179,9 +183,9 @@ async function listen(
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
     methods: api.methods,
-    routes: api.routes,
+    routes: [...api.routes, join.route(api.audit)],
     ...api.hooks,
-    pages,
+    pages: new Map([...pages, ...join.pages()]),
     checks: new HealthChecks({ ...parts, node: parts.shown, traffic: node.traffic }),
     onFault,
     onLimit,

@@ -67,3 +67,4 @@ export {
 } from "../base/schemas/tls.ts";
 export type { VerifyReport, VerifySummary } from "../base/schemas/verify.ts";
 export { CLONE_USER } from "../features/jobs/copy_calls.ts";
+export { type Grant, inviteMsMax } from "../base/schemas/join.ts";

@@ -83,3 +83,4 @@ export {
   whyNotReaddressed,
 } from "../features/members/readdress.ts";
 export { type AccessResult, setAccess } from "../features/cluster/access.ts";
+export { candidateOf } from "../features/jobs/rebuild_host.ts";

@@ -8,3 +8,12 @@ export { checkFiles } from "../features/reload/check_files.ts";
 export { connectAsAgent } from "../features/server/database.ts";
 export { chooseRunning, openServer, readServerLocation } from "../features/server/server.ts";
 export { hostAddresses } from "../features/vip/kernel_address.ts";
+export {
+  formatToken,
+  type JoinToken,
+  newPrivateKey,
+  newTokenSecret,
+  parseToken,
+  redeemToken,
+} from "../features/join/exchange.ts";
+export { inheritedCommands, inheritedFiles, isInherited } from "../features/join/grant.ts";

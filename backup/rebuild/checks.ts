@@ -123,6 +123,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     host.inventory(id),
   ]);
   problems.push(...fixedProblems({ of: id, settings }, found.variables));
+  problems.push(...await gtidModeProblems(options, found, local));
   const open = whyWritable(choice.donor.seen?.version ?? "", found.variables);
   if (open !== null) problems.push(open);
   const external = await tablespaceLocations(options.directories, {
@@ -155,6 +156,24 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   }
   const checkpoint = { ...draft, method: method.name };
   return { kind: "ready", checked: { checkpoint, method, extra, oldData: found.oldData } };
+}
+
+/** Without GTIDs, local transactions cannot be detected, and the copy could not replicate. */
+async function gtidModeProblems(
+  { directories }: CheckOptions,
+  { variables, locations }: FoundLocations,
+  { alive }: LocalNode,
+): Promise<readonly string[]> {
+  const mode = variables.get("gtid_mode") ?? "ON";
+  if (mode === "ON") return [];
+  // The variables of a stopped server do not include the persisted ones.
+  const persisted = alive
+    ? null
+    : await directories.read(`${locations[0]?.directory}/mysqld-auto.cnf`);
+  return persisted?.includes('"gtid_mode"') ? [] : [
+    `gtid_mode is ${mode} on this host, so the copy could not replicate: set gtid_mode and ` +
+    "enforce_gtid_consistency to ON in the option file, and restart MySQL",
+  ];
 }
 
 /**

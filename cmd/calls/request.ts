@@ -140,7 +140,7 @@ export async function callEachMember<M extends MethodName>(
     const answer = await callPeer(cluster, id, call);
     if ("ok" in answer) continue;
     throw new CommandError(`${failure} on ${id}: ${answer.failed.because}`, {
-      next: `the cluster keeps working; every agent must be running and newer than 0.2.0. ` +
+      next: `the cluster keeps working; every agent must be running and up to date. ` +
         `Correct the cause, then run ${retry} again`,
     });
   }

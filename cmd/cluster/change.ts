@@ -4,6 +4,7 @@ import {
   callPeer,
   isError,
   isUnreachable,
+  type NodeStatus,
   reasonsOf,
 } from "../../agent/exports/client.ts";
 import {
@@ -14,12 +15,14 @@ import {
 } from "../../agent/exports/cluster.ts";
 import { type CommandLine, type OptionsOf, parseNode, parseNodes } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/connect.ts";
-import { waitUntil } from "../calls/gather.ts";
+import { gatherForChange, waitUntil } from "../calls/gather.ts";
 import { callError, callOrThrow, printReport } from "../calls/request.ts";
 import { command, type Declaration } from "../command.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { enableGtid } from "./enable_gtid.ts";
+import { quorumOf } from "../../raft/quorum.ts";
+import { requireConfirmation } from "../confirm.ts";
 
 /** The other membership commands have none of these. */
 type AddOptions = OptionsOf<typeof addOptions>;
@@ -98,6 +101,7 @@ export function membershipCommand(
       )
         .option("--wait", waitHelp[name], false);
       if (name === "add") addOptions(line);
+      if (name === "remove") line.option("--yes", "Do not ask before commits become asynchronous");
       return shared;
     },
     run: (context, options, [nodes]) => runChange(context, name, { ...options, nodes }),
@@ -113,14 +117,12 @@ function addOptions(line: CommandLine) {
     .option("--ignore-managers", "Continue even if keepalived or another manager is running");
 }
 
-/** Makes the change and, with `--wait`, waits until it has taken effect. */
 async function runChange(
   context: CommandContext,
   kind: ChangeVerb,
   options: AddOptions & { readonly nodes: readonly string[]; readonly wait: boolean },
 ): Promise<Outcome> {
-  const { env } = context;
-  const { nodes, wait, dryRun = false } = options;
+  const { nodes, dryRun = false } = options;
   const cluster = await openCluster(context);
   if (options.enableGtid) {
     const stopped = await enableGtid(cluster, options, context);
@@ -132,13 +134,58 @@ async function runChange(
     const plan = await showAddPlan(cluster, { ...request, params: paramsOf(request) });
     if (dryRun) return plan;
   }
-  const change = () => changeCluster(cluster, kind, request);
-  const outcome = await whileCatchingUp(change, waitMs(context), env);
+  if (kind === "remove" && !options.yes) await confirmRemoval(cluster, nodes, context);
+  return await applyChange(cluster, { ...options, verb: kind, limitMs: waitMs(context) }, context);
+}
+
+/** Whether commits would stop waiting for a replica if these members were removed. */
+export function becomesAsynchronous(
+  { voters, witness, quorum }: NodeStatus,
+  removed: readonly string[],
+): boolean {
+  const votes = removed.filter((id) => voters.includes(id) || id === witness).length;
+  return quorum.k > 0 && quorumOf(quorum.n - votes).k === 0;
+}
+
+/** Scripts are not asked, and get the agent's warning afterwards. */
+async function confirmRemoval(
+  cluster: Cluster,
+  nodes: readonly string[],
+  context: CommandContext,
+): Promise<void> {
+  if (!(await context.services.openSetup()).interactive) return;
+  const { view } = await gatherForChange(cluster, changeDeadlineMs(context));
+  if (view === null || !becomesAsynchronous(view, nodes)) return;
+  await requireConfirmation(context, {
+    question:
+      `Without ${nodes.join(", ")}, commits no longer wait for a replica, so a failure of ` +
+      "the primary can lose writes. Remove anyway?",
+    withoutTerminal: "continue",
+    next: "replace a dead host without that risk with xenon invite and xenon join --replace",
+  });
+}
+
+interface AppliedChange extends Omit<ChangeRequest, "deadlineMs"> {
+  readonly verb: ChangeVerb;
+  readonly wait: boolean;
+  readonly limitMs: number;
+}
+
+/** Makes the change and, with `wait`, waits until it has taken effect. */
+export async function applyChange(
+  cluster: Cluster,
+  change: AppliedChange,
+  context: CommandContext,
+): Promise<Outcome> {
+  const { env } = context;
+  const { verb, nodes, wait, limitMs } = change;
+  const request = { ...change, deadlineMs: changeDeadlineMs(context) };
+  const outcome = await whileCatchingUp(() => changeCluster(cluster, verb, request), limitMs, env);
   if (!wait) return outcome;
   const { failed, tookMs } = await waitUntil(cluster, {
-    condition: changes[kind].complete(nodes),
+    condition: changes[verb].complete(nodes),
     wanted: `the membership change of ${nodes.join(", ")}`,
-    limitMs: waitMs(context),
+    limitMs,
     deadlineMs: roundDeadlineMs,
   }, env);
   if (failed !== null) return withFailure(outcome, failed);

@@ -1,5 +1,5 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
-import { callPeer } from "../../agent/exports/client.ts";
+import { callEach, callPeer } from "../../agent/exports/client.ts";
 import {
   backupCheckNames,
   type Checkup,
@@ -17,6 +17,7 @@ import { readDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { NodeFinding } from "./show.ts";
+import { valuesIn } from "../calls/request.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */
@@ -74,9 +75,10 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     ...local.checkup === null ? [] : [{ id: cluster.local, checkup: local.checkup, aheadMs: 0 }],
     ...remote.flatMap(({ member }) => member),
   ];
-  const [preflight, ssh] = await Promise.all([
+  const [preflight, ssh, caKey] = await Promise.all([
     runPreflight(cluster, answering, deadlineMs),
     checkSsh(cluster, members, deadlineMs),
+    checkCaKey(cluster, answering, deadlineMs),
   ]);
   const covered = (id: string) => [
     ...members.some((one) => one.id === id) ? coveredByHost : [],
@@ -88,7 +90,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     findings: [
       ...nodes.flatMap((node) => on(node.id, healthWarnings(node, covered(node.id)))),
       ...remote.flatMap(({ id, findings }) => on(id, findings)),
-      ...on("", [...compareCheckups(members), ...preflight, ...ssh]),
+      ...on("", [...compareCheckups(members), ...preflight, ...ssh, ...caKey]),
       ...on("", repositoryLines(view).map((message) => ({ name: "repository_state", message }))),
     ],
     unreachable: nodes.flatMap((node) =>
@@ -147,6 +149,22 @@ async function runPreflight(
   ];
   const reached = passed("every member can log in to the MySQL of every other");
   return findings.length > 0 ? findings : [{ name, ...reached }];
+}
+
+/** A key that no member has is kept elsewhere on purpose, or belongs to the operator's own CA. */
+async function checkCaKey(
+  cluster: Cluster,
+  ids: readonly string[],
+  deadlineMs: number,
+): Promise<readonly Finding[]> {
+  const members = valuesIn(
+    await callEach(cluster, ids, { method: "join.status", params: {}, deadlineMs }),
+  );
+  const [holder, second] = members.filter(({ hasCaKey }) => hasCaKey);
+  if (holder === undefined || second !== undefined || members.length < 2) return [];
+  const message =
+    `only ${holder.id} has the CA key, so no certificate could be renewed after its loss`;
+  return [{ name: "ca_key_single", message, fix: `run xenon tls share on ${holder.id}` }];
 }
 
 /** Tests ssh from every member to every member that receives XtraBackup streams. */

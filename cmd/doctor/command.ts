@@ -158,7 +158,7 @@ interface CheckedHost {
 }
 
 /** `--fix`: lists the changes, and applies them after confirmation. Returns whether anything was changed. */
-async function applyFixes(
+export async function applyFixes(
   { facts, findings, configPath }: CheckedHost,
   { yes }: { readonly yes: boolean },
   context: CommandContext & { readonly doctor: Doctor },

@@ -11,21 +11,32 @@ import {
 } from "../../agent/exports/config.ts";
 import { type ListedAddress, sameAddress } from "../../agent/exports/checks.ts";
 import { messageOf } from "../../lib/text.ts";
-import { type CommandLine, integerBetween, type OptionsOf } from "../arguments.ts";
+import {
+  type CommandLine,
+  integerBetween,
+  type OptionsOf,
+  outputOption,
+  parseNodes,
+  parsePort,
+  serverOptions,
+} from "../arguments.ts";
 import { command } from "../command.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
-import { packagedConfig } from "../lookup.ts";
+import { newConfigPath, resolvePath } from "../lookup.ts";
 import type { CommandContext, Environment, SecretSource, Setup } from "../ports.ts";
 import { planTls } from "../tls/certificates.ts";
-import { describeServer } from "./server.ts";
-
-const portMax = 65_535;
+import { describeServer, loginError } from "./server.ts";
+import type { Output } from "../output/formats.ts";
 
 export const initCommand = command({
   name: "init",
-  description: "Write the configuration of this host, prompting for missing values",
+  summary: "Set up the first host of a cluster",
+  description:
+    "Write the configuration of this host, prompting for missing values. With --invite, " +
+    "use defaults instead, set up MySQL if it is empty, and start the agent",
   examples: [
+    "xenon init --invite 10.0.0.2,10.0.0.3",
     "xenon init",
     "xenon init --address 192.168.0.109 --vip 192.168.0.11/24 --repluser rep --replpwd -",
     "xenon init --config /etc/xenon/xenon.toml --address 10.0.0.1 --repluser rep " +
@@ -37,22 +48,23 @@ export const initCommand = command({
 });
 
 function initOptions(line: CommandLine) {
-  return line.option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
-    .option("--port <port>", "Port of the agent", integerBetween(1, portMax), 8801)
+  const own = line.option(
+    "--invite <hosts>",
+    "Also start the agent, and print join tokens for these hosts",
+    parseNodes,
+  ).option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
+    .option("--port <port>", "Port of the agent", parsePort, 8801)
     .option("--vip <ip>", "Virtual IP of the primary, as IP or IP/PREFIX", parseVip)
     .option("--interface <name>", "Interface for the virtual IP; by default that of --address")
     .option("--repluser <name>", "Replication account", parseName)
     .option("--replpwd <password>", 'Replication password; "-" reads it from standard input')
-    .option("--replpwd-file <file>", "File with the replication password, mode 0600")
-    .option("--mysql-port <port>", "Port of the local MySQL", integerBetween(1, portMax), 3306)
-    .option("--mysql-socket <path>", "MySQL socket, used instead of the port")
-    .option("--mysql-admin <name>", "The agent's MySQL account", "root")
-    .option("--mysql-passwd-file <file>", "File with that account's password, mode 0600")
-    .option("--mysqld <file>", "Path of mysqld, if it is not below /usr")
-    .option("--service <name>", "systemd unit of MySQL; detected by default")
-    .option("--defaults-file <file>", "MySQL option file; detected by default")
-    .option("--secret-file <file>", "File with the cluster secret", "/etc/xenon/secret")
-    .option("--tls", "Use mutual TLS between the agents (on a terminal, the default)")
+    .option("--replpwd-file <file>", "File with the replication password, mode 0600");
+  return serverOptions(own).option(
+    "--secret-file <file>",
+    "File with the cluster secret",
+    "/etc/xenon/secret",
+  )
+    .option("--tls", "Use mutual TLS between the agents (default on a terminal or with --invite)")
     .option("--no-tls", "Use plain HTTP between the agents")
     .addOption(
       new Option(
@@ -61,26 +73,48 @@ function initOptions(line: CommandLine) {
       )
         .choices(["standard", "fast"] as const).default("standard" as const),
     )
-    .option("--force", "Overwrite an existing configuration", false);
+    .option("--force", "Overwrite an existing configuration", false).addOption(outputOption());
 }
 
 /** Missing values are prompted for, detected, or left at their defaults. */
 type InitRequest = OptionsOf<typeof initOptions>;
 
-async function runInit(context: CommandContext, options: InitRequest): Promise<Outcome> {
+async function runInit(context: CommandContext, options: InitRequest): Promise<Outcome | Output> {
   const { env, services } = context;
-  const path = context.config ?? (env.variable("XENON_CONFIG") || packagedConfig);
-  if (!options.force && await env.readText(path) !== undefined) {
-    throw new CommandError(`Cannot write "${path}": the file already exists`, {
-      next: "view it with xenon config show, or overwrite it with --force",
-    });
+  const { invite, force } = options;
+  const path = newConfigPath(context);
+  const exists = !force && await env.readText(path) !== undefined;
+  if (invite !== undefined) {
+    if (!exists) await writeConfig(path, options, context);
+    env.report(
+      exists ? `Using the existing ${path}; other options do not change it` : `Wrote ${path}`,
+    );
+    return await (await services.loadJoin()).startFirstHost({ ...context, config: path }, invite);
   }
+  if (options.output !== undefined) throw new InvalidArgumentError("--output needs --invite");
+  if (!exists) return success(await writeConfig(path, options, context));
+  throw new CommandError(`Cannot write "${path}": the file already exists`, {
+    next: "view it with xenon config show, or overwrite it with --force",
+  });
+}
+
+/** Also creates the secret and the certificates if they are missing. Returns a summary. */
+async function writeConfig(
+  path: string,
+  options: InitRequest,
+  context: CommandContext,
+): Promise<string> {
+  const { env, services } = context;
   const setup = await services.openSetup();
   const addresses = await setup.addresses();
-  const request = await complete(options, { setup, env, addresses });
+  const prompting = { setup, env, addresses };
+  const request = options.invite
+    ? withDefaults(options, prompting)
+    : await complete(options, prompting);
   const network = networkSettings(request, addresses);
   const replication = await replicationOf(request, env);
   const server = await describeServer(options, { setup, env });
+  if (options.invite && !server.loggedIn) throw loginError(server, "repeat the command");
   const { address, vip, secretFile } = request;
   const names = vip === undefined ? [address] : [address, vip.address];
   const tls = await planTls({ wanted: request.tls, names, secretFile, setup }, context);
@@ -101,9 +135,7 @@ async function runInit(context: CommandContext, options: InitRequest): Promise<O
     await services.writePrivate(request.secretFile, `${setup.newSecret()}\n`, { replace: false });
   }
   await services.writePrivate(path, toml, { replace: request.force });
-  return success(
-    summary(request, { path, secretIsNew: secret === undefined, messages }),
-  );
+  return summary(request, { path, secretIsNew: secret === undefined, messages });
 }
 
 type Complete = Omit<InitRequest, "vip"> & {
@@ -116,6 +148,25 @@ interface Prompting {
   readonly setup: Setup;
   readonly env: Environment;
   readonly addresses: readonly ListedAddress[];
+}
+
+/** The other hosts receive the replication password when they join, so nobody needs to know it. */
+function withDefaults(request: InitRequest, { setup, addresses }: Prompting): Complete {
+  const own = addresses.filter((one) =>
+    !request.vip || !sameAddress(one.address, request.vip.address)
+  );
+  const address = request.address ?? onlyAddress(own) ??
+    onlyAddress(own.filter((one) => isIpv4(one.address)));
+  if (address === null) {
+    const known = own.map((one) => one.address).join(", ");
+    throw new CommandError(`Cannot choose among the addresses of this host: ${known}`, {
+      code: exitCodes.usage,
+      next: "give the one that the other hosts reach with --address",
+    });
+  }
+  // The prefix satisfies password policies. MySQL allows 32 bytes.
+  const replpwd = `Xr1-${setup.newSecret().slice(0, 28)}`;
+  return { repluser: "repl", replpwd, tls: true, ...request, address };
 }
 
 /** Prompts for missing values on a terminal, and fails otherwise. */
@@ -257,7 +308,7 @@ async function replicationOf(request: Complete, env: Environment): Promise<Setti
   const key = "replication.passwd";
   if (path !== undefined) {
     await env.readSecret({ kind: "file", path }, "--replpwd-file");
-    return { "replication.passwd-file": path };
+    return { "replication.passwd-file": resolvePath(env.workingDirectory, path) };
   }
   for (let tries = 1;; tries++) {
     if (argument === undefined) {
@@ -315,15 +366,13 @@ function summary(request: Complete, { path, secretIsNew, messages }: {
 }
 
 /** A node that already had the secret is not the first one. */
-function nextSteps({ secretFile, port }: Complete, first: boolean): readonly string[] {
+function nextSteps({ port }: Complete, first: boolean): readonly string[] {
   const ready = "run xenon doctor and fix what it finds, then systemctl enable --now xenon";
   const form = `on one node: xenon cluster add HOST:${port},HOST:${port}`;
   if (!first) return [`on every node: ${ready}`, `when all are ready, ${form}`];
   return [
-    `copy the secret to every other node, with mode 0600: scp -p ${secretFile} HOST:${secretFile}`,
-    "run xenon init on each of them, with the same --vip, --timing and replication password",
-    `on each: ${ready}`,
-    form,
+    "on this host: xenon init --invite HOST,HOST",
+    "on each of those: xenon join, not xenon init",
   ];
 }
 

@@ -96,7 +96,7 @@ Deno.test("init with radondb/xenon's options writes a valid configuration", asyn
   assert.equal(replication.user, "rep");
   assert.equal(rpc.secretFile, "/etc/xenon/secret");
   assert.equal(written["/etc/xenon/secret"], `${"f00d".repeat(16)}\n`);
-  assert.match(stdout, /scp -p \/etc\/xenon\/secret HOST:\/etc\/xenon\/secret/);
+  assert.match(stdout, /xenon init --invite HOST,HOST/);
   assert.doesNotMatch(stdout + stderr, /s3cret|f00d/, "neither password nor secret is printed");
 });
 

@@ -2,22 +2,26 @@
 import type { TomlValue } from "../config/toml_text.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, LoginResult, MysqlLocation, Setup } from "../ports.ts";
+import { resolvePath } from "../lookup.ts";
 
 /** The options of `xenon init` that describe the server. */
 interface ServerOptions {
   readonly mysqlPort: number;
   readonly mysqlAdmin: string;
   readonly mysqlSocket?: string;
-  readonly mysqlPasswdFile?: string;
+  readonly mysqlPasswdFile?: string | undefined;
   readonly mysqld?: string;
   readonly service?: string;
   readonly defaultsFile?: string;
+  /** With --invite, the detected unit is used without a question. */
+  readonly invite?: readonly string[];
 }
 
 /** Settings for [mysql], and messages for the operator. */
 interface Detected {
   readonly settings: Readonly<Record<string, TomlValue>>;
   readonly messages: readonly string[];
+  readonly loggedIn: boolean;
 }
 
 interface Ports {
@@ -31,7 +35,8 @@ export async function describeServer(request: ServerOptions, ports: Ports): Prom
   const { setup } = ports;
   const { mysqlSocket = null, mysqlPort: port } = request;
   const found = await setup.findServer({ socket: mysqlSocket, port });
-  const service = request.service ?? await confirmUnit(found?.service ?? null, setup);
+  const running = found?.service ?? null;
+  const service = request.service ?? (request.invite ? running : await confirmUnit(running, setup));
   const socket = mysqlSocket ?? found?.socket ?? null;
   const login = await tryLogin(request, { socket, port }, ports);
   const settings = Object.entries({
@@ -46,7 +51,19 @@ export async function describeServer(request: ServerOptions, ports: Ports): Prom
   const unit = service === null ? "the agent starts it" : `systemd starts it as ${service}`;
   const details = found?.socket ? `its socket is ${found.socket}, ${unit}` : unit;
   const detected = found === null ? [] : [`Found MySQL (pid ${found.pid}): ${details}`];
-  return { settings: Object.fromEntries(settings), messages: [...detected, ...login.messages] };
+  return {
+    ...login,
+    settings: Object.fromEntries(settings),
+    messages: [...detected, ...login.messages],
+  };
+}
+
+/** For a command that cannot continue without the server. */
+export function loginError({ messages }: Detected, retry: string): CommandError {
+  return new CommandError("Cannot log in to MySQL on this host", {
+    details: messages,
+    next: `start it, or pass --mysql-admin and --mysql-passwd-file, and ${retry}`,
+  });
 }
 
 async function confirmUnit(service: string | null, setup: Setup): Promise<string | null> {
@@ -73,18 +90,26 @@ async function tryLogin(
     });
   };
   if (path !== undefined) {
-    const { messages } = await logIn(await env.readSecret({ kind: "file", path }, option));
-    return { settings: { "mysql.passwd-file": path }, messages };
+    const { kind, messages } = await logIn(await env.readSecret({ kind: "file", path }, option));
+    return {
+      settings: { "mysql.passwd-file": resolvePath(env.workingDirectory, path) },
+      messages,
+      loggedIn: kind === "in",
+    };
   }
   const { kind, messages } = await logIn("");
   if (kind === "in") {
-    return { settings: {}, messages: [`MySQL accepts "${user}" without a password`, ...messages] };
+    return {
+      settings: {},
+      messages: [`MySQL accepts "${user}" without a password`, ...messages],
+      loggedIn: true,
+    };
   }
   if (!setup.interactive) {
     const next = kind === "unreachable"
       ? "Start MySQL, then run xenon doctor to test the agent's login"
       : `Set mysql.passwd or mysql.passwd-file to the password of "${user}"`;
-    return { settings: {}, messages: [...messages, next] };
+    return { settings: {}, messages: [...messages, next], loggedIn: false };
   }
   // The operator should know that the password cannot be tested.
   if (kind === "unreachable") env.report(messages.join());
@@ -92,8 +117,10 @@ async function tryLogin(
     env.report(`Password of "${user}", the agent's account on this MySQL:`);
     const password = await env.readSecret({ kind: "prompt" }, option);
     const { kind, messages } = await logIn(password);
-    if (kind !== "refused") return { settings: { "mysql.passwd": password }, messages };
-    const next = "run xenon init again with the correct password";
+    if (kind !== "refused") {
+      return { settings: { "mysql.passwd": password }, messages, loggedIn: kind === "in" };
+    }
+    const next = "repeat the command with the correct password";
     if (tries === triesMax) throw new CommandError(messages.join(), { next });
     env.report(messages.join());
   }

@@ -8,6 +8,7 @@ import { createEnvironment, writePrivate } from "./environment.ts";
 import { openRemote } from "./remote.ts";
 import { openPages, openScreen, print } from "./terminal.ts";
 import { replaceInPlace } from "../../lib/files.ts";
+import { readOwnCa } from "../../agent/exports/connection.ts";
 
 /** Prints the outcome and returns the exit code. */
 export async function runCommandLine(args: readonly string[], version: string): Promise<number> {
@@ -36,8 +37,10 @@ export async function runCommandLine(args: readonly string[], version: string): 
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),
       openAuthority: () => import("../../agent/transport/tls/authority.ts"),
+      readOwnCa: (found) => readOwnCa(readConfig(found).tls),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
       loadRepository: () => import("../backup/repository.ts"),
+      loadJoin: () => import("../join/run.ts"),
       loadRestore: () => import("../restore/run.ts"),
       runDemo: async (options, env) => await (await import("../demo/run.ts")).runDemo(options, env),
     },

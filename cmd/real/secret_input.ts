@@ -24,6 +24,7 @@ export async function readSecret(source: SecretSource, fileOption: string): Prom
     case "stdin":
       return await firstLine();
     case "prompt":
+      if (source.label !== undefined) return await hidden(`${source.label}: `, fileOption);
       return await asked(fileOption);
   }
 }

@@ -3,6 +3,10 @@ import { tlsFileNames } from "../../agent/exports/client.ts";
 import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext, Setup } from "../ports.ts";
+import { changeDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
+import { gather } from "../calls/gather.ts";
+import { callEachMember } from "../calls/request.ts";
+import { findConfig } from "../lookup.ts";
 
 export const AUTHORITY_DAYS = 3_650;
 
@@ -70,6 +74,36 @@ export async function writeCertificate(
   return out;
 }
 
+/** Gives every reachable member this host's CA, or a new one, with its key. Returns a summary. */
+export async function shareCa(
+  context: CommandContext,
+  { create }: { readonly create: boolean },
+): Promise<string> {
+  const { env, services } = context;
+  const found = await findConfig(env, context.config);
+  const ca = await services.readOwnCa(found) ??
+    (create ? await (await services.openAuthority()).createAuthority(AUTHORITY_DAYS) : null);
+  if (ca === null) {
+    throw new CommandError("This host does not have the key of a CA that xenon created", {
+      next: "run this on the host with ca.key; if the key is lost, pass --new-ca",
+    });
+  }
+  const cluster = await services.openCluster(found);
+  const { nodes } = await gather(cluster, readDeadlineMs(context));
+  const reached = nodes.filter((node) => "ok" in node).map(({ id }) => id);
+  const step = {
+    call: { method: "tls.storeCa", params: ca, deadlineMs: changeDeadlineMs(context) },
+    failure: "Cannot store the CA",
+    retry: "xenon tls share",
+  } as const;
+  // This host is first, so that a repeated command finds a new CA here.
+  await callEachMember(cluster, [cluster.local], step);
+  await callEachMember(cluster, reached.filter((id) => id !== cluster.local), step);
+  const missed = nodes.filter((node) => "failed" in node).map(({ id }) => id).join(", ");
+  return `The CA and its key are on ${reached.join(", ")}` +
+    (missed && `. If ${missed} returns, run xenon tls share`);
+}
+
 export interface TlsSetupRequest {
   /** From --tls or --no-tls. */
   readonly wanted: boolean | undefined;
@@ -131,8 +165,6 @@ export async function planTls(
       );
       return [
         `Created ${hasCa ? "" : "a CA and "}this host's certificate in ${dir}`,
-        "Before xenon init on another node, issue its certificate here and copy it there:",
-        `  xenon tls issue HOST --dir ${dir} && scp -rp ${dir}/HOST HOST:${dir}`,
       ];
     },
   };

@@ -13,6 +13,7 @@ import type { CommandContext } from "../ports.ts";
 import {
   AUTHORITY_DAYS,
   CERTIFICATE_DAYS,
+  shareCa,
   writeAuthority,
   writeCertificate,
 } from "./certificates.ts";
@@ -61,6 +62,18 @@ export const tlsCommand = group({
             `On ${names[0]} they belong in ${TLS_DIRECTORY}, readable only by the agent's user\n`,
         );
       },
+    }),
+    command({
+      name: "share",
+      description: "Copy the CA key to all members, so that each can issue certificates",
+      examples: ["xenon tls share"],
+      options: (line) =>
+        line.option(
+          "--new-ca",
+          "If the key is lost, create a second CA that all members trust",
+          false,
+        ),
+      run: async (context, { newCa }) => success(`${await shareCa(context, { create: newCa })}\n`),
     }),
     command({
       name: "enable",

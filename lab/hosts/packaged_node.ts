@@ -1,5 +1,5 @@
 /**
- * A node on a typical production host, set up with the commands of docs/install.md. Its unit starts
+ * A node on a typical production host, set up by hand as in docs/members.md. Its unit starts
  * mysqld without arguments, with the package's option files and the manual's settings. Root exists
  * only for localhost, and the agent's config, including its timing, is what `xenon init` writes.
  */

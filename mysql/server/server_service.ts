@@ -1,6 +1,8 @@
 /** Controls a mysqld that runs as a systemd unit, through systemctl. */
 
 import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
+import { dirname } from "node:path";
+import { makeOpenDirectory, unlessMissing, writeAtomically } from "../../lib/files.ts";
 
 export interface Unit {
   readonly service: string;
@@ -22,6 +24,8 @@ export interface UnitState {
 }
 
 const systemctlMs = 5_000;
+/** A start or stop of MySQL may include crash recovery. */
+const changeMs = 600_000;
 const journalLines = 50_000;
 const journalBytesMax = 16 * 1024 * 1024;
 
@@ -57,14 +61,15 @@ export function autoStartWarning(
 ): { readonly reason: string; readonly remedy: string } | null {
   if (!enabled && restart === "") return null;
   const unit = service.replace(/\.service$/, "");
-  const directory = `/etc/systemd/system/${unit}.service.d`;
   const when = [
     ...restart === "" ? [] : [`Restart=${restart}`],
     ...enabled ? ["at every boot"] : [],
   ];
   const remedy = [
     ...restart === "" ? [] : [
-      `write "[Service]" and "Restart=no" into ${directory}/xenon.conf, run "systemctl daemon-reload"`,
+      `write "[Service]" and "Restart=no" into ${
+        dropInPath(service)
+      }, run "systemctl daemon-reload"`,
     ],
     ...enabled ? [`run "systemctl disable ${unit}"`] : [],
   ];
@@ -72,6 +77,31 @@ export function autoStartWarning(
     `systemd starts ${unit} automatically (${when.join(", ")}), before the agent can ` +
     "rewind unacknowledged transactions: a former primary may then need a rebuild";
   return { reason, remedy: remedy.join(", and ") };
+}
+
+/** Applies the remedy of `autoStartWarning`. The server keeps running. */
+export async function disableAutoStart(unit: Unit): Promise<void> {
+  const path = dropInPath(unit.service);
+  if ((await readUnit(unit)).restart !== "") {
+    makeOpenDirectory(dirname(path));
+    const present = await unlessMissing(Deno.readTextFile(path));
+    const text = `${present === null ? "" : `${present}\n`}[Service]\nRestart=no\n`;
+    await writeAtomically(path, text, { mode: 0o644 });
+  }
+  // This also reloads systemd's configuration.
+  await changeUnit(unit, ["disable"]);
+}
+
+function dropInPath(service: string): string {
+  return `/etc/systemd/system/${service.replace(/\.service$/, "")}.service.d/xenon.conf`;
+}
+
+/** Runs a systemctl command such as `restart`, and waits until it has finished. */
+export async function changeUnit(unit: Unit, args: readonly string[]): Promise<void> {
+  const result = await runSystemctl(unit, args, changeMs);
+  if (!succeeded(result)) {
+    throw new Error(`Cannot ${args[0]} ${unit.service}: ${describeResult(result)}`);
+  }
 }
 
 /** Requests a start. systemd's start limit is reset, because the agent has its own backoff. */
@@ -104,8 +134,12 @@ async function systemctl(unit: Unit, args: readonly string[]): Promise<string> {
   );
 }
 
-function runSystemctl(unit: Unit, args: readonly string[]): Promise<ProcessResult> {
+function runSystemctl(
+  unit: Unit,
+  args: readonly string[],
+  deadlineMs = systemctlMs,
+): Promise<ProcessResult> {
   const { service, systemctl: program = "systemctl" } = unit;
   const command = [program, "--no-ask-password", ...args, "--", service];
-  return run(command, { deadlineMs: systemctlMs });
+  return run(command, { deadlineMs });
 }

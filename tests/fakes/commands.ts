@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { MethodName } from "../../agent/base/schemas/methods.ts";
 import type { Cluster } from "../../agent/features/cluster/agents.ts";
 import { exitCodes, type Outcome } from "../../cmd/exit.ts";
-import type { CommandContext, Environment, Services } from "../../cmd/ports.ts";
+import type { CommandContext, Environment, Services, Setup } from "../../cmd/ports.ts";
 import { run } from "../../cmd/program.ts";
 import { createFakeCluster, guideNodes, statusOf } from "./cluster.ts";
 import { createFakeEnvironment } from "./environment.ts";
@@ -13,6 +13,7 @@ import { createFakeScreen } from "./screen.ts";
 export function contextOf(cluster: Cluster, changes: Partial<Environment> = {}): CommandContext {
   const services: Partial<Services> = {
     openCluster: () => Promise.resolve(cluster),
+    openSetup: () => Promise.resolve({ interactive: false } as Setup),
     openScreen: () => Promise.resolve(createFakeScreen(0)),
   };
   const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]"), ...changes });

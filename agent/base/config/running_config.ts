@@ -31,6 +31,14 @@ export class RunningConfig {
     return effectiveSettings(this.#used);
   }
 
+  /** The settings in use that came from the file, by `section.key`. It includes secrets. */
+  given(): readonly (readonly [string, Value])[] {
+    const { given, values } = this.#used;
+    return [...values].flatMap(([key, value]) =>
+      given.has(key) && value !== null ? [[key, value]] : []
+    );
+  }
+
   /** How the file differs from the settings in use, and when each change would apply. */
   compare(written: DetailedConfig): readonly SettingChange[] {
     return compare(this.#used, written).changes;

@@ -21,6 +21,7 @@ import * as verify from "./verify.ts";
 import { type DeepReadonly, isRecord } from "../../../lib/json.ts";
 import * as cluster from "./cluster.ts";
 import * as jobs from "./jobs.ts";
+import * as join from "./join.ts";
 import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
 import * as sender from "./sender.ts";
@@ -98,7 +99,12 @@ export const methods = {
   "tls.hello": internal(none, tls.helloSchema),
   "tls.status": read(none, tls.statusSchema),
   "tls.setMode": admin(tls.setModeParams, none),
+  "tls.storeCa": { ...admin(tls.caParams, none), confidential: true },
   "secret.step": { ...admin(tls.secretStepParams, none), confidential: true },
+
+  "join.status": read(none, join.statusSchema),
+  "join.invite": { ...admin(join.inviteParams, join.invitedSchema), confidential: true },
+  "join.finish": admin(none, v.object({ changed: v.boolean() })),
 
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, cluster.surveySchema),

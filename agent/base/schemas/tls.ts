@@ -10,6 +10,9 @@ export const TLS_DIRECTORY = "/etc/xenon/tls";
 /** The names that `xenon tls init` and `xenon tls issue` use. */
 export const tlsFileNames = { ca: "ca.pem", caKey: "ca.key", cert: "node.pem", key: "node.key" };
 
+/** How the subject of a CA that xenon created begins. */
+export const CA_NAME = "CN=xenon CA ";
+
 const mode = v.picklist(tlsModes);
 
 /** `verified` is true if the caller presented a certificate that this node trusts. */
@@ -26,6 +29,9 @@ export const statusSchema = v.object({
 
 /** With `write` false, the change is only validated. */
 export const setModeParams = v.object({ mode, write: v.boolean() });
+
+/** PEM texts. */
+export const caParams = v.object({ cert: v.string(), key: v.string() });
 
 export const secretStepParams = v.object({
   step: v.picklist(["check", "accept", "use", "finish"]),

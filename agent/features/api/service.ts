@@ -32,6 +32,7 @@ export interface OpenApi extends AsyncDisposable {
   /** All RPC methods of the agent, including those for tokens and the audit log. */
   readonly methods: RpcMethods;
   readonly hooks: CallerHooks;
+  readonly audit: AuditLog;
 }
 
 const changesBytesMax = 4 * 1024 * 1024;
@@ -84,6 +85,7 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
       }),
       createDashboard({ sessions, authenticate, audit }),
     ],
+    audit,
     hooks: auditHooks(audit, config.rpc.secretFile !== null),
     methods,
     async [Symbol.asyncDispose]() {

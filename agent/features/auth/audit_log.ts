@@ -186,6 +186,7 @@ function shorten(text: string): string {
 const shownParams: Readonly<Partial<Record<MethodName, readonly string[]>>> = {
   "user.change": ["kind", "user", "host"],
   "node.set": ["key", "write"],
+  "join.invite": ["nodes", "forMs"],
   "token.create": ["name", "role", "forMs"],
 };
 

@@ -174,6 +174,10 @@ const hostChecks: Checks<HostFacts> = {
     const fix = "install the package nftables";
     return { severity: "warning", message, fix, about: vip.address };
   },
+  unit_disabled: ({ unit }) =>
+    unit?.disabled
+      ? { message: "the agent would not start after a reboot", fix: "systemctl enable xenon" }
+      : null,
   unit_order({ unit, service }) {
     if (unit === null || service === null) return null;
     const about = `${service.replace(/\.service$/, "")}.service`;

@@ -90,6 +90,8 @@ export interface RebuildToolFacts {
 
 /** The agent's systemd unit. */
 export interface UnitFacts {
+  /** It is running, but would not start at boot. */
+  readonly disabled?: boolean;
   readonly after: readonly string[];
   /** Empty for root. */
   readonly user: string;

@@ -163,13 +163,16 @@ async function agentAt(endpoint: Endpoint): Promise<string | null> {
 
 /** Null if there is no systemd unit for the agent. */
 async function readAgentUnit(): Promise<UnitFacts | null> {
-  const properties = "--property=LoadState,After,User,AmbientCapabilities";
+  const properties =
+    "--property=LoadState,ActiveState,UnitFileState,After,User,AmbientCapabilities";
   const command = ["systemctl", "--no-ask-password", "show", properties, "--", "xenon"];
   const result = await run(command, { deadlineMs: programMs });
   const value = (name: string) =>
     new RegExp(`^${name}=(.*)$`, "m").exec(result.stdoutTail)?.[1]?.trim() ?? "";
   if (!succeeded(result) || value("LoadState") !== "loaded") return null;
   return {
+    disabled: value("ActiveState") === "active" &&
+      /^(disabled|linked|.*-runtime)$/.test(value("UnitFileState")),
     after: value("After").split(/\s+/),
     user: value("User"),
     capabilities: value("AmbientCapabilities").split(/\s+/),

@@ -135,7 +135,7 @@ function bracketed(endpoint: string): string {
   return endpoint.replace(/^([^[]*:.*):(\d+)$/, "[$1]:$2");
 }
 
-function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
+export function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
   const endpoint = status === null ? null : parseEndpoint(bracketed(status.mysql.endpoint));
   if (status === null || endpoint === null) return { id, seen: null };
   const { mysql, role, backup } = status;

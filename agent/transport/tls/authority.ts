@@ -3,6 +3,7 @@ import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { CA_NAME } from "../../base/schemas/tls.ts";
 
 /** PEM texts. */
 export interface KeyPair {
@@ -28,7 +29,7 @@ export async function createAuthority(days: number): Promise<KeyPair> {
   const keys = await newKeys();
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
     // Unique, so that two CAs can be in one file while one replaces the other.
-    name: `CN=xenon CA ${crypto.randomUUID().slice(0, 8)}`,
+    name: `${CA_NAME}${crypto.randomUUID().slice(0, 8)}`,
     ...validity(Date.now(), days),
     signingAlgorithm: algorithm,
     keys,

@@ -17,6 +17,7 @@ import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { AgentTls } from "./agent_tls.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import { storeCa } from "./ca_key.ts";
 
 const refreshMs = 10_000;
 
@@ -121,6 +122,8 @@ export class Security implements Disposable {
       "tls.hello": (_params, { peerName }) => ({ verified: typeof peerName === "string" }),
       "tls.status": () => this.tls.status(),
       "tls.setMode": (params) => refusing(() => this.#setMode(params, reload)),
+      "tls.storeCa": (ca) =>
+        refusing(() => storeCa(this.#options.config.tls, ca).then(() => this.tls.refresh())),
       "secret.step": (params) => refusing(() => this.#rotation.step(params)),
     });
   }

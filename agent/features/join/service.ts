@@ -1,0 +1,113 @@
+/** The agent's part of `xenon invite` and `xenon join`. */
+import * as v from "valibot";
+import { messageOf } from "../../../lib/text.ts";
+import { pemCertificates } from "../../../lib/trust_store.ts";
+import { disableAutoStart } from "../../../mysql/server/server_service.ts";
+import type { RunningConfig } from "../../base/config/running_config.ts";
+import { sha256 } from "../../base/credentials/hashes.ts";
+import type { Grant } from "../../base/schemas/join.ts";
+import type { RpcMethods } from "../../base/schemas/rpc.ts";
+import { HttpError, type HttpRequest, jsonReply, type Route } from "../../transport/http/route.ts";
+import type { Endpoints } from "../../transport/rpc/handler.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import { readOwnCa } from "../../transport/tls/ca_key.ts";
+import type { TlsTexts } from "../../transport/tls/files.ts";
+import type { AuditLog } from "../auth/audit_log.ts";
+import type { AgentContext } from "../context.ts";
+import { checkAutoStart } from "../server/server.ts";
+import { joinPaths, requestSchema, sealGrant } from "./exchange.ts";
+import { readInherited } from "./grant.ts";
+import { type InvitationOptions, Invitations } from "./invitations.ts";
+
+export interface JoinOptions extends InvitationOptions, Pick<AgentContext, "node"> {
+  readonly config: RunningConfig;
+  readonly tls: () => TlsTexts | null;
+}
+
+type Audit = Pick<AuditLog, "change" | "deny">;
+
+export class JoinService {
+  readonly #options: JoinOptions;
+  readonly #invitations: Invitations;
+
+  private constructor(options: JoinOptions, invitations: Invitations) {
+    this.#options = options;
+    this.#invitations = invitations;
+  }
+
+  static async open(options: JoinOptions): Promise<JoinService> {
+    return new JoinService(options, await Invitations.open(options));
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "join.status": async () => ({
+        invited: this.#invitations.nodes,
+        hasCaKey: await readOwnCa(this.#options.config.tls) !== null,
+      }),
+      "join.invite": async (params) => {
+        const expiresAt = await refusing(() => this.#invitations.add(params));
+        const ca = this.#caCertificates();
+        return { expiresAt, caHash: ca === "" ? null : sha256(ca) };
+      },
+      "join.finish": () => refusing(() => this.#finish()),
+    });
+  }
+
+  /** Served without TLS, because the new host needs the CA to verify a connection. */
+  pages(): Endpoints {
+    return new Map([[joinPaths.ca, () => {
+      const text = this.#caCertificates();
+      return { status: text === "" ? 404 : 200, contentType: "application/x-pem-file", text };
+    }]]);
+  }
+
+  route(audit: Audit): Route {
+    return { prefix: joinPaths.redeem, handle: (request) => this.#redeem(request, audit) };
+  }
+
+  async #redeem(http: HttpRequest, audit: Audit) {
+    const request = await http.json();
+    if (!v.is(requestSchema, request)) throw new HttpError(400, "This path is for xenon join");
+    const { node } = request;
+    const event = { remote: http.remote, action: "join", details: JSON.stringify({ node }) };
+    const result = this.#options.tls() !== null && !http.encrypted
+      ? { refused: "TLS was enabled after the token was issued" }
+      : await this.#invitations.redeem(request);
+    if ("refused" in result) {
+      audit.deny({ ...event, caller: "anonymous", error: result.refused });
+      throw new HttpError(403, result.refused);
+    }
+    http.authenticated();
+    const grant = await this.#grant().catch(messageOf);
+    const failed = typeof grant === "string";
+    await audit.change({ ...event, caller: "join token", error: failed ? grant : null });
+    if (failed) throw new HttpError(500, grant);
+    return jsonReply(200, sealGrant(grant, result.secret, request));
+  }
+
+  async #grant(): Promise<Grant> {
+    const { config, secrets, node } = this.#options;
+    const cert = this.#caCertificates();
+    return {
+      ...await readInherited(config, secrets),
+      ca: cert === "" ? null : { cert, key: (await readOwnCa(config.tls))?.key ?? null },
+      members: [...node()?.status().members ?? []],
+    };
+  }
+
+  /** Only the certificates, because a PEM file may also contain a key. Empty without TLS. */
+  #caCertificates(): string {
+    return pemCertificates(this.#options.tls()?.ca ?? "").map((pem) => `${pem.trim()}\n`).join("");
+  }
+
+  /** Outside a cluster the agent does not restart MySQL, so systemd must do it until then. */
+  async #finish(): Promise<{ readonly changed: boolean }> {
+    const { config, node } = this.#options;
+    const { service } = config.mysql;
+    if (!node()?.status().members.includes(config.server.id)) throw new Error("it is not a member");
+    if (service === null || await checkAutoStart(config) === null) return { changed: false };
+    await disableAutoStart({ service });
+    return { changed: true };
+  }
+}

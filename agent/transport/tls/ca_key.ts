@@ -1,0 +1,38 @@
+/** The key of the cluster's own CA. Members keep it beside `tls.ca-file`, so any of them can issue certificates. */
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { dirname } from "node:path";
+import { replaceInPlace, unlessMissing, writeAtomically } from "../../../lib/files.ts";
+import { pemCertificates } from "../../../lib/trust_store.ts";
+import type { Config } from "../../base/config/config_shape.ts";
+import { CA_NAME, tlsFileNames } from "../../base/schemas/tls.ts";
+import type { KeyPair } from "./authority.ts";
+
+/** Null without a usable key. The key of a CA that xenon did not create is never passed on. */
+export async function readOwnCa(tls: Config["tls"]): Promise<KeyPair | null> {
+  try {
+    const key = await Deno.readTextFile(keyPath(tls));
+    const cert = pemCertificates(await Deno.readTextFile(tls.caFile)).find((pem) => {
+      const one = new X509Certificate(pem);
+      return one.subject.startsWith(CA_NAME) && one.checkPrivateKey(createPrivateKey(key));
+    });
+    return cert === undefined ? null : { cert, key };
+  } catch {
+    return null;
+  }
+}
+
+/** Trusts the CA in addition to the present ones, and stores its key. Never replaces another key. */
+export async function storeCa(tls: Config["tls"], { cert, key }: KeyPair): Promise<void> {
+  const trusted = await Deno.readTextFile(tls.caFile);
+  if (!trusted.includes(cert.trim())) {
+    await replaceInPlace(tls.caFile, `${trusted.trimEnd()}\n${cert.trim()}\n`);
+  }
+  const path = keyPath(tls);
+  const present = await unlessMissing(Deno.readTextFile(path));
+  if (present === null) await writeAtomically(path, key, { replace: false });
+  else if (present !== key) throw new Error(`${path} is the key of another CA: move it away`);
+}
+
+function keyPath({ caFile }: Config["tls"]): string {
+  return `${dirname(caFile)}/${tlsFileNames.caKey}`;
+}

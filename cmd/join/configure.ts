@@ -1,0 +1,166 @@
+/** The first step of `xenon join`: redeems the token, and writes the secrets, the certificate and the configuration. */
+import { lookup } from "node:dns/promises";
+import { dirname } from "node:path";
+import { sameAddress } from "../../agent/exports/checks.ts";
+import { type Grant, tlsFileNames } from "../../agent/exports/client.ts";
+import { parseEndpoint } from "../../agent/exports/config.ts";
+import {
+  inheritedFiles,
+  isInherited,
+  type JoinToken,
+  newPrivateKey,
+  parseToken,
+  readNodeReplication,
+  redeemToken,
+} from "../../agent/exports/host.ts";
+import { quoteAccount, quoteString } from "../../mysql/sql/quote.ts";
+import { renderSettings, type TomlValue } from "../config/toml_text.ts";
+import { CommandError } from "../exit.ts";
+import { describeServer, loginError } from "../init/server.ts";
+import type { CommandContext, SecretSource, Setup } from "../ports.ts";
+import { readConfig } from "../real/cluster.ts";
+import { doctor } from "../real/doctor.ts";
+import { CERTIFICATE_DAYS, writeCertificate } from "../tls/certificates.ts";
+import { isUnused } from "./host.ts";
+import type { JoinRequest } from "./options.ts";
+import type { Progress } from "./progress.ts";
+
+interface Configuring extends CommandContext {
+  /** Of the configuration file. */
+  readonly path: string;
+  readonly request: JoinRequest;
+  readonly progress: Progress;
+  readonly setup: Setup;
+}
+
+type Settings = Record<string, TomlValue>;
+
+const sameToken = "repeat xenon join with the same token";
+
+/** The configuration is written last, so a host that has one needs no token. */
+export async function configure(context: Configuring): Promise<void> {
+  const { path, request, progress, services, env } = context;
+  const token = await readToken(context);
+  const host = parseEndpoint(token.node)?.host ?? "";
+  const ownInterface = await interfaceOf(host, context);
+  const { privateKey = newPrivateKey() } = progress.state;
+  await progress.update({ privateKey });
+  const grant = await redeemToken(token, privateKey).catch((cause) => {
+    throw new CommandError(`Cannot join through ${token.issuer}`, {
+      cause,
+      next: "if that agent was unreachable, repeat the command; otherwise get a new token with " +
+        `xenon invite ${token.node} on a member`,
+    });
+  });
+  const inherited = Object.entries(grant.settings).filter(([key]) =>
+    isInherited(key) && !(request.witness && /^(vip|repository)\./.test(key))
+  );
+  const shared = { ...Object.fromEntries(inherited), ...await writeFiles(grant, context) };
+  const vip = shared["vip.address"];
+  const text = render({
+    ...request.witness ? { ...shared, "raft.witness": true } : await withServer(shared, context),
+    ...await writeTls(grant, vip ? [host, String(vip)] : [host], context),
+    ...vip && { "vip.interface": request.interface ?? ownInterface },
+    "server.endpoint": token.node,
+  });
+  await progress.update({ contacts: [token.issuer, ...grant.members], prepared: false });
+  await services.writePrivate(path, text, { replace: false });
+  await progress.update({ privateKey: undefined });
+  env.report(`Wrote ${path} for ${token.node}, with the settings and secrets of ${token.issuer}`);
+}
+
+async function readToken({ request: { tokenFile }, setup, env }: Configuring): Promise<JoinToken> {
+  const typed: SecretSource = setup.interactive
+    ? { kind: "prompt", label: "Join token" }
+    : { kind: "stdin" };
+  const source: SecretSource = tokenFile === undefined ? typed : { kind: "file", path: tokenFile };
+  const token = parseToken(await env.readSecret(source, "--token-file"));
+  if (token !== null) return token;
+  throw new CommandError("The input is not a complete join token", {
+    next: 'run xenon invite HOST on a member, and paste all of its "xenon-join-" token',
+  });
+}
+
+/** Also keeps a token that was pasted on the wrong host from being used up. */
+async function interfaceOf(host: string, { setup }: Configuring): Promise<string> {
+  const resolved = await lookup(host, { all: true }).catch(() => []);
+  const addresses = await setup.addresses();
+  const own = addresses.find((one) => resolved.some((it) => sameAddress(one.address, it.address)));
+  if (own !== undefined) return own.interface;
+  const known = addresses.map(({ address }) => address).join(", ");
+  throw new CommandError(`The token is for ${host}, but this host has the addresses ${known}`, {
+    next: "use this host's token, or run xenon invite with its address on a member",
+  });
+}
+
+async function writeFiles({ files }: Grant, context: Configuring): Promise<Settings> {
+  const settings: Settings = {};
+  for (const [key, name] of inheritedFiles) {
+    if (files[key]) settings[key] = await writeBeside(name, files[key], context);
+  }
+  return settings;
+}
+
+/** Returns the path. An existing file may be the only copy of a key, so it is never replaced. */
+async function writeBeside(name: string, text: string, context: Configuring): Promise<string> {
+  const path = `${dirname(context.path)}/${name}`;
+  const present = await context.env.readText(path);
+  if (present === undefined) await context.services.writePrivate(path, text, { replace: false });
+  else if (present.trimEnd() !== text.trimEnd()) {
+    throw new CommandError(`${path} exists and differs from the cluster's`, {
+      next: `move it away, and ${sameToken}`,
+    });
+  }
+  return path;
+}
+
+async function writeTls({ ca }: Grant, names: string[], context: Configuring): Promise<Settings> {
+  if (ca === null) return {};
+  const dir = `${dirname(context.path)}/tls`;
+  const [certFile, keyFile] = [`${dir}/${tlsFileNames.cert}`, `${dir}/${tlsFileNames.key}`];
+  const caFile = await writeBeside(`tls/${tlsFileNames.ca}`, ca.cert, context);
+  if (ca.key !== null) await writeBeside(`tls/${tlsFileNames.caKey}`, ca.key, context);
+  if (await context.env.readText(certFile) === undefined) {
+    if (ca.key === null) {
+      throw new CommandError("This host has no certificate, and the cluster has no CA key", {
+        next: `put one for ${names[0]} into ${certFile} and ${keyFile}, and ${sameToken}`,
+      });
+    }
+    await writeCertificate({ names, dir, out: dir, days: CERTIFICATE_DAYS, force: true }, context);
+  }
+  return { "tls.ca-file": caFile, "tls.cert-file": certFile, "tls.key-file": keyFile };
+}
+
+/**
+ * Adds the settings of the local MySQL. A copy of the data brings the cluster's accounts, so the
+ * agent uses the cluster's login where it can.
+ */
+async function withServer(shared: Settings, context: Configuring): Promise<Settings> {
+  const { request, path, env } = context;
+  const { "mysql.admin": admin = "root", "mysql.passwd-file": file, ...others } = shared;
+  const quiet = { env, setup: { ...context.setup, interactive: false } };
+  const login = { mysqlAdmin: String(admin), mysqlPasswdFile: file?.toString() };
+  const common = await describeServer({ ...request, ...login }, quiet);
+  if (common.loggedIn) return { ...others, ...common.settings };
+  const own = await describeServer(request, context);
+  if (!own.loggedIn) throw loginError(own, sameToken);
+  const config = readConfig({ path, text: render(own.settings) });
+  const replaceable = request.discardData || isUnused((await readNodeReplication(config)).server);
+  if (file === undefined || !replaceable) return { ...others, ...own.settings };
+  const account = quoteAccount(login.mysqlAdmin, "localhost");
+  const password = await env.readSecret({ kind: "file", path: String(file) }, "mysql.passwd-file");
+  await doctor.execute(config, [
+    "SET sql_log_bin = 0",
+    `CREATE USER IF NOT EXISTS ${account} IDENTIFIED BY ${quoteString(password)}`,
+    `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`,
+    `ALTER USER ${account} IDENTIFIED BY ${quoteString(password)}`,
+  ]);
+  env.report(`Set up ${account} in MySQL with the password that the cluster uses`);
+  return { ...others, ...common.settings };
+}
+
+function render(settings: Settings): string {
+  return renderSettings(new Map(Object.entries(settings)), {
+    head: ["Written by xenon join. config.example.toml lists all settings and their defaults."],
+  });
+}

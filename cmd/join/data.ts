@@ -1,0 +1,78 @@
+/** Decides whether a joining server keeps its data or gets a copy, and runs that copy. */
+import { callEach, encodeSubmitParams, type NodeReplication } from "../../agent/exports/client.ts";
+import { candidateOf, type Gathered, topologyOf } from "../../agent/exports/cluster.ts";
+import { chooseDonor } from "../../backup/donor.ts";
+import { contains, parse } from "../../mysql/gtid.ts";
+import { changeDeadlineMs } from "../calls/connect.ts";
+import { valuesIn } from "../calls/request.ts";
+import { CommandError } from "../exit.ts";
+import { askJobs, followJob } from "../jobs.ts";
+import type { Host } from "./host.ts";
+
+/** Omits the nodes that do not respond. */
+export async function readServers(host: Host, ids: readonly string[]) {
+  const deadlineMs = changeDeadlineMs(host);
+  const call = { method: "node.replication", params: {}, deadlineMs } as const;
+  return valuesIn(await callEach(host.cluster, ids, call));
+}
+
+export function isEmpty(node: NodeReplication): boolean {
+  return topologyOf([node]).servers[0]?.empty === true;
+}
+
+/** `source` is the primary or, before there is a cluster, the issuer. Throws if the data is unrelated. */
+export function needsCopy(own: NodeReplication, source: NodeReplication, discard = false): boolean {
+  const { server } = own;
+  if (server === null) return false;
+  if (discard && server.readers.length > 0) {
+    throw new CommandError("Cannot discard the data of this server, because it has replicas", {
+      next: "check that this is the right host; to keep the data, omit --discard-data",
+    });
+  }
+  if (discard) return true;
+  if (isEmpty(own)) return !isEmpty(source);
+  // `cluster add` examines a server that takes part in replication.
+  if (server.channels.length + server.readers.length > 0) return false;
+  const known = contains(parse(source.server?.gtidExecuted ?? ""), parse(server.gtidExecuted));
+  if (known && server.gtidExecuted !== "") return false;
+  const what = server.hasData ? "data" : `transactions (${server.gtidExecuted})`;
+  throw new CommandError(`MySQL on this host has ${what} that did not come from ${source.id}`, {
+    next: "the data is unchanged; to replace it, run xenon join --discard-data",
+  });
+}
+
+interface Copy {
+  /** A rebuild that started after this time belongs to this join. */
+  readonly after: number;
+  readonly force: boolean;
+}
+
+/** Starts a rebuild, or follows the one that an interrupted command has started. */
+export async function copyData(host: Host, members: Gathered, { after, force }: Copy) {
+  const { cluster, format } = host;
+  const deadlineMs = changeDeadlineMs(host);
+  const latest = async () =>
+    (await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs })).jobs
+      .find(({ kind, startedAt }) => kind === "rebuild" && Date.parse(startedAt) >= after);
+  const earlier = await latest();
+  if (earlier?.state === "done") return;
+  const request = { from: donorOf(members, cluster.local), method: "auto", force, dryRun: false };
+  const params = encodeSubmitParams("rebuild", request);
+  const { number } = earlier?.state === "running"
+    ? earlier
+    : await askJobs(cluster, { method: "jobs.submit", params, deadlineMs });
+  await followJob(cluster, { number, context: host, quiet: format !== undefined });
+  const job = await latest();
+  if (job?.state === "done") return;
+  const state = job?.state === "running" ? "is still running" : `failed: ${job?.sentence}`;
+  throw new CommandError(`This host has not joined yet, because the copy of the data ${state}`, {
+    next: `see xenon jobs follow ${number}, and repeat xenon join`,
+  });
+}
+
+/** If no member qualifies, the rebuild reports why. */
+function donorOf({ nodes, view }: Gathered, self: string): string {
+  const candidates = nodes.map((node) => candidateOf(node.id, "ok" in node ? node.ok : null));
+  const choice = chooseDonor(candidates, { self, from: null });
+  return choice.kind === "donor" ? choice.donor.id : view.id;
+}

@@ -1,0 +1,111 @@
+/** Gets a configured host ready for a cluster: runs doctor's checks, sets up a new MySQL, and starts the agent. */
+import { checkHost, describe, type Finding, toJson } from "../../agent/exports/checks.ts";
+import { callPeer, type NodeReplication } from "../../agent/exports/client.ts";
+import type { Config } from "../../agent/exports/config.ts";
+import { sha256 } from "../../agent/exports/connection.ts";
+import { readNodeReplication } from "../../agent/exports/host.ts";
+import { changeUnit, readUnit } from "../../mysql/server/server_service.ts";
+import { applyFixes } from "../doctor/command.ts";
+import { observedFindings } from "../doctor/observed.ts";
+import { CommandError } from "../exit.ts";
+import { findConfig } from "../lookup.ts";
+import type { Cluster, CommandContext, FoundConfig } from "../ports.ts";
+import { readConfig } from "../real/cluster.ts";
+import { doctor } from "../real/doctor.ts";
+
+export interface Host extends CommandContext {
+  readonly found: FoundConfig;
+  readonly settings: Config;
+  readonly cluster: Cluster;
+}
+
+/** An agent that does not respond within this time counts as down. */
+export const probeMs = 3_000;
+
+const agentUnit = { service: "xenon" };
+
+export async function openHost(context: CommandContext): Promise<Host> {
+  const found = await findConfig(context.env, context.config);
+  const cluster = await context.services.openCluster(found);
+  return { ...context, found, settings: readConfig(found), cluster };
+}
+
+/** A server without schemas, a source or replicas can be restarted without harm. */
+export function isUnused(server: NodeReplication["server"]): boolean {
+  return server !== null && !server.hasData && server.channels.length + server.readers.length === 0;
+}
+
+export async function agentResponds({ cluster }: Host): Promise<boolean> {
+  const call = { method: "node.ping", params: {}, deadlineMs: probeMs } as const;
+  return "ok" in await callPeer(cluster, cluster.local, call);
+}
+
+interface Preparation {
+  /** The operator has given up the server's data, so it may be restarted. */
+  readonly discardData?: boolean | undefined;
+  /** The `server_id`s of the other hosts. */
+  readonly takenIds?: readonly number[];
+}
+
+/** Changes no server that is in use. Throws if doctor finds an error. */
+export async function prepareHost(host: Host, how: Preparation = {}): Promise<void> {
+  const { env, found, settings } = host;
+  const node = await readNodeReplication(settings);
+  const isNew = node.server !== null && (isUnused(node.server) || how.discardData === true);
+  let facts = await doctor.readHost(settings);
+  const fixes = isNew ? [...uniqueServerId(node, how), ...checkHost(facts)] : [];
+  const checked = { facts, findings: lastForEach(fixes), configPath: found.path };
+  await applyFixes(checked, { yes: true }, { ...host, doctor });
+  if (facts.service !== null && fixes.some(({ restart }) => restart)) {
+    env.report("Restarting MySQL with these settings");
+    await changeUnit({ service: facts.service }, ["restart"]);
+  }
+  if (isNew) facts = await doctor.readHost(settings);
+  const findings = isNew ? checkHost(facts) : observedFindings(checkHost(facts), node);
+  const files = await host.services.checkFiles(found);
+  const errors = [...files.problems];
+  for (const finding of findings.filter(({ name }) => name !== "unit_starts")) {
+    const { severity } = toJson(finding);
+    // Adoption decides which settings a running server may keep.
+    if (severity === "error" && (isNew || finding.name !== "setting")) {
+      errors.push(describe(finding));
+    } else if (["error", "warning"].includes(severity)) env.report(`Warning: ${describe(finding)}`);
+  }
+  for (const warning of files.warnings) env.report(`Warning: ${warning}`);
+  if (errors.length === 0) return;
+  throw new CommandError("This host is not ready, for the reasons above", {
+    details: errors.map((error) => `- ${error}`),
+    next: "correct them, and repeat the command",
+  });
+}
+
+/** doctor derives a `server_id` only from an IPv4 address, and only if no option file sets one. */
+function uniqueServerId({ id, server }: NodeReplication, how: Preparation): readonly Finding[] {
+  if (![0, 1, ...how.takenIds ?? []].includes(server?.serverId ?? 0)) return [];
+  const value = String(parseInt(sha256(id).slice(0, 8), 16));
+  const autoFix = { kind: "line", name: "server_id", value } as const;
+  return [{ name: "setting", about: "server_id", message: "", restart: true, autoFix }];
+}
+
+/** One automatic fix for each variable. */
+function lastForEach(findings: readonly Finding[]): readonly Finding[] {
+  return [
+    ...new Map(findings.filter((one) => one.autoFix).map((one) => [one.about, one])).values(),
+  ];
+}
+
+/** Starts the agent, now and at every boot. Returns whether that changed anything. */
+export async function enableAgent(host: Host): Promise<boolean> {
+  const unit = await readUnit(agentUnit).catch(() => null);
+  // An agent that runs outside the unit was started in another way, which is the operator's choice.
+  if (unit?.active === "active" ? unit.enabled : await agentResponds(host)) return false;
+  await changeUnit(agentUnit, ["enable", "--now"]).catch((cause) => {
+    throw new CommandError("Cannot start the agent", {
+      cause,
+      next:
+        "read journalctl -u xenon, or start xenon agent without systemd; then repeat the command",
+    });
+  });
+  host.env.report("Started the agent, and enabled it at boot");
+  return true;
+}

@@ -1,0 +1,160 @@
+/** The last step of `xenon join`: starts the cluster, joins it, or takes the place of a dead member. */
+import { callEach } from "../../agent/exports/client.ts";
+import { type Gathered, lacksServers } from "../../agent/exports/cluster.ts";
+import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
+import { gather } from "../calls/gather.ts";
+import { callOrThrow } from "../calls/request.ts";
+import { applyChange, becomesAsynchronous, type ChangeVerb } from "../cluster/change.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import type { Cluster } from "../ports.ts";
+import { isEmpty, readServers } from "./data.ts";
+import { type Host, probeMs } from "./host.ts";
+import type { JoinRequest } from "./options.ts";
+import type { Progress } from "./progress.ts";
+
+export interface Joining extends Host {
+  readonly request: JoinRequest;
+  readonly progress: Progress;
+}
+
+/** The cluster as its members see it. Before it has started, that is only the issuer. */
+export async function readMembers(joining: Joining): Promise<Gathered> {
+  const { cluster, progress } = joining;
+  const known = [...progress.state.contacts ?? [], ...(await cluster.members?.())?.members ?? []];
+  const [local = cluster.local, ...members] = new Set(known.filter((id) => id !== cluster.local));
+  const list = { members: [local, ...members], voters: [] };
+  return await gather({ ...cluster, local, members: () => Promise.resolve(list) }, probeMs);
+}
+
+/** Refuses a replacement that is a mistake or could not finish, and otherwise records it. */
+export async function planReplacement(joining: Joining, members: Gathered): Promise<void> {
+  const { request, progress, cluster: { local } } = joining;
+  const { view, nodes } = members;
+  const { prepared = true, replace: begun } = progress.state;
+  const dead = request.replace ?? begun;
+  const listed = view.members.includes(local);
+  if (listed && !prepared && dead !== local) {
+    throw new CommandError(`The cluster already has a member at ${local}`, {
+      next: `to take its place, run xenon join --replace ${local}`,
+    });
+  }
+  if (dead === undefined || dead === local && prepared && begun !== local) return;
+  if (!view.members.includes(dead)) {
+    if (prepared) return;
+    throw new CommandError(`Cannot replace ${dead}: it is not a member`, {
+      next: `name a member (${view.members.join(", ") || "there is none"}), or omit --replace`,
+    });
+  }
+  if (dead !== local && nodes.some((node) => node.id === dead && "ok" in node)) {
+    await progress.update({ replace: undefined });
+    throw new CommandError(`Cannot replace ${dead}: its agent is running`, {
+      next: `run xenon join without --replace, and then xenon cluster remove ${dead}`,
+    });
+  }
+  if (lacksServers(members)) {
+    throw new CommandError(`Cannot replace ${dead}: too few servers are left to commit a write`, {
+      next: "follow xenon why on a member to restore writes, and then repeat xenon join",
+    });
+  }
+  if (dead === local && becomesAsynchronous(view, [dead]) && !request.allowAsync) {
+    throw new CommandError(
+      `${dead} must leave before a new host joins at its address, so commits would be ` +
+        "asynchronous for a few seconds",
+      { next: "pass --allow-async, or invite this host with another address or port" },
+    );
+  }
+  await progress.update({ replace: dead, idle: view.idle.includes(dead) });
+}
+
+/** Returns whether the member list changed. */
+export async function enterCluster(joining: Joining, { view }: Gathered): Promise<boolean> {
+  const { cluster, progress, env } = joining;
+  const { local } = cluster;
+  const { replace, idle = false, contacts, founders } = progress.state;
+  const dead = view.members.find((id) => id === replace);
+  const change = (verb: ChangeVerb, node: string) =>
+    changeAndWait(joining, { ...cluster, local: view.id }, { verb, nodes: [node] });
+  // With three voters, removing one first would turn semi-sync off.
+  const addsFirst = dead !== undefined && dead !== local && becomesAsynchronous(view, [dead]);
+  if (addsFirst) await change("add", local);
+  // The leader itself removes a witness that a new one replaces.
+  const leavesByItself = addsFirst && dead === view.witness && joining.settings.raft.witness;
+  if (dead !== undefined && !leavesByItself) await change("remove", dead);
+  if (replace !== undefined) await progress.update({ replace: undefined });
+  const complete = founders === undefined ? [...view.voters, view.witness] : view.members;
+  const joined = contacts === undefined || addsFirst || dead !== local && complete.includes(local);
+  if (!joined) await change(idle ? "addidle" : "add", local);
+  if (dead !== undefined) env.report(`Replaced ${dead}`);
+  return dead !== undefined || !joined;
+}
+
+/** The issuer and the hosts that it has invited. */
+export async function invitedHosts(joining: Joining, issuer: string): Promise<readonly string[]> {
+  const { invited } = await callOrThrow(joining.cluster, {
+    node: issuer,
+    method: "join.status",
+    params: {},
+    deadlineMs: changeDeadlineMs(joining),
+    next: "repeat xenon join",
+  });
+  return [...new Set([issuer, joining.cluster.local, ...invited])];
+}
+
+/** Bootstraps or adopts the hosts if all of them are ready. Otherwise returns those that are not. */
+export async function startCluster(
+  joining: Joining,
+  nodes: readonly string[],
+): Promise<readonly string[]> {
+  const { cluster, request, env } = joining;
+  const ping = { method: "node.ping", params: {}, deadlineMs: probeMs } as const;
+  const running = (await callEach(cluster, nodes, ping)).filter((one) => "ok" in one);
+  const servers = await readServers(joining, running.map(({ id }) => id));
+  const hasData = servers.some((one) => one.server !== null && !isEmpty(one));
+  // An empty server beside one with data is still waiting for its copy.
+  const ready = servers.filter((one) => one.witness || one.server && !(hasData && isEmpty(one)));
+  const missing = nodes.filter((id) => !ready.some((one) => one.id === id));
+  if (missing.length > 0) return missing;
+  if (hasData) {
+    const plan = await callOrThrow(cluster, {
+      method: "cluster.planAdd",
+      params: { nodes },
+      deadlineMs: changeDeadlineMs(joining),
+      next: "repeat xenon join",
+    });
+    for (const line of [...plan.report, ...plan.sentences]) env.report(line);
+    if (plan.obstacles.length > 0) {
+      throw new CommandError("Cannot adopt the servers, for the reasons above", {
+        details: plan.obstacles.map((obstacle) => `- ${obstacle}`),
+        next: `correct them, or run xenon cluster add ${nodes.join()} with the option that they ` +
+          "name; then repeat xenon join",
+      });
+    }
+    if (!request.yes) {
+      await requireConfirmation(joining, {
+        question: "Adopt these servers?",
+        withoutTerminal: "refuse",
+        declined: "the agents only observe",
+        next: "to adopt the servers, run xenon join --yes",
+      });
+    }
+  }
+  await changeAndWait(joining, cluster, { verb: "add", nodes });
+  return [];
+}
+
+async function changeAndWait(
+  joining: Joining,
+  through: Cluster,
+  { verb, nodes }: { readonly verb: ChangeVerb; readonly nodes: readonly string[] },
+): Promise<void> {
+  // A new replica may have to apply everything that was written during its copy.
+  const change = { verb, nodes, wait: true, limitMs: workDeadlineMs(joining) };
+  const { code, stdout, stderr } = await applyChange(through, change, joining);
+  joining.env.report(stdout.trimEnd());
+  if (code === 0) return;
+  throw new CommandError("This host has not finished joining", {
+    details: [stderr],
+    next: "repeat xenon join",
+  });
+}

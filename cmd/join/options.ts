@@ -1,0 +1,43 @@
+/** The options of `xenon invite` and `xenon join`. */
+import { InvalidArgumentError } from "@commander-js/extra-typings";
+import { inviteMsMax } from "../../agent/exports/client.ts";
+import {
+  type CommandLine,
+  type OptionsOf,
+  outputOption,
+  parseNode,
+  parseNodes,
+  parseSpan,
+  serverOptions,
+} from "../arguments.ts";
+
+export function inviteOptions(line: CommandLine) {
+  return line.argument("<hosts>", "Comma-separated new hosts, each HOST or HOST:PORT", parseNodes)
+    .option("--for <duration>", 'Validity, up to "1d" (default: 1h)', parseValidity)
+    .option("--new-ca", "If no member has the CA key, create a second CA that all members trust")
+    .addOption(outputOption());
+}
+
+export interface InviteRequest extends OptionsOf<typeof inviteOptions> {
+  readonly nodes: readonly string[];
+}
+
+export function joinOptions(line: CommandLine) {
+  const own = line
+    .option("--token-file <file>", "File with the token, mode 0600; default: a prompt or stdin")
+    .option("--replace <node>", "Take the place of this dead member", parseNode)
+    .option("--witness", "Join as a witness, without MySQL")
+    .option("--interface <name>", "Interface for the virtual IP; by default that of this address")
+    .option("--discard-data", "Replace this server's data with the cluster's")
+    .option("--allow-async", "Continue if the replacement makes commits briefly asynchronous")
+    .option("--yes", "Confirm the adoption of running servers, and the cluster's hooks");
+  return serverOptions(own).addOption(outputOption());
+}
+
+export type JoinRequest = OptionsOf<typeof joinOptions>;
+
+function parseValidity(text: string): number {
+  const { ms } = parseSpan(text);
+  if (ms > inviteMsMax) throw new InvalidArgumentError("Expected at most one day.");
+  return ms;
+}

@@ -1,0 +1,174 @@
+/** Runs `xenon join` and `xenon init --invite`. Each step does only what is left, so both can be repeated. */
+import { type Gathered, statusesOf } from "../../agent/exports/cluster.ts";
+import { displayName } from "../../agent/exports/config.ts";
+import { inheritedCommands, readNodeReplication } from "../../agent/exports/host.ts";
+import { changeDeadlineMs, waitMs } from "../calls/connect.ts";
+import { waitUntil } from "../calls/gather.ts";
+import { callOrThrow } from "../calls/request.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import { newConfigPath } from "../lookup.ts";
+import type { Output } from "../output/formats.ts";
+import type { CommandContext } from "../ports.ts";
+import { readWhole } from "../real/cluster.ts";
+import { configure } from "./configure.ts";
+import { copyData, needsCopy, readServers } from "./data.ts";
+import { agentResponds, enableAgent, openHost, prepareHost, probeMs } from "./host.ts";
+import { invite } from "./invite.ts";
+import {
+  enterCluster,
+  invitedHosts,
+  type Joining,
+  planReplacement,
+  readMembers,
+  startCluster,
+} from "./membership.ts";
+import type { JoinRequest } from "./options.ts";
+import { Progress, startOver } from "./progress.ts";
+
+export { invite };
+
+export async function startFirstHost(
+  context: CommandContext,
+  nodes: readonly string[],
+): Promise<Output> {
+  const host = await openHost(context);
+  const isNew = !await host.cluster.members?.() && !await agentResponds(host);
+  if (isNew) await prepareHost(host);
+  return await invite(context, { nodes }, { changed: await enableAgent(host) });
+}
+
+export async function join(context: CommandContext, request: JoinRequest): Promise<Output> {
+  const joining = await open(context, request);
+  const { progress, cluster: { local } } = joining;
+  let members = await readMembers(joining);
+  await planReplacement(joining, members);
+  const isNew = progress.state.prepared === false ||
+    request.discardData === true && progress.state.copyAfter === undefined &&
+      !progress.state.copied && !members.view.members.includes(local);
+  if (isNew) await prepare(joining, members);
+  const changes = [isNew, await enableAgent(joining), await copy(joining, members)];
+  // The cluster may have changed during those steps.
+  if (changes.includes(true)) members = await readMembers(joining);
+  await planReplacement(joining, members);
+  if (members.view.cluster === null || members.view.term === 0) {
+    const founders = await invitedHosts(joining, progress.state.contacts?.[0] ?? local);
+    await progress.update({ founders: [...founders] });
+    const missing = await startCluster(joining, founders);
+    if (missing.length > 0) return result(local, changes, missing);
+    changes.push(true);
+    members = await readMembers(joining);
+  } else changes.push(await enterCluster(joining, members));
+  changes.push(await finish(joining, members));
+  await progress.remove();
+  return result(local, changes, []);
+}
+
+/** Writes the configuration first if the host has none. */
+async function open(context: CommandContext, request: JoinRequest): Promise<Joining> {
+  const path = newConfigPath(context);
+  const configured = await context.env.readText(path) !== undefined;
+  const progress = await Progress.open(path);
+  if (!configured) {
+    const setup = await context.services.openSetup();
+    await configure({ ...context, path, request, progress, setup });
+  }
+  const host = await openHost({ ...context, config: path });
+  const isMember = (await host.cluster.members?.())?.members.includes(host.cluster.local);
+  if (isMember || progress.state.contacts !== undefined) return { ...host, request, progress };
+  throw new CommandError(`This host already has a configuration, ${path}`, {
+    next: `to keep it, run xenon cluster add MEMBER; otherwise ${startOver(path)}`,
+  });
+}
+
+/** Everything that must be settled before the agent starts. */
+async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<void> {
+  const { request: { discardData, yes }, progress, settings, found, env } = joining;
+  const own = await readNodeReplication(settings);
+  const ids = view.cluster === null ? [view.id] : statusesOf(nodes).map(({ id }) => id);
+  const others = await readServers(joining, ids.filter((id) => id !== own.id));
+  const source = others.find(({ id }) => id === (view.cluster === null ? view.id : view.leader));
+  if (!source?.server) {
+    throw new CommandError(`Cannot join: ${source?.error ?? "the cluster has no primary"}`, {
+      next: `run xenon why on ${view.id}, and then repeat xenon join`,
+    });
+  }
+  if (own.server === null && !own.witness) {
+    throw new CommandError(`Cannot read MySQL on this host: ${own.error}`, {
+      next: "run xenon doctor, and then repeat xenon join",
+    });
+  }
+  const copies = needsCopy(own, source, discardData);
+  const { values } = readWhole(found);
+  const commands = inheritedCommands.filter((key) =>
+    !["", "nop"].includes(`${values.get(key) ?? ""}`)
+  );
+  if (commands.length > 0 && !yes) {
+    const names = commands.map(displayName).join(", ");
+    await requireConfirmation(joining, {
+      question: `${found.path} has the cluster's ${names}. May the agent run that on this host?`,
+      withoutTerminal: "refuse",
+      declined: `the agent would run the cluster's ${names}`,
+      next: `review ${found.path}, install the programs that it names, and run xenon join --yes`,
+    });
+  }
+  const takenIds = others.flatMap(({ server }) => server?.serverId ?? []);
+  await prepareHost(joining, { discardData, takenIds });
+  await progress.update({ prepared: true, copyAfter: copies ? env.date() : undefined });
+}
+
+/** Returns whether a copy was due. */
+async function copy(joining: Joining, members: Gathered): Promise<boolean> {
+  const { progress, request, cluster, env } = joining;
+  const { copyAfter: after } = progress.state;
+  if (after === undefined) return false;
+  // A rebuild checks the old data, for which a new agent must have polled its server.
+  const { failed } = await waitUntil(cluster, {
+    condition: ({ nodes }) => {
+      const own = statusesOf(nodes).find(({ id }) => id === cluster.local);
+      const ready = own && (own.mysql.state === "ALIVE" || own.backup.state !== "NONE");
+      return ready ? null : own?.sentence ?? "the agent does not respond";
+    },
+    wanted: "MySQL on this host",
+    limitMs: waitMs(joining),
+    deadlineMs: probeMs,
+  }, env);
+  if (failed !== null) throw failed;
+  await copyData(joining, members, { after, force: request.discardData === true });
+  await progress.update({ copyAfter: undefined, copied: true });
+  return true;
+}
+
+/** Lets only the agents start MySQL, here and on the hosts that started the cluster with this one. */
+async function finish(joining: Joining, { nodes }: Gathered): Promise<boolean> {
+  const { cluster, progress, env } = joining;
+  const { founders = [] } = progress.state;
+  const present = statusesOf(nodes).map(({ id }) => id).filter((id) => founders.includes(id));
+  let changed = false;
+  for (const node of new Set([cluster.local, ...present])) {
+    const unit = await callOrThrow(cluster, {
+      node,
+      method: "join.finish",
+      params: {},
+      deadlineMs: changeDeadlineMs(joining),
+      action: `change the MySQL unit of ${node}`,
+      next: "this host is a member; run xenon doctor",
+    });
+    if (unit.changed) env.report(`On ${node}, only the agent starts MySQL from now on`);
+    changed ||= unit.changed;
+  }
+  return changed;
+}
+
+function result(node: string, changes: readonly boolean[], waitingFor: readonly string[]): Output {
+  const changed = changes.includes(true);
+  const state = waitingFor.length > 0 ? "waiting" : "member";
+  const text = state === "waiting"
+    ? `${node} is ready. The cluster starts when xenon join has run on ${waitingFor.join(", ")}`
+    : `${node} is a member${changed ? "" : " already; nothing was changed"}`;
+  return {
+    text: `${text}\n`,
+    table: { header: ["Node", "State", "Changed"], rows: [[node, state, String(changed)]] },
+    value: { changed, node, state, waitingFor },
+  };
+}
