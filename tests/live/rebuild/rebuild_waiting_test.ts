@@ -68,11 +68,10 @@ Deno.test("the only replica beside a witness loses its data while a client commi
   await replica.waitForAgent();
   const insert = primary.sql("INSERT INTO shop.t VALUES (1)").then(() => "committed", String);
   await waitFor(async () => {
-    const counts = await primary.sql(
-      "SHOW GLOBAL STATUS WHERE Variable_name REGEXP '^Rpl_semi_sync.*_(clients|wait_sessions)$'",
-    );
-    return counts.map((row) => Math.sign(Number(row["Value"]))).join() === "0,1";
+    const [waiting] = await primary.sql("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%_wait_sessions'");
+    return Number(waiting?.["Value"]) > 0;
   });
+  await primary.waitForStatus(({ mysql }) => mysql.semiSync.clients === 0);
 
   const said = refusal(await replica.xenon(["mysql", "rebuildme"]));
   const remedy = /"xenon (cluster remove .*?)"/.exec(said)?.[1];

@@ -146,7 +146,9 @@ async function restoreEveryKind(mysqld: string): Promise<void> {
     assert.ok(at > startedAt - 1_000 && at <= Date.now(), gtid);
   }
   assert.deepEqual(
-    (await find(null, "create user")).map(({ statement }) => /IDENTIFIED \.\.\.$/.test(statement)),
+    (await find(null, "create user")).map(({ statement }) =>
+      /IDENTIFIED <hidden>$/.test(statement)
+    ),
     [true],
   );
   assert.equal((await find("shop.größe", "create")).length, 1);
