@@ -51,6 +51,7 @@ import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/tempo
 import { busy } from "./operations/work_queue.ts";
 import { Executor } from "./operations/executor.ts";
 import { timeoutError } from "./client/client_error.ts";
+import { UpstreamChannel } from "./operations/upstream.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
 /** Enough for a demoted primary to turn semi-sync off and start replicating. */
@@ -72,6 +73,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly temporaryAccounts: TemporaryAccounts;
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
+  readonly upstream: UpstreamChannel;
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
@@ -83,6 +85,8 @@ export class MysqlDatabase implements AsyncDisposable {
   #throttled = false;
   /** Applications may have connected to this server as the primary. */
   #isPrimary = false;
+  /** The default channel is still the one from before the promotion or adoption. */
+  #hasOldChannel = false;
   #fencing: Promise<FenceResult> | null = null;
   /** Aborted by the next fence; for work that bypasses the queue. */
   #unfenced = new AbortController();
@@ -91,6 +95,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#settings = settings;
     this.#sessions = new Sessions(settings);
     this.#executor = new Executor(settings, this.#sessions);
+    this.upstream = new UpstreamChannel(this.#executor);
     const limits = { connectMs: () => settings.connectMs, statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);
@@ -118,6 +123,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const adopting = {
       ...parts,
       changed,
+      onChannelStopped: () => void (this.#hasOldChannel = true),
       accounts: this.#accounts,
       logins: this.logins,
       facts: () => this.#executor.readFacts("work"),
@@ -158,7 +164,10 @@ export class MysqlDatabase implements AsyncDisposable {
   ): Promise<string> {
     const endsAt = this.#settings.now() + request.untilMs;
     const target = { ...request, endsAt, lastPoll: () => this.#lastPoll };
-    const stop = (runner: StatementRunner) => stopAndReadPosition(this.#executor, runner, target);
+    const stop = async (runner: StatementRunner) => {
+      await this.upstream.remove();
+      return await stopAndReadPosition(this.#executor, runner, target);
+    };
     const attempt = () => this.#executor.change("stop the receiver", {}, stop);
     const first = await attempt();
     if (first.kind === "stopped") return first.set;
@@ -182,6 +191,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const commitTimeout: CommitTimeout = { kind: "unbounded", progress: request.progress };
     this.#replica.invalidateSysvars();
     this.#accounts.forget();
+    this.#hasOldChannel = true;
     await this.#executor.change("promote", { commitTimeout, scope }, async (runner) => {
       const work = await this.#sessions.get("work");
       const run = () => this.#executor.readFacts("work");
@@ -223,6 +233,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * again.
    */
   async demote(deadlineMs: number, scope: LeaderScope, drain = noDrain): Promise<string> {
+    await this.upstream.remove();
     const executed = await this.#demote({ purpose: "switchover", deadlineMs, drain }, scope);
     this.#isPrimary = false;
     return executed;
@@ -289,7 +300,9 @@ export class MysqlDatabase implements AsyncDisposable {
    * Reconciles the primary once: settings, replication accounts, stale source settings and missing
    * term markers. Fences a server that keeps committing without acknowledgements.
    */
-  async reconcilePrimary(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+  async reconcilePrimary(wanted: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+    this.#hasOldChannel &&= facts.replication !== null;
+    const goal = { ...wanted, hasOldChannel: this.#hasOldChannel };
     this.#isPrimary = goal.staysReadOnly !== true;
     const fresh = this.#executor.isFresh(facts);
     const known = this.#accounts.knows(goal.replicas);

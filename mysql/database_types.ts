@@ -149,6 +149,8 @@ export interface PrimaryGoal {
   readonly readOnly?: boolean;
   /** During a pause, an operator's offline_mode is left on. */
   readonly paused?: boolean;
+  /** The default channel predates this leadership, and is removed even if no agent configured it. */
+  readonly hasOldChannel?: boolean;
 }
 
 export type FenceResult =

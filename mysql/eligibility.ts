@@ -102,7 +102,7 @@ function* otherRequirements(facts: ServerFacts): Iterable<SettingMismatch> {
   if (channels === "") return;
   yield manual(
     `replication channels other than the default one exist (${channels})`,
-    "remove them",
+    'remove them; to replicate from outside the cluster, run "xenon cluster follow"',
   );
 }
 

@@ -4,7 +4,7 @@
  * does know, even while its server is down, so a candidate must contain its record.
  */
 import type { PreVoteReply } from "./message.ts";
-import { type Candidate, hasMarker, type Leader, type State } from "./state.ts";
+import { acceptsWrites, type Candidate, hasMarker, type Leader, type State } from "./state.ts";
 import {
   type Config,
   type Durable,
@@ -30,8 +30,22 @@ export function withCommitted(state: Leader, view: ServerView): Durable {
   const k = durable.membership === null ? 0 : quorum(durable.membership).k;
   // Without semi-sync, a commit may exist on no other server, and a failover may lose it.
   const verified = k > 0 && (view.waitsFor ?? 0) >= k && hasMarker(state);
-  if (!verified || view.position === durable.committed) return durable;
+  // A channel of the operator may have received transactions that are not committed.
+  if (!verified || view.unapplied > 0 || view.position === durable.committed) return durable;
   return { ...durable, committed: view.position };
+}
+
+/** What the primary has committed, and no failover rewinds. Null on any other node. */
+export function committedPosition({ positions }: PositionConfig, state: State): Position | null {
+  const { membership, term } = state.durable;
+  if (!acceptsWrites(state) || membership === null) return null;
+  // The record does not advance without lossless semi-sync, as with two voters. Clients see those
+  // commits anyway, although a failover may lose them.
+  const { k } = quorum(membership);
+  const recorded = k > 0 && (state.server.waitsFor ?? 0) >= k;
+  const committed = recorded ? state.durable.committed ?? EMPTY_POSITION : state.server.position;
+  // The record of an earlier term may include transactions that a forced failover discarded.
+  return positions.markerTerm(committed, membership.cluster) < term ? null : committed;
 }
 
 /** The commit record, unless a forced failover has discarded it. */

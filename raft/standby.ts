@@ -5,7 +5,8 @@
  * A primary sends a transaction before it is acknowledged, and may rewind it later. A standby of a
  * xenon cluster therefore applies only what that cluster's leader reports as committed.
  */
-import { type Config, EMPTY_POSITION, type Position } from "./types.ts";
+import { acceptsWrites, type State } from "./state.ts";
+import { type Config, type Durable, EMPTY_POSITION, type Position } from "./types.ts";
 
 type PositionConfig = Pick<Config, "positions">;
 
@@ -23,6 +24,20 @@ export interface Upstream {
   };
   /** The credentials, encrypted with the cluster secret. */
   readonly sealed: string;
+}
+
+/** Null unless the cluster is a standby. */
+export function upstreamOf({ membership }: Pick<Durable, "membership">): Upstream | null {
+  return membership?.access?.upstream ?? null;
+}
+
+/**
+ * The upstream from which this node replicates now, or null. The channel starts after the term marker,
+ * and ends before a switchover reads the final GTID set.
+ */
+export function activeUpstream(state: State): Upstream | null {
+  const leads = acceptsWrites(state) && state.transfer?.stage !== "demoting";
+  return leads ? upstreamOf(state.durable) : null;
 }
 
 /** The applier stops before the first transaction of a set, or after its last one. */
@@ -44,7 +59,8 @@ export function applyLimit(
 
 /**
  * Applied transactions that the upstream has lost, in a forced failover or one without semi-sync.
- * `origins` are the server UUIDs of its recent primaries.
+ * `origins` are the server UUIDs of its recent primaries. The last is the current one, whose
+ * `committed` may be older than what the standby has.
  */
 export function lostUpstream(
   { positions }: PositionConfig,
@@ -52,7 +68,7 @@ export function lostUpstream(
   { committed, origins }: { readonly committed: Position; readonly origins: readonly string[] },
 ): Position {
   const extra = positions.subtract(executed, committed);
-  return origins.reduce<Position>(
+  return origins.filter((origin) => origin !== origins.at(-1)).reduce<Position>(
     (lost, origin) => positions.union(lost, positions.ofOrigin(extra, origin)),
     EMPTY_POSITION,
   );

@@ -5,6 +5,7 @@
 
 import type { Errants } from "./errant.ts";
 import type { Cause } from "./reason.ts";
+import type { Upstream } from "./standby.ts";
 
 /** `host:port` of an agent's RPC endpoint; the identity of a node inside a cluster. */
 export type NodeId = string & { readonly brand: "NodeId" };
@@ -101,6 +102,10 @@ export interface Access {
   readonly readOnly: boolean;
   /** The operator's text; may be empty. */
   readonly reason: string;
+  /** Present on a standby, which is always read-only. */
+  readonly upstream?: Upstream;
+  /** The upstream before a forced promotion, until it is known to be read-only. */
+  readonly former?: Upstream;
 }
 
 /** A forced failover; see `forced_quorum.ts`. */

@@ -33,6 +33,7 @@ const openName = new RegExp(
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "backup/clone/clone.ts": "the plugin clone",
   "mysql/operations/clone_donor.ts": "the plugin clone",
+  "mysql/operations/upstream.ts": "the applier's current transaction",
 };
 /** Names given by an operator, or just read from the server. */
 const askedFor = new Set([

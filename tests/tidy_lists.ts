@@ -26,7 +26,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   transport: "http rpc tls",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
     adoption checks cluster operations failover members jobs release backup verify doctor metrics
-    reload auth join dashboard api sites`,
+    reload auth join dashboard api standby sites`,
   assembly: ".",
   exports: ".",
 }).flatMap(([layer, names]) =>
@@ -101,6 +101,9 @@ export const impureFiles: readonly string[] = [
   "agent/features/rewind/stopped_server.ts",
   "agent/features/server/",
   "agent/features/sites/site_peers.ts",
+  "agent/features/standby/credentials.ts",
+  "agent/features/standby/replicator.ts",
+  "agent/features/standby/standby.ts",
   "agent/features/verify/service.ts",
   "agent/features/vip/announcer.ts",
   "agent/features/vip/client_reset.ts",

@@ -58,6 +58,7 @@ export class Node implements RunningNode {
     if (!this.#services.protocol.witness) watch.start();
     healthChecks.start();
     operations.start();
+    this.#parts.standby.start();
     try {
       await loop.run();
     } catch (error) {
@@ -67,6 +68,7 @@ export class Node implements RunningNode {
     } finally {
       this.#parts.publisher.stop();
       operations.stop();
+      this.#parts.standby.stop();
       healthChecks.stop();
       watch.stop();
       leaderProbe.stop();
@@ -114,7 +116,7 @@ export class Node implements RunningNode {
     const { clock, protocol, store, jobs, config } = this.#services;
     const { watch, operations, rewind, health, counters, throttle, publisher } = this.#parts;
     const now = clock.now();
-    return snapshot({
+    const status = snapshot({
       config: protocol,
       state: this.state,
       facts: watch.facts,
@@ -140,6 +142,7 @@ export class Node implements RunningNode {
       cooldown: this.#parts.cooldown(),
       away: this.#parts.downtime.now(protocol, this.state),
     });
+    return { ...status, ...this.#parts.standby.status() };
   }
 
   leader(): { readonly leader: string; readonly mysql: string; readonly term: number } | null {
@@ -186,6 +189,7 @@ export class Node implements RunningNode {
       ...operations.methods(),
       ...errants.methods(),
       ...this.#parts.access.methods(),
+      ...this.#parts.standby.methods(),
       ...this.#parts.suspicion.methods(),
     };
   }
@@ -253,6 +257,7 @@ export class Node implements RunningNode {
       this.#leaderEnd = null;
     }
     rewind.changed(state);
+    this.#parts.standby.changed();
     const message = statusMessage(protocol, state);
     if (message === this.#lastMessage) return;
     this.#lastMessage = message;

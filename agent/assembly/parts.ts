@@ -44,6 +44,8 @@ import { offlineBinlog } from "../features/rewind/stopped_server.ts";
 import { readApplierSettings } from "../features/server/variables.ts";
 import { runPublishCommand } from "../features/publish/command.ts";
 import { ClusterAccess } from "../features/operations/access.ts";
+import { sitePeers } from "../features/sites/site_peers.ts";
+import { Standby } from "../features/standby/standby.ts";
 
 /** Calls from the parts to the node that owns them. */
 export interface NodeCallbacks {
@@ -73,6 +75,7 @@ export class NodeParts {
   readonly operations: Operations;
   readonly membership: MembershipCalls;
   readonly access: ClusterAccess;
+  readonly standby: Standby;
   readonly failover: FailoverCalls;
   readonly adoption: AdoptionSteps;
   readonly leaderProbe: LeaderProbe;
@@ -121,6 +124,7 @@ export class NodeParts {
     this.operations = new Operations({ ...context, ...node, watch, archiveHold });
     this.membership = this.#createMembership();
     this.access = new ClusterAccess({ ...context, exchanges });
+    this.standby = new Standby({ ...context, access: this.access, sitePeers });
     this.failover = new FailoverCalls({ ...context, exchanges });
     this.adoption = new AdoptionSteps({
       ...context,

@@ -31,6 +31,8 @@ export interface SendingSettings {
   readonly toolDirectory: string;
   readonly identity: SshIdentity;
   readonly server: ServerLocation;
+  /** An account that replaces the one in `server` if it can log in. */
+  readonly preferredUser?: () => string | undefined;
   /** The MySQL password. It is written only to a private file that is removed after the copy. */
   readonly password: () => string;
   /** TLS settings for xtrabackup's connection. By default it prefers TLS. */
@@ -94,13 +96,14 @@ export class Sending {
     control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
   ): Promise<{ readonly reason: string | null; readonly bytes: number }> {
     const { destination, target, parallel, throttle } = order;
-    const { toolDirectory, identity, server, password, transport } = this.#settings;
+    const { toolDirectory, identity, password, transport } = this.#settings;
     const { defaultsFile, parentDirectory } = this.#settings;
     const wrong = sshTargetProblem(destination);
     if (wrong !== null) return { reason: wrong, bytes: 0 };
     const workDirectory = Deno.makeTempDirSync({ dir: parentDirectory, prefix: sendPrefix });
     try {
       await using applier = await this.#applierAtRisk();
+      const server = { ...this.#settings.server, user: await this.#user() };
       const options = `${workDirectory}/options.cnf`;
       const text = optionFile(defaultsFile, password(), transport);
       Deno.writeTextFileSync(options, text, { mode: 0o600, createNew: true });
@@ -158,10 +161,17 @@ export class Sending {
     };
   }
 
+  async #user(): Promise<string> {
+    await using connection = await this.#connect();
+    const [row = {}] = await connection.query("SELECT USER() AS account", { deadlineMs: askMs });
+    return text(row, "account").replace(/@[^@]*$/, "");
+  }
+
   #connect(): Promise<Connection> {
     const { user, host, port, socket } = this.#settings.server;
     return Connection.connect({
       user,
+      preferredUser: this.#settings.preferredUser?.(),
       password: this.#settings.password(),
       ...socket === null ? { host, port } : { socketPath: socket },
       transport: this.#settings.transport,

@@ -108,6 +108,7 @@ export class ReplicaAccounts {
         await using _ = await Connection.connect({
           ...endpoint,
           user,
+          preferredUser: user,
           password,
           connectMs: connectMs(),
           programName: loginName,

@@ -4,6 +4,8 @@
  * A removed server may be partitioned and return much later, with its old settings and no agent. By
  * then its account is locked on every possible primary, so it receives and acknowledges nothing. A
  * node that is added again gets a new account, which only its agent can configure.
+ *
+ * Replicated changes say IF EXISTS, because a standby may lack the accounts of its upstream.
  */
 
 import { flag, rowsOf, text } from "../sql/rows.ts";
@@ -212,7 +214,7 @@ export function spreadPassword(users: readonly string[], password: string): read
   const secret = `IDENTIFIED BY ${quoteString(password)}`;
   const changes = users.map((user) => `${quoteAccount(user, anyHost)} ${secret}`).join(", ");
   const what = `replicate the password of replication account ${users.join(", ")}`;
-  return [statement(`ALTER USER ${changes}`, what, {
+  return [statement(`ALTER USER IF EXISTS ${changes}`, what, {
     kind: "setPassword",
     deadline: "acknowledged",
     connection: "marker",
@@ -230,7 +232,7 @@ export function lockAccounts(rows: readonly AccountRow[]): readonly Statement[] 
   if (unlocked.length === 0) return [];
   const names = unlocked.map(({ user, host }) => quoteAccount(user, host)).join(", ");
   const what = `lock the replication account ${unlocked.map(({ user }) => user).join(", ")}`;
-  return [statement(`ALTER USER ${names} ACCOUNT LOCK`, what, {
+  return [statement(`ALTER USER IF EXISTS ${names} ACCOUNT LOCK`, what, {
     deadline: "acknowledged",
     connection: "marker",
   })];

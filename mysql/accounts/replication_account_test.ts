@@ -70,7 +70,7 @@ Deno.test("givePassword() retains the old password if the server and the account
   assert.deepEqual([unlogged?.mayFail, given?.mayFail], [false, true]);
   assert.ok(given?.secret === true && !given.what.includes("hidden"));
   const [spread] = spreadPassword(["repl_a", "repl_b"], "hidden");
-  assert.equal(spread?.sql, plain.replaceAll("'x'", "'hidden'"));
+  assert.equal(spread?.sql, plain.replaceAll("'x'", "'hidden'").replace("USER", "USER IF EXISTS"));
   assert.ok(spread?.secret === true && !spread.what.includes("hidden"));
 });
 
@@ -93,7 +93,7 @@ Deno.test("lockAccounts() locks every host of an account, and nothing twice", ()
     { user: "repl_c", host: "%", locked: "N", replicates: "N", has_password: 1, is_native: 0 },
   ]);
   const sql = lockAccounts(rows.slice(0, 3)).map((one) => one.sql);
-  assert.deepEqual(sql, ["ALTER USER 'repl_a'@'%', 'repl_a'@'10.%' ACCOUNT LOCK"]);
+  assert.deepEqual(sql, ["ALTER USER IF EXISTS 'repl_a'@'%', 'repl_a'@'10.%' ACCOUNT LOCK"]);
   assert.deepEqual(lockAccounts(rows.slice(2, 3)), []);
   const usable = ["repl_a", "repl", "repl_c", "repl_d"].filter((user) => isUsable(rows, user));
   assert.deepEqual(usable, ["repl_a"]);

@@ -71,7 +71,14 @@ export class Connection implements AsyncDisposable {
 
   /** Connects and logs in. Rejects with a DatabaseError of any kind but "sql". */
   static async connect(options: ConnectOptions): Promise<Connection> {
-    return new Connection(await openWire(options));
+    const { user, preferredUser = user } = options;
+    try {
+      return new Connection(await openWire({ ...options, user: preferredUser }));
+    } catch (error) {
+      const denied = error instanceof DatabaseError && error.kind === "denied";
+      if (!denied || preferredUser === user) throw error;
+      return new Connection(await openWire(options));
+    }
   }
 
   /** False once the socket is closed; every later statement is rejected as lost. */

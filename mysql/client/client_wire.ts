@@ -31,6 +31,8 @@ import type { Duplex } from "node:stream";
 
 export interface Endpoint {
   readonly user: string;
+  /** An account with the same password that is tried first; see `agent_account.ts`. */
+  readonly preferredUser?: string | undefined;
   readonly password: string;
   /** Path of a Unix socket. It takes precedence over host and port. */
   readonly socketPath?: string;

@@ -167,7 +167,7 @@ export class Logins {
     const { endpoint, replication } = this.#parts;
     const name = user ?? replicationAccount(replication.user, replica);
     const server = source === null ? endpoint : { ...source, transport: replication.transport };
-    const target = { ...server, user: name, password: replication.password };
+    const target = { ...server, user: name, preferredUser: name, password: replication.password };
     const key = source === null ? "replica" : `${source.host}:${source.port}`;
     // Accounts are replicated, so a change on the primary is visible locally.
     return await this.#login(key, target, `User = ${quoteString(name)}`);

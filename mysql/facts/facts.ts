@@ -49,11 +49,13 @@ export interface ServerFacts extends ServerStatus {
   /** Names of the filters found, such as "Replicate_Do_DB"; empty when nothing is filtered. */
   readonly filters: readonly string[];
   readonly skipSettings: readonly SkipSetting[];
-  /** Non-default channels: multi-source replication or Group Replication. */
+  /** Named channels of the operator: multi-source replication or Group Replication. */
   readonly otherChannels: readonly string[];
   readonly semiSyncSource: SemiSyncSourceFacts;
   readonly semiSyncReplica: SemiSyncReplicaFacts;
   readonly replication: ReplicationFacts | null;
+  /** The channel of a standby to its upstream. */
+  readonly upstream?: ReplicationFacts & { readonly received: string };
   readonly durability: DurabilityFacts;
   readonly performanceSchema: boolean;
   /** `performance_schema_session_connect_attrs_size`. */
@@ -144,7 +146,7 @@ export interface ChannelStatus {
   readonly applied: LogPosition;
 }
 
-/** The default channel. */
+/** A channel that xenon manages. */
 export interface ReplicationFacts extends ChannelStatus {
   readonly receiverErrorNumber: number;
   readonly applierErrorNumber: number;
@@ -156,6 +158,11 @@ export interface ReplicationFacts extends ChannelStatus {
   readonly relayLogFile: string;
   /** Relay_Log_Space; 0 if the server did not find the file that the applier was reading. */
   readonly relayLogSpace: number | null;
+}
+
+/** Whether the channel has an account as `replicationAccount` names them, so that an agent configured it. */
+export function isAgentChannel({ user }: ChannelStatus): boolean {
+  return /_[0-9a-f]{10}$/.test(user);
 }
 
 /** Received but unapplied transactions. A partially received one does not count. */

@@ -1,5 +1,5 @@
 /** The SQL of a poll, and the validation and decoding of its rows into `ServerFacts`. */
-import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
+import { type Dialect, dialectOf, type SemiSyncNames, upstreamChannel } from "../sql/dialect.ts";
 import {
   type ChannelStatus,
   dialectOfFacts,
@@ -163,8 +163,9 @@ export function readFacts(rows: FactRows): ServerFacts {
     filters: filtersOf(settings, channels, binaryLog),
     skipSettings: skipSettingsOf(version, settings, channel),
     otherChannels: channels.map((row) => text(row, "Channel_Name", "")).filter((name) =>
-      name !== ""
+      name !== "" && name !== upstreamChannel
     ),
+    ...upstreamOf(version, channels),
     ...semiSyncOf(version, names),
     replication: channel === undefined ? null : replicationOf(dialectOf(version), channel),
     durability: {
@@ -320,6 +321,13 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
     relayLogFile: text(row, "Relay_Log_File", ""),
     relayLogSpace: integerOrNull(row, "Relay_Log_Space"),
   };
+}
+
+function upstreamOf(version: Version, channels: readonly Row[]): Pick<ServerFacts, "upstream"> {
+  const row = channels.find((one) => text(one, "Channel_Name", "") === upstreamChannel);
+  if (row === undefined) return {};
+  const received = text(row, "Retrieved_Gtid_Set", "");
+  return { upstream: { ...replicationOf(dialectOf(version), row), received } };
 }
 
 function positionOf(row: Row, file: string, position: string): LogPosition {

@@ -3,7 +3,7 @@
 import type { BinaryLogEnd } from "../binary_log/position.ts";
 import type { Connection, QueryOptions, Row } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import { type Dialect, dialectOf } from "../sql/dialect.ts";
+import { type Dialect, dialectOf, upstreamChannel } from "../sql/dialect.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { applierHasFailed, type ServerFacts } from "./facts.ts";
 import {
@@ -87,17 +87,19 @@ function isUnknownVariable(error: unknown): boolean {
 
 /** With ORDER BY, MySQL 5.7 returns no row for a stopped worker. */
 const workerQuery = "SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message FROM " +
-  "performance_schema.replication_applier_status_by_worker WHERE CHANNEL_NAME = '' AND " +
-  "LAST_ERROR_NUMBER <> 0";
+  "performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0";
 
 /** The replica status only reports that a worker failed; the worker's row has the cause. */
 async function withWorker(facts: ServerFacts, query: Query): Promise<ServerFacts> {
-  const { replication } = facts;
-  if (replication === null || !applierHasFailed(replication)) return facts;
-  const [row] = rowsOf(await query(workerQuery))
+  const [key, name] = facts.upstream
+    ? ["upstream", upstreamChannel] as const
+    : ["replication", ""] as const;
+  const channel = facts[key];
+  if (!channel || !applierHasFailed(channel)) return facts;
+  const [row] = rowsOf(await query(`${workerQuery} AND CHANNEL_NAME = '${name}'`))
     .toSorted((one, other) => integer(one, "number") - integer(other, "number"));
   const workerError = row === undefined ? "" : text(row, "message", "");
-  return { ...facts, replication: { ...replication, workerError } };
+  return { ...facts, [key]: { ...channel, workerError } };
 }
 
 /** Reads all facts once, from a server that xenon does not manage yet. */

@@ -32,6 +32,8 @@ export interface AdoptingPrimaryParts extends Pick<TemporaryAccountsParts, "chan
   readonly facts: () => Promise<ServerFacts>;
   readonly accounts: Pick<ReplicaAccounts, "create">;
   readonly leaderSysvars: () => Sysvars;
+  /** The plan of the adoption has announced that the channel is removed. */
+  readonly onChannelStopped: () => void;
 }
 
 const stepMs = 5_000;
@@ -53,6 +55,7 @@ export class AdoptingPrimary {
       while (await runPlan(runner, stopOwnChannel(await this.#parts.facts()))) {
         if (time.over) throw new Error("its own replication channel has unapplied transactions");
       }
+      this.#parts.onChannelStopped();
     });
   }
 

@@ -108,7 +108,9 @@ export class CloneDonor {
 
   /** Is this an elected leader whose term marker waits for an acknowledgement? */
   async awaitsReplica(): Promise<boolean> {
-    const { readOnly, semiSyncSource } = await this.#parts.facts();
+    const { readOnly, semiSyncSource, upstream } = await this.#parts.facts();
+    // On a standby, each commit of the applier waits briefly.
+    if (upstream !== undefined && missingAcknowledgers(semiSyncSource) === null) return false;
     return readOnly && semiSyncSource.waitSessions > 0;
   }
 

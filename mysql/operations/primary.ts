@@ -5,7 +5,7 @@
 import { DatabaseError } from "../client/client_error.ts";
 import type { PrimaryGoal, Round } from "../database_types.ts";
 import type { EventScheduler } from "./event_scheduler.ts";
-import type { ServerFacts } from "../facts/facts.ts";
+import { isAgentChannel, type ServerFacts } from "../facts/facts.ts";
 import { type Plan, run, type Statement } from "../plans/plan.ts";
 import {
   commitsWithoutAcks,
@@ -136,9 +136,11 @@ function settingsOf(facts: ServerFacts, { k, readOnly, paused }: PrimaryGoal): P
 
 function cleanupPlan(
   facts: ServerFacts,
-  { clusterUuid, term, readOnly = false }: PrimaryGoal,
+  { clusterUuid, term, readOnly = false, hasOldChannel }: PrimaryGoal,
 ): Plan {
-  return reconcilePlan(facts, { clusterUuid, term: BigInt(term), readOnly });
+  const stays = !hasOldChannel && facts.replication !== null && !isAgentChannel(facts.replication);
+  const own = stays ? { ...facts, replication: null, received: "" } : facts;
+  return reconcilePlan(own, { clusterUuid, term: BigInt(term), readOnly });
 }
 
 function unsettled(changes: Partial<ReconcileResult>): ReconcileResult {

@@ -48,7 +48,7 @@ async function warmUp(
   const deadlineMs = executor.settings.statementMs;
   const queries = [shortPoll(facts), serverLocksQuery];
   if (has(facts.version, "the applier's current transaction")) {
-    queries.push(partialTransactionQuery);
+    queries.push(partialTransactionQuery());
   }
   const run = () => Promise.all(queries.map((sql) => work.query(sql, { deadlineMs })));
   try {

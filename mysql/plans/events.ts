@@ -133,13 +133,14 @@ export function nextNote(
   const now = { on: those("on"), off: those("off") };
   const { on = [], off = [], number = 0 } = newest ?? {};
   if (JSON.stringify({ on, off }) === JSON.stringify(now)) return null;
-  return { term, number: number + 1, ...now };
+  // A note from the upstream of a former standby may have a higher term.
+  return { term: Math.max(term, newest?.term ?? 0), number: number + 1, ...now };
 }
 
 /** Stores the note on one of the cluster's replication accounts. */
 export function writeNote(user: string, note: EventNote): Statement {
   const value = quoteString(JSON.stringify({ [attribute]: note }));
-  const sql = `ALTER USER ${quoteAccount(user, "%")} ATTRIBUTE ${value}`;
+  const sql = `ALTER USER IF EXISTS ${quoteAccount(user, "%")} ATTRIBUTE ${value}`;
   return statement(sql, "record which scheduled events are enabled", {
     deadline: "acknowledged",
     connection: "marker",

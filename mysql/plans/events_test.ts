@@ -69,7 +69,7 @@ Deno.test("a note is an account attribute, if the version supports those", () =>
   assert.match(notesQuery(version(21)) ?? "", /USER_ATTRIBUTES/);
   assert.equal(
     writeNote("repl_1", { term: 1, number: 1, on: [["a'b", "c", 5]], off: [] }).sql,
-    `ALTER USER 'repl_1'@'%' ATTRIBUTE '{"xenon_events":` +
+    `ALTER USER IF EXISTS 'repl_1'@'%' ATTRIBUTE '{"xenon_events":` +
       `{"term":1,"number":1,"on":[["a''b","c",5]],"off":[]}}'`,
   );
 });

@@ -7,6 +7,7 @@
  */
 import { isReplicationAccount } from "../accounts/replication_account.ts";
 import { isSystem, type Session } from "./plan_fence.ts";
+import { isAgentAccount } from "../accounts/agent_account.ts";
 
 /** The accounts whose sessions stay open on a demoted server. */
 export interface KeptAccounts {
@@ -28,7 +29,7 @@ export function isApplication(session: Session, kept: KeptAccounts): boolean {
   const { id, user, host, command } = session;
   if (isSystem(session) || command.startsWith("Binlog Dump")) return false;
   if (kept.agentConnectionIds.has(id) || kept.users.includes(user)) return false;
-  if (user === kept.agentUser && isAgentHost(host, kept)) return false;
+  if ((user === kept.agentUser || isAgentAccount(user)) && isAgentHost(host, kept)) return false;
   return !temporaryAccount.test(user) && !isReplicationAccount(kept.replicationUser, user);
 }
 

@@ -219,7 +219,7 @@ const waitForReadOnly: FenceAction = {
  * rejoin without a rebuild. A killed statement may still reach its commit.
  */
 function rewindAction(
-  { semiSyncSourceEnabled, ownsOwn = false }: FenceFacts,
+  { semiSyncSourceEnabled, ownsOwn = false, sessions }: FenceFacts,
   by: {
     readonly clients: readonly FenceSession[];
     readonly staying: readonly FenceSession[];
@@ -227,7 +227,9 @@ function rewindAction(
   },
 ): FenceAction | null {
   if (!semiSyncSourceEnabled || by.waiting === "released") return null;
-  if (ownsOwn || by.clients.some(({ state }) => commitState.test(state))) {
+  // On a standby, the applier of the upstream channel commits in place of clients.
+  const applierWaits = sessions.some((one) => isSystem(one) && /semi-?sync/i.test(one.state));
+  if (ownsOwn || applierWaits || by.clients.some(({ state }) => commitState.test(state))) {
     return {
       kind: "mustKillServer",
       reason:

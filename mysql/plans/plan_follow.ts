@@ -27,7 +27,13 @@ import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
 import { formatAddress } from "../../lib/text.ts";
-import { installPlugin, superReadOnlyOff, superReadOnlyOn, threadStatement } from "./statements.ts";
+import {
+  channelWarning,
+  installPlugin,
+  superReadOnlyOff,
+  superReadOnlyOn,
+  threadStatement,
+} from "./statements.ts";
 
 /** The source's heartbeat period, well below replica_net_timeout (plan_prepare.ts). */
 const heartbeatSeconds = 1;
@@ -60,6 +66,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   if (facts.semiSyncSource.waitSessions > 0) {
     return refuse("commits still wait for acknowledgements: fence the server first");
   }
+  if (facts.upstream !== undefined) return refuse("the upstream channel is not removed yet");
   // Check this before a running receiver is stopped.
   const problem = addressProblem(facts.version, goal.source);
   if (problem !== null) return refuse(`the primary's address is not usable: ${problem}`);
@@ -246,7 +253,10 @@ function withoutAutoPosition(source: SourceAddress): SourceAddress {
 function changeSourceStatement(facts: ServerFacts, source: SourceAddress): Statement {
   const what = `point the receiver at ${formatAddress(source.host, source.port)}`;
   const withHeartbeat = { ...source, heartbeatPeriodSeconds: heartbeatSeconds };
+  const stays = facts.replication?.sourceHost === source.host &&
+    facts.replication.sourcePort === source.port;
   return statement(changeSource(dialectOfFacts(facts), withHeartbeat), what, {
+    ...stays ? {} : channelWarning(facts),
     kind: "changeSource",
     deadline: "thread",
     secret: true,

@@ -32,7 +32,7 @@ import type { Sysvars } from "../sql/sysvars.ts";
 import { createAccounts, givePassword } from "../accounts/replication_account.ts";
 import { whyIneligible } from "../eligibility.ts";
 import { plural } from "../../lib/text.ts";
-import { readOnlyOff, superReadOnlyOff, threadStatement } from "./statements.ts";
+import { channelWarning, readOnlyOff, superReadOnlyOff, threadStatement } from "./statements.ts";
 
 /** One replica's replication account. All share one password. */
 export interface ReplicationAccount {
@@ -291,6 +291,9 @@ function resetSource(facts: ServerFacts): readonly Statement[] {
   const dialect = dialectOfFacts(facts);
   return [
     threadStatement(facts, "stopReplica"),
-    statement(dialect.resetReplicaAll, "reset the old replication source", { deadline: "thread" }),
+    statement(dialect.resetReplicaAll, "reset the old replication source", {
+      deadline: "thread",
+      ...channelWarning(facts),
+    }),
   ];
 }

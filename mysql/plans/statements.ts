@@ -1,7 +1,8 @@
 /** Statements that several plans and operations share. */
 import { quoteString } from "../sql/quote.ts";
 import { type Deadline, type Statement, statement, type ThreadCommand } from "./plan.ts";
-import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
+import { dialectOfFacts, isAgentChannel, type ServerFacts } from "../facts/facts.ts";
+import { formatAddress } from "../../lib/text.ts";
 
 /** Lets the agent change plugins and accounts. read_only stays on and still blocks clients. */
 export const superReadOnlyOff: Statement = statement(
@@ -64,4 +65,14 @@ export function threadStatement(
   what = threadDescriptions[kind],
 ): Statement {
   return statement(dialectOfFacts(facts)[kind], what, { kind, deadline: "thread" });
+}
+
+/** The warning for a statement that removes or overwrites a default channel of the operator. */
+export function channelWarning({ replication }: ServerFacts): Pick<Statement, "warning"> {
+  if (replication === null || isAgentChannel(replication)) return {};
+  const source = formatAddress(replication.sourceHost, replication.sourcePort);
+  return {
+    warning: `Removing the source ${source} from the default replication channel, which the ` +
+      'cluster uses itself: to replicate from outside the cluster, run "xenon cluster follow"',
+  };
 }

@@ -14,12 +14,12 @@ const killEveryMs = 200;
 const pollMs = 2;
 
 /** Appliers and coordinators that are in the middle of a transaction. */
-export const partialTransactionQuery =
+export const partialTransactionQuery = (channel = "") =>
   "SELECT t.PROCESSLIST_ID AS id FROM performance_schema.threads t JOIN (" +
   "SELECT THREAD_ID FROM performance_schema.replication_applier_status_by_coordinator " +
-  "WHERE CHANNEL_NAME = '' AND PROCESSING_TRANSACTION <> '' UNION " +
+  `WHERE CHANNEL_NAME = '${channel}' AND PROCESSING_TRANSACTION <> '' UNION ` +
   "SELECT THREAD_ID FROM performance_schema.replication_applier_status_by_worker " +
-  "WHERE CHANNEL_NAME = '' AND APPLYING_TRANSACTION <> '') a ON a.THREAD_ID = t.THREAD_ID";
+  `WHERE CHANNEL_NAME = '${channel}' AND APPLYING_TRANSACTION <> '') a ON a.THREAD_ID = t.THREAD_ID`;
 
 /**
  * MySQL 5.7 does not show what an applier is doing, so a parallel one is always killed. It must have
@@ -31,15 +31,15 @@ const coordinatorQuery = "SELECT PROCESSLIST_ID AS id FROM performance_schema.th
 
 /**
  * Kills appliers that wait for the rest of a transaction, and returns their number. Call it only
- * after every complete transaction is applied.
+ * after every complete transaction is applied, or if the rest is fetched again.
  */
 export async function killPartialAppliers(
   connection: Connection,
-  how: { readonly version: Version; readonly deadlineMs: number },
+  how: { readonly version: Version; readonly deadlineMs: number; readonly channel?: string },
 ): Promise<number> {
   const { version, deadlineMs } = how;
   const canTell = has(version, "the applier's current transaction");
-  const sql = canTell ? partialTransactionQuery : coordinatorQuery;
+  const sql = canTell ? partialTransactionQuery(how.channel) : coordinatorQuery;
   const rows = await connection.query(sql, { deadlineMs });
   for (const { id } of rows) {
     await sendKill(connection, { id: Number(id), what: "connection", deadlineMs });

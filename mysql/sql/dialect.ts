@@ -10,6 +10,9 @@ import { has } from "../capabilities.ts";
 import { quoteString } from "./quote.ts";
 import type { Version } from "../version.ts";
 
+/** The only named channel that xenon creates and removes; see `plan_upstream.ts`. */
+export const upstreamChannel = "xenon_upstream";
+
 /** The names of one semi-sync plugin. */
 export interface SemiSyncPluginNames {
   readonly plugin: string;

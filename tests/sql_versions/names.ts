@@ -26,6 +26,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     replication_connection_status session_account_connect_attrs threads user_privileges
     user_variables_by_thread`),
   ...list(`
+    expire hex never password ssl_type
     account_locked attr_name attr_value authentication_string channel channel_name character_set_client
     collation_connection command end_event_id event_name event_schema execute_at extent_size file_id file_size
     id info last_altered last_error_message last_error_number lock_type name nesting_event_level object_type
@@ -79,6 +80,8 @@ export const optionsEverywhere: ReadonlySet<string> = new Set(list(`
 
 /** Case-insensitive. */
 export const limited: Readonly<Record<string, Capability>> = {
+  last_applied_transaction: "the applier's current transaction",
+  last_applied_transaction_original_commit_timestamp: "the applier's current transaction",
   applying_transaction: "the applier's current transaction",
   processing_transaction: "the applier's current transaction",
   data_lock_waits: "the table data_lock_waits",

@@ -30,6 +30,9 @@ import type { Version } from "../../mysql/version.ts";
 import { saidInRelease } from "./release_statements.ts";
 import { skipSettingColumns } from "../../mysql/replication/skip_settings.ts";
 import { sharedLockClause } from "../../mysql/verify/checksum_sql.ts";
+import { connectUpstream } from "../../mysql/plans/plan_upstream.ts";
+
+const source = { host: "b", port: 3306, user: "repl", password: "p" };
 
 export async function saidTo(
   version: Version,
@@ -79,6 +82,7 @@ export async function saidTo(
     ]
       .filter((sql) => sql !== null),
     "mysql/plans/plan_follow.ts": followed(facts),
+    "mysql/plans/plan_upstream.ts": connectUpstream(whole(facts), source).map(({ sql }) => sql),
     "mysql/plans/statements.ts": [
       shared.installPlugin(dialect.semiSyncSource),
       shared.installPlugin(dialect.semiSyncReplica),
@@ -119,12 +123,10 @@ function whole({ semiSyncSource, semiSyncReplica, ...facts }: ServerFacts): Serv
 }
 
 function followed(facts: ServerFacts): readonly string[] {
-  const source = { host: "b", port: 3306, user: "repl", password: "p" };
   return statementsOf(follow(facts, { source, acknowledge: true })).map(({ sql }) => sql);
 }
 
 function ownWords(dialect: Dialect): readonly string[] {
-  const source = { host: "b", port: 3306, user: "repl", password: "p" };
   const { version: _, semiSyncNames: __, persistReadOnly: persistClosed, ...rest } = dialect;
   const plain = Object.values(rest).filter((value) => typeof value === "string");
   return [...plain, ...persistClosed, changeSource(dialect, source)];

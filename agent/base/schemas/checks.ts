@@ -68,6 +68,8 @@ export const checks = {
   diverged: ["error", "Errant transactions may have changed data"],
   data_suspect: ["warning", "The data differs, or the replica may have skipped changes"],
   memory_table_emptied: ["warning", "A restart emptied a MEMORY table on this replica"],
+  foreign_channel: ["warning", "The primary has a replication channel that xenon did not create"],
+  upstream_failed: ["error", "A standby does not replicate from its upstream"],
   // Between members.
   server_id_twice: ["error", "Two members have the same server_id"],
   server_uuid_twice: ["error", "Two members have the same server_uuid"],

@@ -30,7 +30,13 @@ const overrideSchema = v.object({
   shut: count,
 });
 export const accessReason = v.pipe(v.string(), v.maxLength(idMax));
-const accessSchema = v.object({ version: id, readOnly: v.boolean(), reason: accessReason });
+const accessSchema = v.object({
+  version: id,
+  readOnly: v.boolean(),
+  reason: accessReason,
+  upstream: v.exactOptional(upstreamSchema),
+  former: v.exactOptional(upstreamSchema),
+});
 export const membershipSchema = v.object({
   cluster: id,
   term: v.exactOptional(count),

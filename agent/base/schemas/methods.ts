@@ -118,9 +118,7 @@ export const methods = {
   "cluster.setAccess": change(cluster.accessParams, cluster.accessResultSchema),
   "cluster.failover": admin(cluster.failoverParams, none),
 
-  "standby.follow": { ...admin(standby.followParams, none), confidential: true },
-  "standby.detach": admin(standby.detachParams, standby.detachedSchema),
-  "standby.position": internal(standby.positionParams, standby.positionSchema),
+  "standby.position": { ...site(standby.positionParams, standby.positionSchema), changes: false },
 
   "mysql.work": read(none, mysql.workPageSchema),
   "mysql.start": change(none, mysql.workPageSchema),

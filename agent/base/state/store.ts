@@ -60,6 +60,13 @@ const memorySchema = v.object({
   purge: v.optional(v.nullable(v.boolean()), null),
   /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** The standby clusters of this one: what each has executed, and when it said so by the wall clock. */
+  standbys: v.exactOptional(v.pipe(
+    v.array(v.object({ cluster: v.string(), executed: v.string(), seenAt: v.number() })),
+    v.readonly(),
+  )),
+  /** The MySQL account that the agent prefers since its cluster became a standby. */
+  agentAccount: v.exactOptional(v.string()),
   /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
   unitStop: v.exactOptional(v.nullable(v.string())),
   /** Whether that stop was part of a package upgrade. */

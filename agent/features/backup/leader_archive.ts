@@ -9,8 +9,8 @@ import { contains, parse, union } from "../../../mysql/gtid.ts";
 import type { Log } from "../../base/ports.ts";
 import type { Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
 import { runInWorker, WorkerProcess } from "./worker_process.ts";
-import { quorum } from "../../../raft/quorum.ts";
-import { acceptsWrites, type State } from "../../../raft/state.ts";
+import { committedPosition } from "../../../raft/committed.ts";
+import type { State } from "../../../raft/state.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 
 /** What the leader has committed. */
@@ -187,14 +187,8 @@ export class LeaderArchive implements AsyncDisposable {
  */
 export function leaderPosition(state: State): LeaderPosition | null {
   const { membership, term } = state.durable;
-  if (!acceptsWrites(state) || membership === null) return null;
+  const committed = committedPosition({ positions: gtidPositions }, state);
+  if (committed === null || membership === null) return null;
   const { cluster, override } = membership;
-  // The committed set does not advance without lossless semi-sync, as with two voters or semi-sync disabled.
-  // Clients see those commits anyway, and a failover that loses them starts a new history.
-  const { k } = quorum(membership);
-  const recorded = k > 0 && (state.server.waitsFor ?? 0) >= k;
-  const committed = recorded ? state.durable.committed : state.server.position;
-  // The committed set of an earlier term may include transactions that a forced failover discarded.
-  if (committed === undefined || gtidPositions.markerTerm(committed, cluster) < term) return null;
   return { cluster, term, forcedTerm: override?.term ?? 0, committed };
 }

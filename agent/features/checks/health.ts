@@ -11,8 +11,9 @@ import { checkData } from "./data.ts";
 import { describe, type Finding, lastChoices } from "../../base/schemas/checks.ts";
 import { diskFull } from "./remedies.ts";
 import { ReplicationChecks } from "./replication.ts";
-import { checkServer } from "./server.ts";
+import { checkForeignChannel, checkServer } from "./server.ts";
 import type { Context } from "../context.ts";
+import { acceptsWrites } from "../../../raft/state.ts";
 
 export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
   readonly server: Pick<Server, "scarceDataDirectory">;
@@ -20,6 +21,8 @@ export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log
 
 /** A replica may briefly lack transactions that were just purged, while they are in transit. */
 const inTransitMs = 3_000;
+/** A new primary removes its old channel within this time. */
+const cleanupMs = 3_000;
 const diskEveryMs = 10_000;
 /** A warning that returns within this time is not logged again. */
 const relogMs = 600_000;
@@ -74,6 +77,7 @@ export class Health {
     this.found("server", [
       ...this.#replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
       ...checkServer(facts, state.following?.acknowledge ?? false),
+      ...acceptsWrites(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
       ...this.#replication.history(facts, now),
     ]);
     const data = [...checkData(protocol, state, facts.purged)];

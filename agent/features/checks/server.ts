@@ -2,7 +2,8 @@
  * Checks whether a MySQL server meets the requirements for membership. The requirements themselves
  * are in mysql/eligibility.ts, because promotion enforces them too. Pure.
  */
-import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { formatAddress } from "../../../lib/text.ts";
+import { isAgentChannel, type ServerFacts } from "../../../mysql/facts/facts.ts";
 import { fenceCosts } from "../../../mysql/accounts/privileges.ts";
 import { filtered, oversizedHistory, settingMismatches } from "../../../mysql/eligibility.ts";
 import type { Finding, Result } from "../../base/schemas/checks.ts";
@@ -29,6 +30,20 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
   for (const { message, fix } of settingMismatches({ ...facts, filters: [] })) {
     yield { name: "server_unfit", message, fix };
   }
+}
+
+/** A primary's default channel that an operator configured. Named channels make a server unfit. */
+export function* checkForeignChannel({ replication }: ServerFacts): Iterable<Finding> {
+  if (replication === null || isAgentChannel(replication)) return;
+  const source = formatAddress(replication.sourceHost, replication.sourcePort);
+  yield {
+    name: "foreign_channel",
+    message:
+      `the primary has a replication channel from ${source} that xenon did not create, and ` +
+      "that ends at the next failover or switchover",
+    fix: 'remove it, and use "xenon cluster follow"',
+    countsAt: Infinity,
+  };
 }
 
 export function checkSkipSettings({ skipSettings }: ServerFacts): readonly Result[] {

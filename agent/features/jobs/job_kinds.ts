@@ -32,7 +32,7 @@ const checkMemoryBytes = 128 * 1024 ** 2;
 
 /** The donor's side. Processes and files left by an interrupted stream are removed first. */
 export async function createSender(
-  { config, secrets, clock, log, location }: AgentContext,
+  { config, secrets, clock, log, location, endpoint }: AgentContext,
 ): Promise<Sender> {
   const { mysql, raft } = config;
   for (const problem of await removeOldSends(raft.stateDirectory)) {
@@ -47,6 +47,7 @@ export async function createSender(
       return { key, knownHosts, compress };
     },
     server: { user: mysql.admin, host: mysql.host, port: mysql.port, socket: mysql.socket },
+    preferredUser: () => endpoint.preferredUser,
     password: () => secrets.mysqlPassword.reveal(),
     transport: mysql.transport,
     defaultsFile: location.defaultsFile,

@@ -132,7 +132,8 @@ async function forgetSource(endpoint: Endpoint): Promise<void> {
   await using connection = await connect(endpoint);
   const dialect = await dialectHere(connection);
   for (const sql of [dialect.stopReplica, dialect.resetReplicaAll]) {
-    await connection.query(sql, { deadlineMs: statementMs });
+    // A copy of a standby's primary has its upstream channel too.
+    await connection.query(sql.replace(" FOR CHANNEL ''", ""), { deadlineMs: statementMs });
   }
 }
 

@@ -65,9 +65,11 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
         leader: status?.leader ?? "",
         jobRuns: jobs.current !== null,
         // An operator may be rescuing data from a held or delayed replica.
-        onlyCopy: [...status?.troubles ?? [], ...status?.unfit?.reasons ?? []].some((
-          { name },
-        ) => ["only_copy", "replication_held", "replica_delayed"].includes(name)),
+        // On a standby, the leader usually gets the extra transactions from the upstream.
+        onlyCopy: status?.upstream !== undefined ||
+          [...status?.troubles ?? [], ...status?.unfit?.reasons ?? []].some((
+            { name },
+          ) => ["only_copy", "replication_held", "replica_delayed"].includes(name)),
       };
     },
     begin: () => jobs.submit("rebuild", { from: null, automatic: true }),

@@ -31,6 +31,9 @@ export class ClusterAccess {
     return serve({
       "cluster.setAccess": (params) => {
         const current = this.#options.state().durable.membership?.access;
+        if (current?.upstream !== undefined && !params.readOnly) {
+          throw new RpcError("refused", 'This cluster is a standby: use "xenon cluster promote"');
+        }
         return this.set({ ...current, ...params }, current?.version ?? "");
       },
     });

@@ -23,6 +23,7 @@ import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { Membership } from "../../../raft/types.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../context.ts";
+import { recentStandbys } from "../../base/schemas/standby.ts";
 
 type PurgeContext = Pick<
   Context,
@@ -47,6 +48,8 @@ const joinMs = 3_600_000;
 /** How often an unreachable member is rechecked, so that its warning is cleared soon. */
 const recheckMs = 5_000;
 
+const notArchived = "they are not archived in the backup repository yet";
+const notReplicated = "a standby cluster has not applied them yet";
 const purgedEarly =
   "binary logs were purged before raft.purge-binlog-retention because their disk " +
   "was short of space, so readers outside the cluster may miss transactions: add space";
@@ -149,10 +152,11 @@ export class BinlogPurger {
       this.#options.archiveHold(),
       own.purged,
     );
-    // Free disk space matters more than a complete archive.
-    const removable = Math.min(unheld, Math.max(released, forSpace));
+    const replicated = this.#replicated(logs, own);
+    // Free disk space matters more than a complete archive or a standby.
+    const removable = Math.min(unheld, Math.max(Math.min(released, replicated), forSpace));
     if (removable === 0 && Math.min(unheld, logs.length - 2) > 0) {
-      return this.#keep("they are not archived in the backup repository yet");
+      return this.#keep(released === 0 ? notArchived : notReplicated);
     }
     const plan = planPurge({
       // The plan always keeps the last two files that it is given.
@@ -184,9 +188,21 @@ export class BinlogPurger {
       const reason = "repository.hold-limit-mb was exceeded or the disk was short of space";
       log.write("warning", `Purged binary logs that were not archived, because ${reason}`, {});
     }
+    if (due > replicated) {
+      log.write("warning", `Purged binary logs to free disk space, although ${notReplicated}`, {});
+    }
     if (due <= expired) return;
     this.#purgedEarlyAt = this.#options.clock.now();
     log.write("warning", `${plural(due - expired, "file")} too early: ${purgedEarly}`, {});
+  }
+
+  /** How many files, from the oldest, every standby cluster has applied. */
+  #replicated(logs: readonly BinaryLog[], { purged }: ServerFacts): number {
+    const { store, date } = this.#options;
+    const counts = recentStandbys(store.current.memory.standbys, date()).map(({ executed }) =>
+      releasable(logs, { covered: executed, bytesMax: Infinity }, purged).released
+    );
+    return Math.min(logs.length, ...counts);
   }
 
   async #retention(logs: readonly BinaryLog[]): Promise<Retention & { readonly forSpace: number }> {

@@ -25,6 +25,7 @@ class World {
   files: readonly BinaryLog[] = filesFrom(1, 5);
   readonly executed: Record<string, number | null> = { b: 45, c: 45 };
   backup = "NONE";
+  standbys: readonly { cluster: string; executed: string; seenAt: number }[] = [];
   membership: Membership | null = membershipOf("a", "b", "c");
   readonly rounds = new BinlogPurger({
     self: "a",
@@ -47,7 +48,7 @@ class World {
           { ...this.membership, ...this.leftToMysql && { adoptedPrimary: "a" as NodeId } },
       ),
     facts: () => followerWith({ executed: `${uuid}:1-45`, replication: null }),
-    store: fakeStore(),
+    store: fakeStore(() => ({ standbys: this.standbys })),
   });
 
   #answer(id: string): CallResult {
@@ -236,4 +237,20 @@ Deno.test("unarchived files stay, up to the limit and while the disk has space",
     warned: true,
   });
   assert.equal((await after({ disk: { freeBytes: 0, totalBytes: 1_000 } })).warned, true);
+});
+
+Deno.test("files stay for a standby, unless it is gone or the disk is short of space", async () => {
+  const standby = { cluster: "s", executed: `${uuid}:1-15`, seenAt: 0 };
+  const after = async (change: Partial<World>) => {
+    const node = Object.assign(new World(), { standbys: [standby] }, change);
+    await node.rounds.round();
+    await node.rounds.round();
+    return [node.names.join(""), /although a standby/.test(node.logged.join())];
+  };
+  assert.deepEqual(await after({}), ["2345", false]);
+  assert.deepEqual(await after({ standbys: [{ ...standby, seenAt: -8 * 86_400_000 }] }), [
+    "45",
+    false,
+  ]);
+  assert.deepEqual(await after({ disk: { freeBytes: 0, totalBytes: 1_000 } }), ["45", true]);
 });

@@ -24,7 +24,7 @@ import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { Sysvars } from "../../../mysql/sql/sysvars.ts";
 import { keyOf } from "../webhooks/post.ts";
 import { loadTls } from "../../transport/tls/files.ts";
-import { serverAddress, transportOf } from "../server/database.ts";
+import { readPreferredUser, serverAddress, transportOf } from "../server/database.ts";
 import { readCaFile } from "../../../lib/trust_store.ts";
 
 /** Problems and warnings for the files of a valid configuration. */
@@ -129,6 +129,7 @@ export async function unknownSysvars(
   if (wanted.length === 0) return [];
   const known = await variablesOf({
     user: mysql.admin,
+    preferredUser: await readPreferredUser(config),
     password: password.reveal(),
     transport: await transportOf(config),
     ...serverAddress(config),

@@ -22,6 +22,7 @@ import { readersWarning } from "../../base/schemas/node.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../context.ts";
+import { upstreamOf } from "../../../raft/standby.ts";
 
 /** The binary log of a stopped server. */
 export interface OfflineBinlog {
@@ -277,7 +278,8 @@ export class Rewind {
     const after = protocol.positions.subtract(before, position(gtids));
     post({ kind: "rewound", at: clock.now(), before, position: after });
     const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
-    const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
+    const warning = (upstreamOf(known.durable) === null ? "" : "; the upstream sends them again") +
+      (readers.length === 0 ? "" : `; ${readersWarning(readers)}`);
     this.#note = `rewound ${what}: see xenon mysql rewound${warning}`;
     const message = `Rewound ${what} (${gtids}), saved in ${directory}${warning}`;
     log.write("warning", message, {});

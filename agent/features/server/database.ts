@@ -10,6 +10,8 @@ import { messageOf } from "../../../lib/text.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import { plainMode } from "../../../mysql/client/sessions.ts";
 import type { Context } from "../context.ts";
+import { read } from "../../base/host/files.ts";
+import { Store, type Stored } from "../../base/state/store.ts";
 
 const loginMs = 15_000;
 const queryMs = 5_000;
@@ -29,6 +31,9 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
   return {
     endpoint: {
       user: mysql.admin,
+      get preferredUser() {
+        return store.current.memory.agentAccount;
+      },
       // Read at each login, because the password may have changed.
       get password() {
         return secrets.mysqlPassword.reveal();
@@ -116,10 +121,22 @@ function threadMemory({ self, store, log, date }: DatabaseOptions): ThreadMemory
   };
 }
 
+/** Reads the state file outside the agent. */
+export async function readStored({ raft }: Config): Promise<Stored> {
+  const readOnly = { read, writeDurably: () => Promise.resolve() };
+  return (await Store.open(readOnly, `${raft.stateDirectory}/state.json`, { member: "" })).current;
+}
+
+/** Undefined too if this user cannot read the state file. */
+export function readPreferredUser(config: Config): Promise<string | undefined> {
+  return readStored(config).then(({ memory }) => memory.agentAccount, () => undefined);
+}
+
 /** The agent's account as the files define it now, for a login outside the agent's own sessions. */
 export async function readAgentLogin(config: Config): Promise<Endpoint> {
   return {
     user: config.mysql.admin,
+    preferredUser: await readPreferredUser(config),
     password: (await loadSource(config.mysql.password, "mysql.passwd-file")).reveal(),
     transport: await transportOf(config),
     ...serverAddress(config),

@@ -8,18 +8,14 @@ import { runFence } from "../../../mysql/operations/fence.ts";
 import { isBelow } from "../../../mysql/server/server_process.ts";
 import { isManaged } from "../../../raft/state.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { read } from "../../base/host/files.ts";
-import { Store } from "../../base/state/store.ts";
 import { openServer, readServerLocation } from "./server.ts";
-import { readAgentLogin } from "./database.ts";
+import { readAgentLogin, readStored } from "./database.ts";
 
 const deadlineMs = 5_000;
 
 /** `pid` is the main process of the unit that is stopping. Returns a message for the journal. */
 export async function fenceWithoutAgent(config: Config, pid: number): Promise<string> {
-  const readOnly = { read, writeDurably: () => Promise.resolve() };
-  const path = `${config.raft.stateDirectory}/state.json`;
-  const { durable } = (await Store.open(readOnly, path, { member: "" })).current;
+  const { durable } = await readStored(config);
   if (!isManaged(durable) || durable.votedFor !== config.server.id) {
     return "Nothing to do: this node is not the primary of a cluster";
   }

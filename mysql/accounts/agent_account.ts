@@ -1,0 +1,48 @@
+/**
+ * The agents' own account on a standby. The upstream usually has an account with the configured name
+ * too, and its changes to that one are replicated. It never has this one.
+ */
+import { type Statement, statement } from "../plans/plan.ts";
+import { quoteAccount, quoteString } from "../sql/quote.ts";
+import { type Query, text } from "../sql/rows.ts";
+
+export function agentAccount(cluster: string): string {
+  return `xenon_agent_${cluster.replaceAll("-", "").slice(0, 12)}`;
+}
+
+export function isAgentAccount(user: string): boolean {
+  return /^xenon_agent_[0-9a-f]{12}$/.test(user);
+}
+
+const ownRow = "SELECT User AS user, Host AS host, plugin, ssl_type, " +
+  "HEX(authentication_string) AS hash FROM mysql.user WHERE CONCAT(User, '@', Host) = CURRENT_USER()";
+
+/** The statements that give `user` the host, password and privileges of the session's account. */
+export async function copyOwnAccount(query: Query, user: string): Promise<readonly Statement[]> {
+  const [row] = await query(ownRow);
+  if (row === undefined) throw new Error("The agent's MySQL account no longer exists");
+  const account = quoteAccount(user, text(row, "host"));
+  const [plugin, hash] = [text(row, "plugin"), text(row, "hash", "")];
+  // auth_socket compares the system user with this string, or else with the account's name.
+  const unset = quoteString(plugin === "auth_socket" ? text(row, "user") : "");
+  const identified = `WITH ${quoteString(plugin)} AS ${hash === "" ? unset : `0x${hash}`}`;
+  const tls = text(row, "ssl_type", "") === "" ? "NONE" : "SSL";
+  const grants = (await query("SHOW GRANTS")).flatMap((line) => {
+    const grant = String(Object.values(line)[0]);
+    const [, what, option = ""] =
+      /^(GRANT (?!PROXY).+ ON .+) TO .+?( WITH GRANT OPTION)?$/.exec(grant) ?? [];
+    return what === undefined ? [] : [`${what} TO ${account}${option}`];
+  });
+  // It is unlocked last, so that no agent logs in before it has its privileges.
+  return [
+    `CREATE USER IF NOT EXISTS ${account} IDENTIFIED ${identified} ACCOUNT LOCK`,
+    ...grants,
+    `ALTER USER ${account} IDENTIFIED ${identified} REQUIRE ${tls} PASSWORD EXPIRE NEVER ACCOUNT UNLOCK`,
+  ].map((sql) =>
+    statement(sql, `create the account ${user}`, {
+      deadline: "acknowledged",
+      connection: "marker",
+      secret: true,
+    })
+  );
+}

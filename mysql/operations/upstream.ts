@@ -1,0 +1,118 @@
+/**
+ * Changes the upstream channel of a standby. Its applier is started several times a second, and
+ * stopping its receiver can take as long as a connection attempt, so it has its own queue and session.
+ */
+import { helpUntil } from "../../lib/real_clock.ts";
+import { copyOwnAccount } from "../accounts/agent_account.ts";
+import { Connection } from "../client/client.ts";
+import { DatabaseError, secretReason } from "../client/client_error.ts";
+import type { ServerFacts } from "../facts/facts.ts";
+import { deadlinesMs, type Statement } from "../plans/plan.ts";
+import { removeChannel } from "../plans/plan_upstream.ts";
+import { missingAcknowledgers } from "../replication/acknowledgers.ts";
+import { killPartialAppliers } from "../replication/partial_transaction.ts";
+import { upstreamChannel } from "../sql/dialect.ts";
+import { text } from "../sql/rows.ts";
+import type { Executor } from "./executor.ts";
+import { WorkQueue } from "./work_queue.ts";
+
+export interface AppliedTransaction {
+  readonly gtid: string;
+  /** On the server where it originated, in ISO format. */
+  readonly committedAt: string;
+}
+
+/** An applier that needs longer to stop is in a large or partly received transaction, and is killed. */
+const stopMs = 1_000;
+
+const lastAppliedQuery = "SELECT LAST_APPLIED_TRANSACTION AS gtid, " +
+  "UNIX_TIMESTAMP(LAST_APPLIED_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) AS seconds FROM " +
+  "performance_schema.replication_applier_status_by_worker " +
+  `WHERE CHANNEL_NAME = '${upstreamChannel}' HAVING seconds > 0 ORDER BY seconds DESC LIMIT 1`;
+
+export class UpstreamChannel {
+  readonly #executor: Executor;
+  readonly #queue = new WorkQueue();
+  #connection: Connection | null = null;
+  /** The channel may exist although the last poll did not show it. */
+  #used = false;
+
+  constructor(executor: Executor) {
+    this.#executor = executor;
+  }
+
+  /** On the primary: creates the agents' own account, unless a login with it already works. */
+  async createAgentAccount(user: string): Promise<void> {
+    const executor = this.#executor;
+    const deadlineMs = deadlinesMs.thread;
+    const login = { ...executor.settings.endpoint, preferredUser: user, connectMs: deadlineMs };
+    await using connection = await Connection.connect(login);
+    const query = (sql: string) => connection.query(sql, { deadlineMs });
+    const [row = {}] = await query("SELECT USER() AS account");
+    if (text(row, "account").startsWith(`${user}@`)) return;
+    const missing = missingAcknowledgers((await executor.readFacts("poll")).semiSyncSource);
+    if (missing !== null) throw new Error(`Cannot create the account ${user}: ${missing}`);
+    const statements = await copyOwnAccount(query, user);
+    const commitTimeout = { kind: "bounded", deadlineMs } as const;
+    await executor.change(
+      "create an account",
+      { commitTimeout },
+      (runner) => runner.run(statements),
+    );
+  }
+
+  /** Runs the statements that `plan` returns for the current facts, and returns those facts. */
+  change(plan: (facts: ServerFacts) => readonly Statement[]): Promise<ServerFacts> {
+    this.#used = true;
+    return this.#queue.run("change the upstream channel", async () => {
+      const facts = await this.#executor.readFacts("poll");
+      for (const next of plan(facts)) await this.#run(next);
+      return facts;
+    });
+  }
+
+  /**
+   * Precedes every change of the server's role. MySQL has one semi-sync state for all receivers, so
+   * this one must be gone before another starts. Sends no statement unless the channel may exist.
+   */
+  async remove(): Promise<void> {
+    const executor = this.#executor;
+    if (!this.#used && executor.lastFacts?.upstream === undefined) return;
+    await this.#queue.run("remove the upstream channel", async () => {
+      const facts = await executor.readFacts("poll");
+      const deadlineMs = executor.settings.statementMs;
+      const how = { version: facts.version, channel: upstreamChannel, deadlineMs };
+      const kill = () => executor.sessions.withFresh((other) => killPartialAppliers(other, how));
+      for (const next of removeChannel(facts)) {
+        const running = this.#run(next);
+        await helpUntil(running, kill, stopMs);
+        await running;
+      }
+      await this.#connection?.close();
+      this.#used = false;
+    });
+  }
+
+  /** Null if the applier has applied nothing since its start, or the source records no commit times. */
+  async lastApplied(): Promise<AppliedTransaction | null> {
+    const { sessions, settings } = this.#executor;
+    const connection = await sessions.get("poll");
+    const [row] = await connection.query(lastAppliedQuery, { deadlineMs: settings.statementMs });
+    if (row === undefined) return null;
+    const committedAt = new Date(1_000 * Number(text(row, "seconds"))).toISOString();
+    return { gtid: text(row, "gtid"), committedAt };
+  }
+
+  async #run({ sql, what, deadline, secret }: Statement): Promise<void> {
+    const { sessions } = this.#executor;
+    const connection = this.#connection?.usable ? this.#connection : await sessions.dedicated();
+    this.#connection = connection;
+    try {
+      await connection.query(sql, { deadlineMs: deadlinesMs[deadline] });
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      if (error.kind !== "sql") sessions.abandon(connection);
+      throw new Error(`Cannot ${what}: ${secret ? secretReason(error) : error.message}`);
+    }
+  }
+}

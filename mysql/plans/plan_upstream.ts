@@ -1,0 +1,88 @@
+/** The channel through which a standby's leader replicates from its upstream; see `raft/standby.ts`. */
+import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
+import { formatLine, fromInterval, parse } from "../gtid.ts";
+import { changeSource, type SourceAddress, upstreamChannel } from "../sql/dialect.ts";
+import { quoteString } from "../sql/quote.ts";
+import { type Statement, statement } from "./plan.ts";
+
+/** Where the applier stops. */
+export type Until = { readonly before: string } | { readonly after: string } | "unlimited";
+
+/** A longer backlog is worth one more start of the applier; see `untilClause`. */
+const sequentialMax = 32n;
+
+/**
+ * Starts the receiver. It must not acknowledge: the upstream would count that in place of one of its
+ * voters, and could then lose the commit in a failover. Only the thread gets the password, because
+ * that of a channel is stored in a table and copied into backups.
+ */
+export function connectUpstream(facts: ServerFacts, source: SourceAddress): readonly Statement[] {
+  const dialect = dialectOfFacts(facts);
+  const options = { ...source, password: "", autoPosition: true, heartbeatPeriodSeconds: 1 };
+  const create = onChannel(changeSource(dialect, options), "create the upstream channel");
+  const off = `SET GLOBAL ${dialect.semiSyncReplica.enabled} = OFF`;
+  const login = `USER = ${quoteString(source.user)} PASSWORD = ${quoteString(source.password)} `;
+  return [
+    ...facts.upstream === undefined ? [create] : [],
+    ...facts.semiSyncReplica.installed ? [statement(off, "disable acknowledgements")] : [],
+    { ...onChannel(dialect.startReceiver, "start the upstream receiver", login), secret: true },
+  ];
+}
+
+export interface UpstreamGoal {
+  readonly mayReceive: boolean;
+  /** How far a stopped applier may run; null leaves it stopped. */
+  readonly until: Until | null;
+  /** The applier must not run without a limit, as it does after a manual START REPLICA. */
+  readonly limited: boolean;
+}
+
+/**
+ * Starts the applier, and stops threads that must not run. That includes a receiver that fails to
+ * connect: it cannot be stopped during an attempt, and would delay every change of the server's role.
+ */
+export function maintainUpstream(facts: ServerFacts, goal: UpstreamGoal): readonly Statement[] {
+  const { upstream: channel, semiSyncReplica } = facts;
+  if (channel === undefined) return [];
+  const { stopReceiver, stopApplier, startApplier } = dialectOfFacts(facts);
+  const statements: Statement[] = [];
+  if (channel.applier === "stopped" && goal.until !== null) {
+    statements.push(onChannel(startApplier, "start the upstream applier", untilClause(goal.until)));
+  } else if (channel.applier === "running" && goal.limited && channel.until === undefined) {
+    statements.push(onChannel(stopApplier, "stop the upstream applier"));
+  }
+  const acknowledges = semiSyncReplica.enabled || semiSyncReplica.status;
+  const fails = channel.receiver === "connecting" && channel.receiverErrorNumber !== 0;
+  if (channel.receiver !== "stopped" && (!goal.mayReceive || acknowledges || fails)) {
+    statements.push(onChannel(stopReceiver, "stop the upstream receiver"));
+  }
+  return statements;
+}
+
+/** Deletes the relay log too. */
+export function removeChannel(facts: ServerFacts): readonly Statement[] {
+  if (facts.upstream === undefined) return [];
+  const { stopReplica, resetReplicaAll } = dialectOfFacts(facts);
+  return [stopReplica, resetReplicaAll].map((sql) => onChannel(sql, "remove the upstream channel"));
+}
+
+/**
+ * With SQL_AFTER_GTIDS, MySQL 8.0 applies with one thread. A long backlog therefore stops before
+ * one of its last transactions, and the next start applies the rest.
+ */
+function untilClause(until: Until): string {
+  if (until === "unlimited") return "";
+  if ("before" in until) return `UNTIL SQL_BEFORE_GTIDS = ${quoteString(until.before)} `;
+  for (const [source, intervals] of parse(until.after).sources) {
+    const { last } = intervals.findLast(({ first, last }) => last - first > sequentialMax) ?? {};
+    if (last === undefined) continue;
+    return untilClause({ before: formatLine(fromInterval(source, { first: last, last })) });
+  }
+  return `UNTIL SQL_AFTER_GTIDS = ${quoteString(until.after)} `;
+}
+
+/** Turns a statement for the default channel into one for the upstream channel. */
+function onChannel(sql: string, what: string, clause = ""): Statement {
+  const named = sql.replace(/FOR CHANNEL ''$/, () => `${clause}FOR CHANNEL '${upstreamChannel}'`);
+  return statement(named, what, { deadline: "thread" });
+}
