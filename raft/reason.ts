@@ -28,6 +28,7 @@ export const fixedMessages = {
   agent_stopping: "the agent is stopping",
   server_unseen: "MySQL has not been polled yet",
   server_stopped: "an operator stopped MySQL",
+  server_starting: "MySQL is starting and does not accept connections yet",
   server_restarted: "MySQL was restarted",
   server_closed: "MySQL was made read-only outside xenon",
   access_changed: "another command has changed whether the cluster is read-only",

@@ -257,7 +257,13 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
 export function serverStateMessage(
   { health, ineligible }: Pick<ServerView, "health" | "ineligible">,
 ): string {
+  if (isStarting({ ineligible })) return fixedMessages.server_starting;
   return `MySQL is ${healthLabels[health]}: ${reasonMessage(ineligible ?? "no reason known")}`;
+}
+
+/** The protocol treats such a server as down. */
+export function isStarting({ ineligible }: Pick<ServerView, "ineligible">): boolean {
+  return typeof ineligible === "object" && ineligible?.name === "server_starting";
 }
 
 const healthLabels: Readonly<Record<ServerView["health"], string>> = {

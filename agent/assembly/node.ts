@@ -136,6 +136,7 @@ export class Node implements RunningNode {
       repository: this.#services.backups.summary(),
       uptimeSeconds: Math.floor((now - this.#startedAt) / 1_000),
       stateUptimeSeconds: Math.floor((now - this.#roleSince) / 1_000),
+      names: { cluster: config.server.clusterName, host: Deno.hostname() },
       agentVersion: this.#services.version,
       settings: shownSettings(config),
       counters: counters.current,

@@ -116,6 +116,8 @@ export const nodeStatusSchema = v.object({
   id: name,
   /** The cluster's id, null before the node has joined one. */
   cluster: v.nullable(name),
+  /** `[server] cluster-name` and the name of the host. Not in the status without credentials. */
+  names: v.exactOptional(v.object({ cluster: name, host: name })),
   role: v.picklist(roles),
   term: count,
   epoch: count,
@@ -198,6 +200,8 @@ export const nodeStatusSchema = v.object({
   mysqld: v.object({
     running: v.picklist(mysqldStates),
     monitor: v.picklist(["ON", "OFF"]),
+    /** The process does not accept connections yet. `mysql.state` is still "DEAD". */
+    starting: v.exactOptional(v.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v.exactOptional(v.boolean()),
   }),

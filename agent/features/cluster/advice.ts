@@ -95,6 +95,11 @@ function adviceForStatus(status: NodeStatus): readonly Omit<Advice, "node">[] {
 function serverAdvice(
   { unfit, mysql, mysqld, role, leader }: NodeStatus,
 ): Omit<Advice, "node"> | null {
+  if (mysqld.starting) {
+    const sentence =
+      "wait for MySQL to start; its error log shows the progress of a crash recovery";
+    return { name: "server_unavailable", sentence };
+  }
   if (mysql.state !== "ALIVE") {
     const sentence =
       "the agent restarts MySQL automatically; if it stays down, see the node's status message";

@@ -1,7 +1,7 @@
 /** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Gathered, statusesOf, type StatusResult } from "./gather.ts";
-import { oneLine } from "./text.ts";
+import { downOrStarting, oneLine } from "./text.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
@@ -145,7 +145,7 @@ export function unhealthy(node: StatusResult, view: NodeStatus): string | null {
   if (!healthy.includes(status.role) && !idle) return `${id} is ${status.role}: ${status.sentence}`;
   if (status.leader !== view.leader) return `${id} does not follow ${view.leader} yet`;
   if (status.role === "WITNESS") return null;
-  if (status.mysql.state !== "ALIVE") return `MySQL on ${id} is ${status.mysql.state}`;
+  if (status.mysql.state !== "ALIVE") return `MySQL on ${id} is ${downOrStarting(status)}`;
   return receiverRuns(status) && applierRuns(status) ? null : `${id} does not replicate yet`;
 }
 

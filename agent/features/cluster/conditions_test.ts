@@ -46,7 +46,7 @@ Deno.test("clusterIsHealthy() names the first problem", () => {
     [{ role: "LEARNER", sentence: "catching up" }, /154:8801 is LEARNER: catching up/],
     [{ role: "IDLE" }, /154:8801 is IDLE/],
     [{ leader: "" }, /154:8801 does not follow 192\.168\.0\.155:8801 yet/],
-    [{ mysql: { ...mysql, state: "DEAD" } }, /MySQL on 192\.168\.0\.154:8801 is DEAD/],
+    [{ mysql: { ...mysql, state: "DEAD" } }, /MySQL on 192\.168\.0\.154:8801 is down/],
     [{ mysql: { ...mysql, applierRunning: false } }, /154:8801 does not replicate yet/],
   ];
   for (const [change, pattern] of cases) {

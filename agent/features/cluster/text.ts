@@ -1,6 +1,8 @@
 /** Text helpers for the cluster view, shared by the commands and the HTTP API. */
 import { type Change, seconds } from "../history/changes.ts";
 import type { StatusResult } from "./gather.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { formatDuration } from "../../../raft/reason_messages.ts";
 
 export interface Line {
   /** The node or time that the line is about; empty for the whole cluster. */
@@ -48,4 +50,14 @@ export function describeChange(change: Change): string {
   return `${leader} ${what} in term ${term} at ${timeOf(at)}. Cause: ${
     oneLine(cause.sentence)
   }${downtime}`;
+}
+
+/** The state of a server that does not accept connections. */
+export function downOrStarting({ mysqld }: NodeStatus): string {
+  return mysqld.starting ? "starting" : "down";
+}
+
+export function formatLag(seconds: number | null): string {
+  if (seconds === null) return "lag unknown";
+  return `lag ${seconds < 120 ? `${seconds} s` : formatDuration(seconds * 1_000)}`;
 }

@@ -8,7 +8,11 @@ import { certainAfterRestart } from "../../../raft/uncertain.ts";
 import { isReadOnlyPrimary, type State } from "../../../raft/state.ts";
 import { chain } from "../../../raft/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../../raft/eligibility.ts";
-import { peerReasonMessage, serverStateMessage } from "../../../raft/reason_messages.ts";
+import {
+  isStarting,
+  peerReasonMessage,
+  serverStateMessage,
+} from "../../../raft/reason_messages.ts";
 import { voterRefusal } from "../../../raft/vote.ts";
 import type { Config, NodeId, Source } from "../../../raft/types.ts";
 import type { PredictedDowntime } from "./downtime.ts";
@@ -47,6 +51,7 @@ export interface SnapshotContext {
   readonly uptimeSeconds: number;
   readonly stateUptimeSeconds: number;
   readonly agentVersion: string;
+  readonly names?: NonNullable<NodeStatus["names"]>;
   readonly settings: NodeStatus["settings"];
   readonly away: PredictedDowntime | null;
   readonly cooldown: Cooldown | null;
@@ -64,6 +69,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     version: 1,
     id: config.id,
     cluster: membership?.cluster ?? null,
+    ...context.names && { names: context.names },
     // While a job controls the server, the node does not vote until it has caught up again.
     role: context.jobs.controlReason === null ? roleOf(config, state) : "LEARNER",
     term,
@@ -105,6 +111,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     ...context.repository && { repository: context.repository },
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
+      ...isStarting(state.server) && { starting: true },
       monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
       restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
         voterRefusal(config, state.durable) === null,

@@ -145,7 +145,7 @@ export function heldOf(facts: ServerFacts, errant: string): Position {
 export function unreachableView(
   before: ServerView,
   health: Unhealthy,
-  reason: string,
+  reason: ServerView["ineligible"],
 ): ServerView {
   return {
     ...before,

@@ -13,7 +13,7 @@ import {
   usualStartMsMax,
 } from "../../../mysql/server/restart.ts";
 import type { Reason } from "../../../raft/reason.ts";
-import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { isStarting, reasonMessage } from "../../../raft/reason_messages.ts";
 import { type ServerView, UNSEEN_SERVER } from "../../../raft/types.ts";
 import { BinlogProgress } from "./binlog_progress.ts";
 import {
@@ -180,6 +180,7 @@ export class Watch {
   /** A short description of the server's health. */
   get condition(): string {
     const { health, ineligible } = this.#view;
+    if (isStarting(this.#view)) return "it is still starting";
     return ineligible === null ? health : `${health}: ${reasonMessage(ineligible)}`;
   }
 
@@ -291,7 +292,7 @@ export class Watch {
     server.kill(identity);
   }
 
-  #reportUnavailable(health: Unhealthy, reason: string): void {
+  #reportUnavailable(health: Unhealthy, reason: string | Reason): void {
     this.#view = unreachableView(this.#view, health, reason);
     this.#facts = null;
     this.#log = new BinlogProgress();
@@ -323,9 +324,7 @@ export class Watch {
     this.#identity = await server.identify();
     this.#foreignServer = this.#identity === null ? server.foreignServer?.() ?? null : null;
     if (this.#identity !== null || this.#foreignServer !== null) this.#startedBy ??= "other";
-    const waits = this.#identity === null ? null : await noSpace(server);
-    if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
-    if (this.#identity !== null) return;
+    if (this.#identity !== null) return await this.#reportFound();
     if (this.#foreignServer !== null) await server.stopStuckPackageServer?.();
     const directory = await server.emptyDataDirectory();
     const failed = this.#startFailed();
@@ -362,12 +361,19 @@ export class Watch {
     this.#startedBy = "agent";
     try {
       await server.start();
-      this.#reportUnavailable("dead", "it is starting and does not accept connections yet");
+      this.#reportUnavailable("dead", { name: "server_starting" });
     } catch (error) {
       this.#starting = false;
       this.#reportUnavailable("dead", noProcess(error));
       throw error;
     }
+  }
+
+  /** A new process is starting, whoever started it, unless a full disk blocks it. */
+  async #reportFound(): Promise<void> {
+    const full = await noSpace(this.#options.server);
+    if (this.#identity === null || this.#view.health !== "dead") return;
+    this.#reportUnavailable("dead", full ?? { name: "server_starting" });
   }
 
   /** Reports the restart backoff, unless a more specific reason is already shown. */

@@ -150,13 +150,24 @@ Deno.test("a failed start is logged once, on one line", async () => {
   stage.watch.stop();
 });
 
+Deno.test("a server that systemd starts is also reported as starting", async () => {
+  const stage = new Stage();
+  Object.assign(stage, { runs: false, upgrading: true });
+  stage.watch.start();
+  await stage.clock.advance(900);
+  stage.runs = true;
+  await stage.clock.advance(900);
+  assert.deepEqual([stage.watch.condition, stage.done], ["it is still starting", []]);
+  stage.watch.stop();
+});
+
 Deno.test("a slow start, as after an upgrade, is reported as starting", async () => {
   const stage = new Stage();
   stage.runs = false;
   stage.watch.start();
   await stage.clock.advance(900);
   assert.deepEqual(stage.done, ["start"]);
-  assert.equal(stage.watch.condition, "dead: it is starting and does not accept connections yet");
+  assert.equal(stage.watch.condition, "it is still starting");
   assert.equal(stage.watch.starting, true);
   stage.frozen = true;
   await stage.clock.advance(900);
