@@ -13,6 +13,7 @@ import { openMember } from "./session.ts";
 import { summarize } from "./summary.ts";
 import { ThemeSelect } from "./theme.tsx";
 import { Banner } from "./widgets.tsx";
+import { clusterName, memberName } from "./names.ts";
 
 const tabs = { "": "Overview", history: "History", backups: "Backups" };
 
@@ -24,13 +25,15 @@ export function App(
   const [page = "", ...rest] = useFragment().split("/").slice(1);
   const { cluster, state } = live;
   const stale = state !== "current";
-  const title = stale || cluster === null ? "xenon" : `${summarize(cluster).title} · xenon`;
+  const subject = cluster && clusterName(cluster);
+const title = [subject, cluster && !stale && summarize(cluster).title, "xenon"].filter(Boolean).join(" · ");
   useEffect(() => void (document.title = title), [title]);
   return (
     <>
       <header>
         <div class="bar">
           <span class="brand">xenon</span>
+{subject !== null && <strong class="cluster-name">{subject}</strong>}
           <nav aria-label="Pages">
             {Object.entries(tabs).map(([path, label]) => (
               <a key={path} href={`#/${path}`} aria-current={path === page ? "page" : undefined}>
@@ -75,13 +78,13 @@ function Page(
 
 function StateBanner({ live: { cluster, state, receivedAt } }: { readonly live: Live }) {
   if (state === "unreachable") return <StaleBanner cluster={cluster} receivedAt={receivedAt} />;
-  const { tone, title, message } = state === "connecting" || cluster === null
-    ? { tone: "neutral", title: "Connecting", message: "" } as const
+  const { tone, title, lines } = state === "connecting" || cluster === null
+    ? { tone: "neutral", title: "Connecting", lines: [] } as const
     : summarize(cluster);
   return (
     <Banner tone={tone}>
       <h1 aria-live="polite">{title}</h1>
-      <p>{message}</p>
+      {lines.map((line) => <p key={line}>{line}</p>)}
     </Banner>
   );
 }
@@ -92,7 +95,7 @@ function StaleBanner({ cluster, receivedAt }: Omit<Live, "state">) {
     <Banner tone="bad">
       <h1 aria-live="polite">Stale data: the state of the cluster is unknown</h1>
       <p>
-        The agent on {cluster?.node ?? location.host} does not respond.{" "}
+        The agent on {memberName(cluster?.node ?? location.host)} does not respond.{" "}
         {cluster !== null && `The last update was at ${clockTime(receivedAt)}.`} Reconnecting.
       </p>
       {others.length > 0 && (
@@ -104,7 +107,7 @@ function StaleBanner({ cluster, receivedAt }: Omit<Live, "state">) {
               event.preventDefault();
               openMember(origin);
             };
-            return <a key={id} href={`${origin}/ui/`} onClick={open}>{id}</a>;
+            return <a key={id} href={`${origin}/ui/`} onClick={open}>{memberName(id)}</a>;
           })}
         </p>
       )}

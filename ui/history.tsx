@@ -3,11 +3,13 @@ import type { ClusterDocument, History, Samples } from "../agent/features/api/sc
 import { useResource } from "./api.ts";
 import { Chart } from "./chart.tsx";
 import { capitalize, dateTime, duration } from "./format.ts";
-import { Card, Gtids, Loaded, Pairs } from "./widgets.tsx";
+import { Card, Gtids, Loaded, Pairs, State } from "./widgets.tsx";
+import { memberName } from "./names.ts";
 
 type Change = History["changes"][number];
 
 const refreshMs = 5_000;
+const recentMs = 24 * 3_600_000;
 
 export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) {
   const history = useResource<History>(
@@ -24,7 +26,7 @@ export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) 
             title={title}
             unit={unit}
             series={nodes.map(({ node, samples }) => ({
-              name: node,
+              name: memberName(node),
               points: samples.map((sample) => ({ at: sample.at, value: sample[key] })),
             }))}
           />
@@ -61,19 +63,42 @@ export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) 
   );
 }
 
+/** Keeps a failover of the last day visible after the cluster has recovered. */
+export function RecentFailover({ cluster }: { readonly cluster: ClusterDocument }) {
+const { data } = useResource<History>("/history", 3 * refreshMs, `${cluster.term} ${cluster.verdict.name}`);
+const ageOf = ({ at }: Change) => Math.max(0, Date.parse(cluster.at) - Date.parse(at));
+const recent = data?.changes.filter((change) => kindOf(change) === "Failover" && ageOf(change) < recentMs) ?? [];
+const [last] = recent;
+if (last === undefined) return null;
+const downtime = downtimeOf(last);
+return (<section class="card stack tight" aria-label="Recent failover">
+<p class="row spread">
+<State tone="warn">Failover to {memberName(last.primary)}, {duration(ageOf(last))} ago</State>
+<a href="#/history">Show the timeline</a>
+</p>
+<p>{capitalize(last.cause.message)}.
+{downtime !== null && ` Write downtime: ${downtime}.`}
+{recent.length > 1 && ` There were ${recent.length} failovers in the last 24 hours.`}</p>
+</section>);
+}
+
+function kindOf({ previous, primary, cause }: Change) {
+if (cause.name === "founding") return "Bootstrap";
+if (previous === null || previous === primary) return "Election";
+return cause.name === "handed_over" ? "Switchover" : "Failover";
+}
+
+function downtimeOf({ writeDowntime }: Change): string | null {
+return writeDowntime && `${writeDowntime.atMost ? "at most " : ""}${duration(writeDowntime.ms)}`;
+}
+
 function ChangeDetails({ change, open }: { readonly change: Change; readonly open: boolean }) {
-  const { previous, primary, cause, writeDowntime, votes, steps, rewound } = change;
-  const kind = previous === null
-    ? "Bootstrap"
-    : cause.name === "handed_over"
-    ? "Switchover"
-    : "Failover";
-  const downtime = writeDowntime &&
-    `${writeDowntime.atMost ? "at most " : ""}${duration(writeDowntime.ms)}`;
+  const { previous, primary, cause, votes, steps, rewound } = change;
+  const downtime = downtimeOf(change);
   return (
     <details open={open}>
       <summary>
-        <strong>{kind}: {previous !== null && `${previous} → `}{primary}</strong>
+        <strong>{kindOf(change)}: {previous !== null && `${memberName(previous)} → `}{memberName(primary)}</strong>
         <span class="muted">
           {` · ${dateTime(change.at)}`}
           {downtime !== null && ` · write downtime ${downtime}`}

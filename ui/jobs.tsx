@@ -2,6 +2,7 @@
 import type { Job } from "../agent/features/api/schemas.ts";
 import { bytes, capitalize, dateTime, duration } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
+import { memberName } from "./names.ts";
 
 const tones = { running: "neutral", done: "ok", failed: "bad", canceled: "warn" } as const;
 
@@ -13,7 +14,7 @@ export function Jobs({ title, jobs }: { readonly title: string; readonly jobs: r
         {jobs.map((job) => (
           <li key={`${job.node} ${job.number}`} class="stack tight">
             <p class="row">
-              <strong>{capitalize(`${job.kind.replaceAll("-", " ")} on ${job.node}`)}</strong>
+              <strong>{capitalize(`${job.kind.replaceAll("-", " ")} on ${memberName(job.node)}`)}</strong>
               <State tone={tones[job.state]}>{job.state}</State>
               <span class="note muted">Job {job.number}, started {dateTime(job.startedAt)}</span>
             </p>

@@ -2,6 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ClusterDocument } from "../agent/features/api/schemas.ts";
 import { ApiError, send } from "./api.ts";
+import { rememberHostNames } from "./names.ts";
 
 export interface Live {
   readonly cluster: ClusterDocument | null;
@@ -33,6 +34,7 @@ export function useLive(session: string, onLoginExpired: () => void): Live {
       reconnectAfter(staleMs);
       try {
         for await (const cluster of documents(await send("/api/v1/events", { session, signal }))) {
+rememberHostNames(cluster);
           setLive({ cluster, receivedAt: Date.now(), state: "current" });
           reconnectAfter(staleMs);
         }

@@ -8,6 +8,7 @@ import { rebuild, switchover } from "./operations.ts";
 import { Warnings } from "./overview.tsx";
 import { describeLink, describeMember, type Member } from "./summary.ts";
 import { Card, Command, Gtids, Loaded, Pairs, Problem, State } from "./widgets.tsx";
+import { memberName } from "./names.ts";
 
 const refreshMs = 3_000;
 
@@ -61,7 +62,7 @@ function Status(
     </div>
   );
   return (
-    <Card title={id} aside={actions}>
+    <Card title={memberName(id)} aside={actions}>
       <Pairs
         of={{
           [role]: <State tone={tone}>{state}</State>,
@@ -98,6 +99,9 @@ function GtidSets({ gtids }: { readonly gtids: NonNullable<NodeDetails["gtids"]>
   );
 }
 
+const errantLabels: Readonly<Record<string, string>> = {
+harmless: "Changed no data", memory: "Emptied a MEMORY table", data: "Changed data", unreadable: "No longer in the binary log" };
+
 function Errant({ errant }: { readonly errant: NonNullable<NodeDetails["errant"]> }) {
   const { gtids, diverged, classes, tables } = errant;
   return (
@@ -109,7 +113,7 @@ function Errant({ errant }: { readonly errant: NonNullable<NodeDetails["errant"]
           <Pairs
             of={{
               ...Object.fromEntries(
-                classes.map(({ kind, gtids }) => [kind, <Gtids key={kind} set={gtids} />]),
+                classes.map(({ kind, gtids }) => [errantLabels[kind] ?? kind, <Gtids key={kind} set={gtids} />]),
               ),
               Tables: tables.join(", ") || "None",
             }}

@@ -1,17 +1,18 @@
 /** The actions that the dashboard offers, as requests to the API. */
 import type { ClusterDocument } from "../agent/features/api/schemas.ts";
 import type { Action } from "./actions.tsx";
+import { memberName } from "./names.ts";
 
 /** Members with a MySQL server, except `except`, as choices of a field. */
 function servers({ members }: ClusterDocument, except: string | null) {
   return members.filter(({ id, status }) => id !== except && status?.role !== "WITNESS")
-    .map(({ id }) => [id, id] as const);
+    .map(({ id }) => [id, memberName(id)] as const);
 }
 
 export function switchover(cluster: ClusterDocument, to?: string): Action {
   const choices = to === undefined
     ? [["", "The best candidate"] as const, ...servers(cluster, cluster.primary)]
-    : [[to, to] as const];
+    : [[to, memberName(to)] as const];
   return {
     title: to === undefined ? "Switch over" : "Promote",
     description: "Makes the primary read-only and promotes a replica. Writes pause briefly.",
@@ -50,7 +51,7 @@ export const resume: Action = {
 export function rebuild(cluster: ClusterDocument, node: string): Action {
   return {
     title: "Rebuild",
-    description: `Replaces all data on ${node} with a copy from a donor.`,
+    description: `Replaces all data on ${memberName(node)} with a copy from a donor.`,
     path: "/rebuild",
     confirm: `Rebuild ${node}`,
     fields: [{

@@ -6,6 +6,8 @@ import { Jobs } from "./jobs.tsx";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
 import { Card, Command, Fact, NodeName, State } from "./widgets.tsx";
+import { hostName, memberName } from "./names.ts";
+import { RecentFailover } from "./history.tsx";
 
 export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
   const actions = cluster.cluster !== null && (
@@ -16,7 +18,9 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
   );
   return (
     <>
+<RecentFailover cluster={cluster} />
       <Warnings warnings={cluster.warnings} />
+<PendingRestarts cluster={cluster} />
       <Figures cluster={cluster} />
       <Card title="Topology" aside={actions}>
         <Topology cluster={cluster} />
@@ -33,8 +37,8 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
     <dl class="facts">
       <Fact
         label="Primary"
-        value={primary === null ? "None" : <NodeName id={primary} />}
-        note={`Election term ${term}`}
+        value={primary === null ? "None" : hostName(primary) ?? <NodeName id={primary} />}
+        note={primary && hostName(primary) ? `${primary}, term ${term}` : `Election term ${term}`}
       />
       <Fact
         label="Failure tolerance"
@@ -62,6 +66,15 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
   );
 }
 
+function PendingRestarts({ cluster }: { readonly cluster: ClusterDocument }) {
+const pending = cluster.members.filter(({ status }) => status?.mysqld.pendingRestart);
+if (pending.length === 0) return null;
+return (<Card title="Restart pending">
+<p>MySQL's options or program changed on {pending.map(({ id }) => memberName(id)).join(", ")}.</p>
+<Command text="xenon cluster restart" />
+</Card>);
+}
+
 const results = {
   equal: ["ok", "Equal"],
   different: ["bad", "Data differs"],
@@ -83,11 +96,8 @@ export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }
       <ul class="divided">
         {warnings.map(({ node, name, message, fix }) => (
           <li key={`${node} ${name} ${message}`} class="stack tight">
-            <p class="row">
-              <State tone="warn">{node}</State>
-              <code class="muted">{name}</code>
-            </p>
-            <p>{capitalize(message)}</p>
+<State tone="warn">{memberName(node)}</State>
+            <p>{capitalize(fix === null ? message : message.replace(`: ${fix}`, ":"))}</p>
             {fix !== null && <Command text={fix} />}
           </li>
         ))}
