@@ -1,6 +1,7 @@
 /** The titles and labels for the agent's verdict on the cluster and its ratings of the members. */
 import type { ClusterDocument } from "../agent/features/api/schemas.ts";
 import type { Tone } from "./widgets.tsx";
+import { memberName } from "./names.ts";
 
 export type Member = ClusterDocument["members"][number];
 
@@ -25,17 +26,34 @@ const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [To
   nobody_answers: ["bad", "No member responds"],
 };
 
+/** The banner. It is green only if no member, link or warning below it needs attention. */
 export function summarize(
   cluster: ClusterDocument,
-): { tone: Tone; title: string; message: string } {
-  const { verdict: { name, message }, warnings, members, pause } = cluster;
+): { tone: Tone; title: string; lines: readonly string[] } {
+  const { verdict: { name, message }, warnings, pause, upstream, tolerance } = cluster;
   const [tone, title] = verdicts[name];
-  if (tone !== "ok") return { tone, title, message };
-  const degraded = warnings.length > 0 ||
-    members.some(({ health }) => health?.level === "bad");
-  if (degraded) return { tone: "warn", title: "Writable, but needs attention", message };
-  if (pause !== null) return { tone: "warn", title: "Writable, with failovers paused", message };
-  return { tone, title, message };
+  if (name !== "writes_open" && name !== "read_only") return { tone, title, lines: [message] };
+  const state = upstream ? "Standby" : name === "read_only" ? title : "Writable";
+  const problems = cluster.members.flatMap(problemOf);
+  // The leader counts a silent voter until a timeout, so the members' own ratings replace its count.
+  const lines = problems.length === 0
+    ? [message]
+    : [message.replace(` ${tolerance?.message}.`, ""), ...problems];
+  if (upstream?.replication.level === "bad") {
+    return { tone: "bad", title: "Standby, not replicating", lines };
+  }
+  if (problems.length + warnings.length > 0 || upstream?.replication.level === "warn") {
+    return { tone: "warn", title: `${state}, but needs attention`, lines };
+  }
+  if (pause !== null) return { tone: "warn", title: `${state}, with failovers paused`, lines };
+  return upstream ? { tone: "ok", title: "Healthy standby", lines } : { tone, title, lines };
+}
+
+function problemOf({ id, health, replication }: Member): readonly string[] {
+  const problems = [health, replication].flatMap((rating) =>
+    rating?.level === "bad" || rating?.level === "warn" ? `${rating.message}.` : []
+  );
+  return problems.length === 0 ? [] : [`${memberName(id)}: ${problems.join(" ")}`];
 }
 
 export function describeMember(
@@ -52,6 +70,8 @@ function roleOf(status: Member["status"]): string {
   return status.cluster === null ? "Unmanaged" : "Replica";
 }
 
-export function describeLink({ replication: { level, message } = unrated }: Member): Link {
+export function describeLink(
+  { replication: { level, message } = unrated }: Pick<Member, "replication">,
+): Link {
   return { tone: level, text: message, broken: level === "bad" || level === "neutral" };
 }

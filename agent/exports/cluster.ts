@@ -52,12 +52,14 @@ export {
 } from "../features/cluster/switchover.ts";
 export {
   describeChange,
+  downOrStarting,
   downtimeOf,
   type Line,
   listed,
   oneLine,
   type Section,
   sentenceOf,
+  standbyLines,
   timeOf,
 } from "../features/cluster/text.ts";
 export {

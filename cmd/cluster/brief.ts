@@ -1,11 +1,13 @@
-/** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
+/** `xenon status`, and `cluster status` on a narrow terminal: the verdict, then one line per node with any problem. */
 import {
   type ClusterView,
+  downOrStarting,
   type Gathered,
   needsAttention,
   oneLine,
   rateMember,
   sentenceOf,
+  standbyLines,
   type StatusResult,
   verdictOf,
   verificationLines,
@@ -27,6 +29,7 @@ const jobLabels: Readonly<Record<string, string>> = {
 
 export function statusBrief(gathered: Gathered, columns: number): string {
   const below = [
+    ...standbyLines(gathered.view),
     ...zoneLines(gathered),
     ...gathered.nodes.flatMap(readerLines),
     ...repositoryLines(gathered.view),
@@ -66,7 +69,7 @@ function labelsOf(
   const { role, mysql, leader, ageMs, backup } = node.ok;
   const state = () => {
     if (role === "WITNESS") return "votes only";
-    if (mysql.state !== "ALIVE") return "MySQL is down";
+    if (mysql.state !== "ALIVE") return `MySQL is ${downOrStarting(node.ok)}`;
     if (node.ok.readOnlyPrimary) return "read-only";
     if (role === "LEADER") return mysql.option === "READWRITE" ? "writable" : "still read-only";
     if (leader === "") return "waiting for a primary";

@@ -7,6 +7,7 @@ import {
   pauseOf,
   primaryIsWritable,
   sentenceOf,
+  standbyLines,
   type StatusResult,
   verdictOf,
   verificationLines,
@@ -178,6 +179,8 @@ function statusOutput(gathered: Gathered): Output {
       cooldown: gathered.view.cooldown ?? null,
       switchover: gathered.view.switchover ?? null,
       ...gathered.view.repository && { repository: gathered.view.repository },
+      ...gathered.view.upstream && { upstream: gathered.view.upstream },
+      ...gathered.view.standbys && { standbys: gathered.view.standbys },
       verdict: verdictOf(gathered),
     },
   };
@@ -251,6 +254,7 @@ function summary({ nodes, view }: Gathered): string {
       ? []
       : [verdictOf({ nodes, view })]),
     `n=${n} q=${q} k=${k}${seen}${margin}`,
+    ...standbyLines(view),
     ...zoneLines({ nodes, view }),
     ...(view.away === null
       ? []

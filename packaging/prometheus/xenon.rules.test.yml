@@ -400,3 +400,49 @@ tests:
               description: "See the error: xenon why a:8801"
       - eval_time: 6m
         alertname: XenonNotPublished
+
+  - name: a failing standby, and a read-only cluster
+    interval: 1m
+    input_series:
+      - series: 'xenon_standby{cluster="dr"}'
+        values: "1+0x10"
+      - series: 'xenon_cluster_read_only{cluster="dr"}'
+        values: "1+0x10"
+      - series: 'xenon_upstream_replicating{cluster="dr"}'
+        values: "0+0x10"
+      - series: 'xenon_upstream_lag_seconds{cluster="dr"}'
+        values: "90+0x10"
+      - series: 'xenon_standby{cluster="orders"}'
+        values: "0+0x10"
+      - series: 'xenon_cluster_read_only{cluster="orders"}'
+        values: "1+0x10"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: XenonUpstreamBroken
+      - eval_time: 6m
+        alertname: XenonUpstreamBroken
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              cluster: dr
+            exp_annotations:
+              summary: "The standby does not replicate from its upstream"
+              description: "See the error: xenon status"
+      - eval_time: 6m
+        alertname: XenonUpstreamBehind
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              cluster: dr
+            exp_annotations:
+              summary: "The standby is 1m 30s behind its upstream"
+              description: "Check the link and the load: xenon status"
+      - eval_time: 6m
+        alertname: XenonReadOnly
+        exp_alerts:
+          - exp_labels:
+              severity: info
+              cluster: orders
+            exp_annotations:
+              summary: "An operator has made the cluster read-only"
+              description: "To allow writes: xenon cluster read-write"

@@ -147,7 +147,7 @@ groups:
           description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonTrouble
-        expr: xenon_trouble{trouble!~"older_than_leader|newer_than_others|publish_failed"} == 1
+        expr: xenon_trouble{trouble!~"older_than_leader|newer_than_others|publish_failed|upstream_failed"} == 1
         for: 5m
         labels:
           severity: warning
@@ -165,6 +165,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ humanizeDuration $value }} behind the primary"
           description: "Check threads, lag and errors: xenon cluster mysql -o wide"
+
+  - name: xenon-read-only
+    rules:
+      - alert: XenonUpstreamBroken
+        expr: max by (cluster) (xenon_upstream_replicating) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The standby does not replicate from its upstream"
+          description: "See the error: xenon status"
+
+      - alert: XenonUpstreamBehind
+        expr: max by (cluster) (xenon_upstream_lag_seconds) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The standby is {{ humanizeDuration $value }} behind its upstream"
+          description: "Check the link and the load: xenon status"
+
+      - alert: XenonReadOnly
+        expr: max by (cluster) (xenon_cluster_read_only unless xenon_standby == 1) == 1
+        for: 1m
+        labels:
+          severity: info
+        annotations:
+          summary: "An operator has made the cluster read-only"
+          description: "To allow writes: xenon cluster read-write"
 
   - name: xenon-jobs
     rules:

@@ -5,7 +5,7 @@ import type { ClusterView, StatusResult } from "../cluster/gather.ts";
 import { assessCluster, pauseOf } from "../cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "./schemas.ts";
 import { describeSummary, lastVerification } from "../cluster/verify_report.ts";
-import { rateMember, rateReplication } from "../cluster/rating.ts";
+import { rateMember, rateReplication, rateUpstream } from "../cluster/rating.ts";
 
 /** What the document needs besides the status records. */
 export interface DocumentFacts {
@@ -46,6 +46,8 @@ export function clusterDocument(
     predictedDowntime: leader?.away ? { ms: leader.away.ms, message: leader.away.sentence } : null,
     pause: pause && { until: pause.until, reason: pause.reason },
     readOnly: view?.readOnly ?? null,
+    ...view?.upstream &&
+      { upstream: { ...view.upstream, replication: rateUpstream(view.upstream) } },
     ...verification && { verification },
     vip,
     tls,

@@ -16,6 +16,7 @@ import {
 } from "../../base/schemas/calls.ts";
 import { ratingLevels } from "../cluster/rating.ts";
 import type { DeepReadonly } from "../../../lib/json.ts";
+import { upstreamStatusSchema } from "../../base/schemas/standby.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
 const about = <Schema extends v.GenericSchema>(description: string, schema: Schema) =>
@@ -72,6 +73,12 @@ export const clusterSchema = v.object({
     v.nullable(v.object({ ms: v.number(), message: text })),
   ),
   readOnly: v.exactOptional(v.nullable(v.object({ reason: text }))),
+  upstream: v.exactOptional(
+    about(
+      "Present if the cluster is a standby",
+      v.object({ ...upstreamStatusSchema.entries, replication: ratingSchema }),
+    ),
+  ),
   pause: v.nullable(v.object({ until: time, reason: text })),
   verification: v.exactOptional(about(
     "The last result of xenon cluster verify; absent before the first",

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { rateMember, rateReplication } from "./rating.ts";
+import { rateMember, rateReplication, rateUpstream } from "./rating.ts";
+import { assessCluster } from "./verdict.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
 
@@ -17,7 +18,10 @@ Deno.test("a member is rated by its most serious problem", () => {
   assert.equal(rate(rateMember, primary, {}), "ok: Writable");
   assert.equal(rate(rateMember, primary, { semiSync }), "bad: Commits are blocked");
   assert.equal(rate(rateMember, replica, {}), "ok: Read-only");
-  assert.equal(rate(rateMember, replica, { applierRunning: false }), "warn: Read-only");
+  assert.equal(
+    rate(rateMember, replica, { applierRunning: false }),
+    "warn: Read-only, not ready for a failover",
+  );
   assert.equal(rate(rateMember, replica, { state: "DEAD" }), "bad: MySQL is down");
   assert.match(rate(rateMember, replica, { option: "READWRITE" }), /^bad: Writable, but/);
 });
@@ -26,4 +30,30 @@ Deno.test("replication is rated by its threads and its lag", () => {
   assert.equal(rate(rateReplication, replica, { secondsBehind: "9" }), "ok: Semi-sync, lag 9 s");
   assert.match(rate(rateReplication, replica, { secondsBehind: "10" }), /^warn/);
   assert.equal(rate(rateReplication, replica, { receiverRunning: false }), "bad: Receiver stopped");
+});
+
+Deno.test("a voter that the leader does not count is not rated healthy", () => {
+  const node = { id: replica, ok: statusOf(replica) };
+  const levels = ["silent", "priority_zero"].map((name) => {
+    const view = statusOf(primary, {
+      margin: { losses: 0, sentence: "", reasons: [{ name, node: replica }] },
+    });
+    return rateMember({ nodes: [node], view }, node).level;
+  });
+  assert.deepEqual(levels, ["warn", "ok"]);
+});
+
+Deno.test("the verdict and rating of a standby show its upstream, lag and state", () => {
+  const cases = [
+    ["replicating", 2, null, "ok", /STANDBY of old:3306: replicating, lag 2 s/],
+    ["replicating", 600, null, "warn", /lag 10 min/],
+    ["failed", null, "Duplicate entry 'x'", "bad", /REPLICATION HAS FAILED\. /],
+  ] as const;
+  for (const [state, lagSeconds, error, level, message] of cases) {
+    const channel = { source: "old:3306", state, lagSeconds, error, last: null };
+    const upstream = { cluster: null, addresses: ["old:3306"], channel };
+    const view = statusOf(primary, { upstream, readOnlyPrimary: true });
+    assert.equal(rateUpstream(upstream).level, level);
+    assert.match(assessCluster({ nodes: [{ id: primary, ok: view }], view }).sentence, message);
+  }
 });

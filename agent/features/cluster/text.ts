@@ -3,6 +3,7 @@ import { type Change, seconds } from "../history/changes.ts";
 import type { StatusResult } from "./gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
+import type { UpstreamStatus } from "../../base/schemas/standby.ts";
 
 export interface Line {
   /** The node or time that the line is about; empty for the whole cluster. */
@@ -60,4 +61,33 @@ export function downOrStarting({ mysqld }: NodeStatus): string {
 export function formatLag(seconds: number | null): string {
   if (seconds === null) return "lag unknown";
   return `lag ${seconds < 120 ? `${seconds} s` : formatDuration(seconds * 1_000)}`;
+}
+
+/** Without the error, which may quote row values. */
+export function describeUpstream({ cluster, addresses, channel }: UpstreamStatus): string {
+  const source = channel?.source ?? addresses.join(", ");
+  const name = cluster === null ? source : `cluster ${cluster.slice(0, 8)} (${source})`;
+  if (channel === null) return name;
+  const states = {
+    replicating: `replicating, ${formatLag(channel.lagSeconds)}`,
+    connecting: "connecting",
+    failed: "REPLICATION HAS FAILED",
+  };
+  return `${name}: ${states[channel.state]}`;
+}
+
+/** What the verdict omits about the upstream, and the standby clusters of this one. */
+export function standbyLines({ upstream, standbys = [] }: NodeStatus): readonly string[] {
+  const { state, error, last } = upstream?.channel ?? {};
+  return [
+    ...upstream?.channel === null ? [`Standby of ${describeUpstream(upstream)}`] : [],
+    // After a failure, a health warning has the error.
+    ...error && state !== "failed" ? [`Upstream error: ${oneLine(error)}`] : [],
+    ...last
+      ? [`Last applied from the upstream: ${last.gtid}, committed ${timeOf(last.committedAt)}`]
+      : [],
+    ...standbys.map(({ cluster, seenAt }) =>
+      `Standby cluster ${cluster.slice(0, 8)}: last contact ${timeOf(seenAt)}`
+    ),
+  ];
 }

@@ -4,7 +4,7 @@ import type { NodeStatus } from "../../base/schemas/status.ts";
 import { hasLostQuorum, lacksServers, primaryIsWritable, readLockOf } from "./conditions.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { nextLeader } from "./next_leader.ts";
-import { listed, oneLine, timeOf } from "./text.ts";
+import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
 
 /** These names appear in JSON output and must not change. */
 export const verdictNames = [
@@ -115,7 +115,10 @@ function assessWrites(seen: ClusterView): Verdict {
   return { name: blocked ? "writes_wait" : "writes_open", sentence };
 }
 
-function describeReadOnly({ id, readOnly, pause }: NodeStatus): string {
+function describeReadOnly({ id, readOnly, pause, upstream }: NodeStatus): string {
+  if (upstream) {
+    return `${id} is the primary of a READ-ONLY STANDBY of ${describeUpstream(upstream)}`;
+  }
   if (!readOnly && pause?.leftMs) {
     return `${id} is the primary, but REJECTS WRITES because read_only or offline_mode was set by hand. ` +
       'To avoid a failover when the pause ends, undo that or run "xenon cluster read-only"';

@@ -20,6 +20,7 @@ export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
     ...roleMetrics(facts),
     ...status.role === "LEADER" ? leaderMetrics(facts) : [],
     ...publishMetrics(status.publish),
+    ...standbyMetrics(status),
     ...fitnessMetrics(status),
     ...status.role === "WITNESS" ? [] : [...serverMetrics(facts), ...errantMetrics(facts.state)],
   ];
@@ -210,6 +211,33 @@ function publishMetrics(publish: PublishStatus | undefined): readonly Metric[] {
       "xenon_publish_seconds",
       "Time from the election to the first successful publish command.",
       tookMs === null ? [] : [{ value: tookMs / 1_000, labels: {} }],
+    ),
+  ];
+}
+
+/** Only the leader of a standby has a channel to the upstream. */
+function standbyMetrics({ upstream, standbys = [] }: NodeStatus): readonly Metric[] {
+  const channel = upstream?.channel ?? null;
+  return [
+    gauge("xenon_standby", "1 while the cluster follows an upstream.", upstream !== undefined),
+    gauge(
+      "xenon_upstream_info",
+      "The server from which the standby replicates.",
+      present(channel?.source ? [{ source: channel.source }] : []),
+    ),
+    gauge(
+      "xenon_upstream_replicating",
+      "1 while replication from the upstream runs without an error.",
+      channel && channel.state === "replicating",
+    ),
+    gauge("xenon_upstream_lag_seconds", "Lag behind the upstream.", channel && channel.lagSeconds),
+    gauge(
+      "xenon_standby_contact_timestamp_seconds",
+      "When a standby cluster last reported its position to this node.",
+      standbys.map(({ cluster, seenAt }) => ({
+        labels: { standby: cluster },
+        value: Date.parse(seenAt) / 1_000,
+      })),
     ),
   ];
 }

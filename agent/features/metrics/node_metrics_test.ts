@@ -84,3 +84,21 @@ Deno.test("a missing leader is reported, and a witness has no server metrics", (
   assert.equal(told.get("xenon_writes_open"), "0");
   assert.deepEqual([...told.keys()].filter((name) => /mysql|replication|info\{l/.test(name)), []);
 });
+
+Deno.test("every member of a standby says so, and its leader reports the channel", () => {
+  const failed = {
+    source: "old:3306",
+    state: "failed",
+    lagSeconds: 7,
+    error: "",
+    last: null,
+  } as const;
+  const names = ["xenon_standby", "xenon_upstream_replicating", "xenon_upstream_lag_seconds"];
+  const values = [failed, null].map((channel) => {
+    const samples = shown({ upstream: { cluster: null, addresses: ["old:3306"], channel } }, {
+      server,
+    });
+    return names.map((name) => samples.get(name));
+  });
+  assert.deepEqual(values, [["1", "0", "7"], ["1", undefined, undefined]]);
+});

@@ -15,7 +15,10 @@ export class Samples {
     return this.#samples;
   }
 
-  add(at: number, { role, mysql }: Pick<NodeStatus, "role" | "mysql">): void {
+  add(
+    at: number,
+    { role, mysql, upstream }: Pick<NodeStatus, "role" | "mysql" | "upstream">,
+  ): void {
     const { executed, secondsBehind } = mysql;
     const alive = mysql.state === "ALIVE";
     const last = this.#last;
@@ -23,7 +26,12 @@ export class Samples {
     this.#last = alive ? { at, executed, total } : null;
     // A rewind or a reset of the binary log makes the set smaller.
     const measurable = alive && last !== null && at > last.at && total >= last.total;
-    const lag = role === "LEADER" ? 0 : secondsBehind === "" ? null : Number(secondsBehind);
+    const upstreamLag = upstream?.channel ? upstream.channel.lagSeconds : 0;
+    const lag = role === "LEADER"
+      ? upstreamLag
+      : secondsBehind === ""
+      ? null
+      : Number(secondsBehind);
     this.#samples = [...this.#samples.slice(1 - samplesMax), {
       at,
       lagSeconds: alive ? lag : null,

@@ -109,13 +109,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     suspect: context.suspect ?? null,
     ...context.memory.verification && { verification: context.memory.verification },
     ...context.repository && { repository: context.repository },
-    mysqld: {
-      running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
-      ...isStarting(state.server) && { starting: true },
-      monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
-      restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
-        voterRefusal(config, state.durable) === null,
-    },
+    mysqld: mysqldOf(context),
     backup: {
       state: context.jobs.backupState,
       lastError: context.jobs.lastError,
@@ -190,6 +184,17 @@ function unfitOf(config: Config, state: State): NodeStatus["unfit"] {
   return {
     sentence: peerReasonMessage(first),
     reasons: reasons.filter(({ name }, at) => reasons.findIndex((one) => one.name === name) === at),
+  };
+}
+
+function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
+  const { config, state } = context;
+  return {
+    running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
+    ...isStarting(state.server) && { starting: true },
+    monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
+    restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
+      voterRefusal(config, state.durable) === null,
   };
 }
 

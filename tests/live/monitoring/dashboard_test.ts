@@ -47,6 +47,7 @@ Deno.test({
     await t.step("a login link works once", () => loginLink(scene, link));
     await t.step("a viewer has no buttons, and is refused anyway", () => viewer(scene));
     await t.step("a pause reason stays text", () => pause(scene));
+    await t.step("names, a read-only cluster and a pending restart appear", () => states(scene));
     await t.step("a backup by button gives a recoverable range", () => backup(scene));
     await t.step("a switchover by keyboard is checked first, and audited", () => switchover(scene));
     await t.step("a MySQL error stays text, and a rebuild fixes it", () => brokenReplica(scene));
@@ -95,7 +96,6 @@ async function loginLink({ cluster, browser, page, home, errors }: Scene, link: 
   await heading(page, "Healthy");
   await showsPrimary(page, (await rolesOf(cluster)).primary);
   assert.equal(page.url(), `http://${home.id}/ui/#/`);
-  await assertAccessible(page, "healthy");
   await using second = await openPage(browser, link, errors);
   await second.getByText("already used").waitFor();
   await assertAccessible(second, "login");
@@ -130,6 +130,22 @@ async function pause({ page }: Scene) {
   assert.equal(await page.locator("img").count(), 0);
   await page.getByRole("button", { name: "Resume failovers" }).click();
   await confirm(page, "Resume");
+  await heading(page, "Healthy");
+}
+
+async function states({ page, home }: Scene) {
+  await xenon(home, "config", "set", "server.cluster-name", "orders", "--cluster", "--yes");
+  await page.getByRole("banner").getByText("orders").waitFor();
+  await page.locator(".node.primary").getByText(Deno.hostname(), { exact: true }).waitFor();
+  await assertAccessible(page, "healthy");
+  await xenon(home, "cluster", "read-only", "--reason", "cutover", "--yes");
+  await heading(page, /^Read-only$/);
+  const options = await Deno.readTextFile(home.OPT);
+  await Deno.writeTextFile(home.OPT, `${options}\n[mysqld]\nback_log = 333\n`);
+  await page.locator(".node", { hasText: home.id }).getByText("Restart pending").waitFor();
+  await assertAccessible(page, "read-only");
+  await Deno.writeTextFile(home.OPT, options);
+  await xenon(home, "cluster", "read-write");
   await heading(page, "Healthy");
 }
 
@@ -186,6 +202,8 @@ async function brokenReplica({ cluster, page, home }: Scene) {
   await source.query(insert, limit);
   await page.getByText("Applier stopped", { exact: true }).waitFor();
   await heading(page, /^Needs attention/);
+  await page.locator(".banner p", { hasText: replica.id }).getByText("Applier stopped").waitFor();
+  assert.equal(await page.getByText("applier_stopped").count(), 0);
   await assertAccessible(page, "incident");
   await page.locator(".node a", { hasText: replica.id }).click();
   await page.locator("pre", { hasText: hostile }).first().waitFor();
@@ -202,11 +220,17 @@ async function brokenReplica({ cluster, page, home }: Scene) {
 
 async function failover({ cluster, page }: Scene) {
   const { primary } = await rolesOf(cluster);
+  const notice = page.getByRole("region", { name: "Recent failover" });
+  assert.equal(await notice.count(), 0, "a switchover is no failover");
   await primary.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: primary });
   await showsPrimary(page, next);
-  await tab(page, "History");
-  const change = page.locator("details[open]", { hasText: `Failover: ${primary.id} → ${next.id}` });
+  await notice.getByText(next.id).waitFor();
+  await assertAccessible(page, "failover");
+  await notice.getByRole("link").click();
+  const change = page.locator("details[open]", {
+    hasText: new RegExp(`Failover: .*${primary.id}.* → .*${next.id}`),
+  });
   await change.getByText("write downtime").waitFor();
   assert.ok(await change.locator(".steps li").count() > 2);
   await page.getByRole("img", { name: "Write rate" }).waitFor();
