@@ -26,14 +26,15 @@ export function App(
   const { cluster, state } = live;
   const stale = state !== "current";
   const subject = cluster && clusterName(cluster);
-const title = [subject, cluster && !stale && summarize(cluster).title, "xenon"].filter(Boolean).join(" · ");
+  const title = [subject, cluster && !stale && summarize(cluster).title, "xenon"].filter(Boolean)
+    .join(" · ");
   useEffect(() => void (document.title = title), [title]);
   return (
     <>
       <header>
         <div class="bar">
           <span class="brand">xenon</span>
-{subject !== null && <strong class="cluster-name">{subject}</strong>}
+          {subject !== null && <strong class="cluster-name">{subject}</strong>}
           <nav aria-label="Pages">
             {Object.entries(tabs).map(([path, label]) => (
               <a key={path} href={`#/${path}`} aria-current={path === page ? "page" : undefined}>

@@ -65,31 +65,43 @@ export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) 
 
 /** Keeps a failover of the last day visible after the cluster has recovered. */
 export function RecentFailover({ cluster }: { readonly cluster: ClusterDocument }) {
-const { data } = useResource<History>("/history", 3 * refreshMs, `${cluster.term} ${cluster.verdict.name}`);
-const ageOf = ({ at }: Change) => Math.max(0, Date.parse(cluster.at) - Date.parse(at));
-const recent = data?.changes.filter((change) => kindOf(change) === "Failover" && ageOf(change) < recentMs) ?? [];
-const [last] = recent;
-if (last === undefined) return null;
-const downtime = downtimeOf(last);
-return (<section class="card stack tight" aria-label="Recent failover">
-<p class="row spread">
-<State tone="warn">Failover to {memberName(last.primary)}, {duration(ageOf(last))} ago</State>
-<a href="#/history">Show the timeline</a>
-</p>
-<p>{capitalize(last.cause.message)}.
-{downtime !== null && ` Write downtime: ${downtime}.`}
-{recent.length > 1 && ` There were ${recent.length} failovers in the last 24 hours.`}</p>
-</section>);
+  const { data } = useResource<History>(
+    "/history",
+    3 * refreshMs,
+    `${cluster.term} ${cluster.verdict.name}`,
+  );
+  const ageOf = ({ at }: Change) => Math.max(0, Date.parse(cluster.at) - Date.parse(at));
+  const recent =
+    data?.changes.filter((change) => kindOf(change) === "Failover" && ageOf(change) < recentMs) ??
+      [];
+  const [last] = recent;
+  if (last === undefined) return null;
+  const downtime = downtimeOf(last);
+  return (
+    <section class="card stack tight" aria-label="Recent failover">
+      <p class="row spread">
+        <State tone="warn">
+          Failover to {memberName(last.primary)}, {duration(ageOf(last))} ago
+        </State>
+        <a href="#/history">Show the timeline</a>
+      </p>
+      <p>
+        {capitalize(last.cause.message)}.
+        {downtime !== null && ` Write downtime: ${downtime}.`}
+        {recent.length > 1 && ` There were ${recent.length} failovers in the last 24 hours.`}
+      </p>
+    </section>
+  );
 }
 
 function kindOf({ previous, primary, cause }: Change) {
-if (cause.name === "founding") return "Bootstrap";
-if (previous === null || previous === primary) return "Election";
-return cause.name === "handed_over" ? "Switchover" : "Failover";
+  if (cause.name === "founding") return "Bootstrap";
+  if (previous === null || previous === primary) return "Election";
+  return cause.name === "handed_over" ? "Switchover" : "Failover";
 }
 
 function downtimeOf({ writeDowntime }: Change): string | null {
-return writeDowntime && `${writeDowntime.atMost ? "at most " : ""}${duration(writeDowntime.ms)}`;
+  return writeDowntime && `${writeDowntime.atMost ? "at most " : ""}${duration(writeDowntime.ms)}`;
 }
 
 function ChangeDetails({ change, open }: { readonly change: Change; readonly open: boolean }) {
@@ -98,7 +110,10 @@ function ChangeDetails({ change, open }: { readonly change: Change; readonly ope
   return (
     <details open={open}>
       <summary>
-        <strong>{kindOf(change)}: {previous !== null && `${memberName(previous)} → `}{memberName(primary)}</strong>
+        <strong>
+          {kindOf(change)}: {previous !== null && `${memberName(previous)} → `}
+          {memberName(primary)}
+        </strong>
         <span class="muted">
           {` · ${dateTime(change.at)}`}
           {downtime !== null && ` · write downtime ${downtime}`}

@@ -14,7 +14,9 @@ export function Jobs({ title, jobs }: { readonly title: string; readonly jobs: r
         {jobs.map((job) => (
           <li key={`${job.node} ${job.number}`} class="stack tight">
             <p class="row">
-              <strong>{capitalize(`${job.kind.replaceAll("-", " ")} on ${memberName(job.node)}`)}</strong>
+              <strong>
+                {capitalize(`${job.kind.replaceAll("-", " ")} on ${memberName(job.node)}`)}
+              </strong>
               <State tone={tones[job.state]}>{job.state}</State>
               <span class="note muted">Job {job.number}, started {dateTime(job.startedAt)}</span>
             </p>

@@ -34,7 +34,7 @@ export function useLive(session: string, onLoginExpired: () => void): Live {
       reconnectAfter(staleMs);
       try {
         for await (const cluster of documents(await send("/api/v1/events", { session, signal }))) {
-rememberHostNames(cluster);
+          rememberHostNames(cluster);
           setLive({ cluster, receivedAt: Date.now(), state: "current" });
           reconnectAfter(staleMs);
         }

@@ -100,7 +100,11 @@ function GtidSets({ gtids }: { readonly gtids: NonNullable<NodeDetails["gtids"]>
 }
 
 const errantLabels: Readonly<Record<string, string>> = {
-harmless: "Changed no data", memory: "Emptied a MEMORY table", data: "Changed data", unreadable: "No longer in the binary log" };
+  harmless: "Changed no data",
+  memory: "Emptied a MEMORY table",
+  data: "Changed data",
+  unreadable: "No longer in the binary log",
+};
 
 function Errant({ errant }: { readonly errant: NonNullable<NodeDetails["errant"]> }) {
   const { gtids, diverged, classes, tables } = errant;
@@ -113,7 +117,9 @@ function Errant({ errant }: { readonly errant: NonNullable<NodeDetails["errant"]
           <Pairs
             of={{
               ...Object.fromEntries(
-                classes.map(({ kind, gtids }) => [errantLabels[kind] ?? kind, <Gtids key={kind} set={gtids} />]),
+                classes.map((
+                  { kind, gtids },
+                ) => [errantLabels[kind] ?? kind, <Gtids key={kind} set={gtids} />]),
               ),
               Tables: tables.join(", ") || "None",
             }}

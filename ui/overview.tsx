@@ -18,9 +18,9 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
   );
   return (
     <>
-<RecentFailover cluster={cluster} />
+      <RecentFailover cluster={cluster} />
       <Warnings warnings={cluster.warnings} />
-<PendingRestarts cluster={cluster} />
+      <PendingRestarts cluster={cluster} />
       <Figures cluster={cluster} />
       <Card title="Topology" aside={actions}>
         <Topology cluster={cluster} />
@@ -67,12 +67,16 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
 }
 
 function PendingRestarts({ cluster }: { readonly cluster: ClusterDocument }) {
-const pending = cluster.members.filter(({ status }) => status?.mysqld.pendingRestart);
-if (pending.length === 0) return null;
-return (<Card title="Restart pending">
-<p>MySQL's options or program changed on {pending.map(({ id }) => memberName(id)).join(", ")}.</p>
-<Command text="xenon cluster restart" />
-</Card>);
+  const pending = cluster.members.filter(({ status }) => status?.mysqld.pendingRestart);
+  if (pending.length === 0) return null;
+  return (
+    <Card title="Restart pending">
+      <p>
+        MySQL's options or program changed on {pending.map(({ id }) => memberName(id)).join(", ")}.
+      </p>
+      <Command text="xenon cluster restart" />
+    </Card>
+  );
 }
 
 const results = {
@@ -96,7 +100,7 @@ export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }
       <ul class="divided">
         {warnings.map(({ node, name, message, fix }) => (
           <li key={`${node} ${name} ${message}`} class="stack tight">
-<State tone="warn">{memberName(node)}</State>
+            <State tone="warn">{memberName(node)}</State>
             <p>{capitalize(fix === null ? message : message.replace(`: ${fix}`, ":"))}</p>
             {fix !== null && <Command text={fix} />}
           </li>

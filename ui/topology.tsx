@@ -13,7 +13,7 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
   );
   return (
     <div class={primary === undefined ? "topology rootless" : "topology"}>
-{cluster.upstream && <Upstream upstream={cluster.upstream} />}
+      {cluster.upstream && <Upstream upstream={cluster.upstream} />}
       {vip !== null && (
         <>
           <p class="vip">
@@ -55,33 +55,40 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
             </div>
           </li>
         ))}
-{primary?.status?.standbys?.map((one) => <Standby key={one.cluster} {...one} />)}
+        {primary?.status?.standbys?.map((one) => <Standby key={one.cluster} {...one} />)}
       </ul>
     </div>
   );
 }
 
 function Upstream({ upstream }: { readonly upstream: NonNullable<ClusterDocument["upstream"]> }) {
-const { cluster, addresses, channel } = upstream;
-return (<>
-<div class="node unmanaged">
-<span class="role">Upstream</span>
-<span class="name">{cluster === null ? "MySQL server" : unnamedCluster(cluster)}</span>
-<span class="note muted">{channel?.source ?? addresses.join(", ")}</span>
-{channel?.last && <span class="note muted">Last applied commit: {dateTime(channel.last.committedAt)}</span>}
-</div>
-<Edge link={describeLink(upstream)} />
-</>);
+  const { cluster, addresses, channel } = upstream;
+  return (
+    <>
+      <div class="node unmanaged">
+        <span class="role">Upstream</span>
+        <span class="name">{cluster === null ? "MySQL server" : unnamedCluster(cluster)}</span>
+        <span class="note muted">{channel?.source ?? addresses.join(", ")}</span>
+        {channel?.last && (
+          <span class="note muted">Last applied commit: {dateTime(channel.last.committedAt)}</span>
+        )}
+      </div>
+      <Edge link={describeLink(upstream)} />
+    </>
+  );
 }
 
 function Standby({ cluster, seenAt }: { readonly cluster: string; readonly seenAt: string }) {
-return (<li>
-<Edge link={{ tone: "neutral", text: "Async", broken: false }} />
-<div class="node unmanaged">
-<span class="role">Standby</span>
-<span class="name">{unnamedCluster(cluster)}</span>
-<span class="note muted">Last contact: {dateTime(seenAt)}</span>
-</div></li>);
+  return (
+    <li>
+      <Edge link={{ tone: "neutral", text: "Async", broken: false }} />
+      <div class="node unmanaged">
+        <span class="role">Standby</span>
+        <span class="name">{unnamedCluster(cluster)}</span>
+        <span class="note muted">Last contact: {dateTime(seenAt)}</span>
+      </div>
+    </li>
+  );
 }
 
 function Edge({ link: { tone, text, broken } }: { readonly link: Link }) {
@@ -104,12 +111,12 @@ function MemberCard(
   return (
     <div class={`node ${tone} ${id === cluster.primary ? "primary" : ""}`}>
       <span class="role">{role}</span>
-{hostName(id) !== null && <span class="name">{hostName(id)}</span>}
+      {hostName(id) !== null && <span class="name">{hostName(id)}</span>}
       <a class="name" href={`#/node/${id}`}>
         <NodeName id={id} />
       </a>
       <State tone={tone}>{state}</State>
-{status?.mysqld.pendingRestart && <State tone="neutral">Restart pending</State>}
+      {status?.mysqld.pendingRestart && <State tone="neutral">Restart pending</State>}
       <span class="note muted">{notes.filter(Boolean).join(", ")}</span>
     </div>
   );

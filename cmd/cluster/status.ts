@@ -164,7 +164,7 @@ function statusOutput(gathered: Gathered): Output {
   const zones = zoneLosses(gathered);
   return {
     ...tables(statusColumns, nodes),
-    above: pause === null ? "" : `${verdictOf(gathered)}\n`,
+    above: isRestricted(gathered) ? `${verdictOf(gathered)}\n` : "",
     below: summary(gathered),
     brief: (columns) => statusBrief(gathered, columns),
     exact: { status: nodes.map(statusJson) },
@@ -243,6 +243,11 @@ function tables(
   };
 }
 
+/** The table shows neither a pause nor why the primary is read-only, so the verdict comes first. */
+function isRestricted({ nodes, view }: Gathered): boolean {
+  return pauseOf(nodes) !== null || view.readOnlyPrimary === true;
+}
+
 /** The lines below the status table: quorum, failure tolerance, and each node's message. */
 function summary({ nodes, view }: Gathered): string {
   const { n, q, k } = view.quorum;
@@ -250,7 +255,7 @@ function summary({ nodes, view }: Gathered): string {
   // Only the leader's view of the quorum is current.
   const seen = view.role === "LEADER" || nodes.length === 1 ? "" : ` according to ${view.id}`;
   return [
-    ...(view.role === "LEADER" || view.cluster === null || pauseOf(nodes) !== null
+    ...(view.role === "LEADER" || view.cluster === null || isRestricted({ nodes, view })
       ? []
       : [verdictOf({ nodes, view })]),
     `n=${n} q=${q} k=${k}${seen}${margin}`,

@@ -204,6 +204,8 @@ export const nodeStatusSchema = v.object({
     starting: v.exactOptional(v.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v.exactOptional(v.boolean()),
+    /** What has changed since mysqld started: "options", "binary" or both. Absent if nothing has. */
+    pendingRestart: v.exactOptional(names),
   }),
   backup: v.object({
     state: name,

@@ -10,7 +10,7 @@ import type { Position } from "../../../raft/types.ts";
 import { comparePreference, type Preference, PRIORITY_MAX } from "../../../raft/priority.ts";
 import { dataRefusal } from "../../../raft/vote.ts";
 import type { Gathered, MissingNode, StatusResult } from "./gather.ts";
-import { downOrStarting, oneLine } from "./text.ts";
+import { oneLine } from "./text.ts";
 
 /** Why a node would not be elected. */
 export interface Blocker {
@@ -105,7 +105,7 @@ function blockerOf(node: StatusResult, { voting, view }: Others): Blocker | null
   if ("failed" in node) return { name: "silent", sentence: "it is unreachable" };
   const { unfit, role, mysql } = node.ok;
   if (mysql.state !== "ALIVE") {
-    return { name: "server_unavailable", sentence: `its MySQL is ${downOrStarting(status)}` };
+    return { name: "server_unavailable", sentence: "its MySQL is not available" };
   }
   if (unfit !== null) {
     return { name: unfit.reasons[0]?.name ?? "server_unfit", sentence: oneLine(unfit.sentence) };

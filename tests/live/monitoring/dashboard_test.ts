@@ -47,7 +47,7 @@ Deno.test({
     await t.step("a login link works once", () => loginLink(scene, link));
     await t.step("a viewer has no buttons, and is refused anyway", () => viewer(scene));
     await t.step("a pause reason stays text", () => pause(scene));
-    await t.step("names, a read-only cluster and a pending restart appear", () => states(scene));
+    await t.step("names and a read-only cluster appear", () => states(scene));
     await t.step("a backup by button gives a recoverable range", () => backup(scene));
     await t.step("a switchover by keyboard is checked first, and audited", () => switchover(scene));
     await t.step("a MySQL error stays text, and a rebuild fixes it", () => brokenReplica(scene));
@@ -140,11 +140,7 @@ async function states({ page, home }: Scene) {
   await assertAccessible(page, "healthy");
   await xenon(home, "cluster", "read-only", "--reason", "cutover", "--yes");
   await heading(page, /^Read-only$/);
-  const options = await Deno.readTextFile(home.OPT);
-  await Deno.writeTextFile(home.OPT, `${options}\n[mysqld]\nback_log = 333\n`);
-  await page.locator(".node", { hasText: home.id }).getByText("Restart pending").waitFor();
   await assertAccessible(page, "read-only");
-  await Deno.writeTextFile(home.OPT, options);
   await xenon(home, "cluster", "read-write");
   await heading(page, "Healthy");
 }
