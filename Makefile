@@ -44,7 +44,7 @@ MIXED ?=
 	proof soak release downloads packages servers bench-throughput bench-crashes \
 	bench-settings bench-faults bench-beside bench-rate bench-downtime bench-disturbances bench-rest \
 	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start \
-	bench-verify
+	bench-verify bench-sites
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
@@ -148,6 +148,9 @@ bench-throughput: dist/xenon ## Measure throughput with sysbench, which must be 
 
 bench-verify: dist/xenon ## Compare cluster verify with pt-table-checksum; needs XENON_MYSQLD of 8.0.
 	XENON_PROGRAM=$$PWD/dist/xenon $(DENO) run -A bench/verify.ts $(BENCH)
+
+bench-sites: dist/xenon ## Compare a site switch with a switchover, and a standby with a plain replica.
+	XENON_PROGRAM=$$PWD/dist/xenon $(DENO) run -A bench/sites.ts $(BENCH)
 
 bench-crashes: dist/xenon ## Measure the downtime of repeated crashes of the primary.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -4,6 +4,7 @@
  */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import {
+  featureRefusal,
   hashToken,
   type TokenInfo,
   tokenNamePattern,
@@ -17,7 +18,7 @@ import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";
 import { callLocal, callOrThrow } from "./calls/request.ts";
 import { command, group } from "./command.ts";
-import { type Outcome, success } from "./exit.ts";
+import { CommandError, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 
 const defaultLifeMs = 90 * 86_400_000;
@@ -48,6 +49,12 @@ const create = command({
       )
       .addOption(outputOption()),
   async run(context, { role, expires = role === "site" ? Infinity : defaultLifeMs }, [name]) {
+    if (role === "site") {
+      // An older agent cannot read a token list with this role.
+      const { nodes } = await gatherAnywhere(await openCluster(context), readDeadlineMs(context));
+      const refusal = featureRefusal(statusesOf(nodes), "standby");
+      if (refusal !== null) throw new CommandError(`Cannot create the token: ${refusal}`, { next });
+    }
     const token = tokenPrefix + (await context.services.openSetup()).newSecret();
     const { tokens: [info], missing } = await callLocal(context, {
       method: "token.create",

@@ -33,10 +33,12 @@ export const defaultSize = 3;
 
 /** Nodes on free ports of 127.0.0.1. Nothing runs before `start`. */
 export function loopbackCluster(options: ClusterOptions): Cluster {
-  return new Cluster(options, (setup) => {
-    const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
-    return new ClusterNode(setup, { host: "127.0.0.1", agentPort, mysqlPort });
-  });
+  return new Cluster(options, loopbackNode);
+}
+
+export function loopbackNode(setup: NodeSetup): ClusterNode {
+  const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
+  return new ClusterNode(setup, { host: "127.0.0.1", agentPort, mysqlPort });
 }
 
 export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDisposable {

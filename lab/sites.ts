@@ -1,8 +1,10 @@
 /** Two clusters with their own secrets and CAs, of which one is the standby of the other. */
-import type { Cluster } from "./cluster.ts";
+import { cacheDirectory, findMysqld, program } from "./checkout.ts";
+import { Cluster, type ClusterOptions, defaultSize, loopbackNode } from "./cluster.ts";
 import type { ClusterNode } from "./cluster_node.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
-import { startCluster, type StartOptions } from "./start_cluster.ts";
+import { NamespaceNode } from "./hosts/namespace_node.ts";
+import type { HostNetwork } from "./hosts/network.ts";
 import { requireTls, tlsDirectory } from "./tls.ts";
 import { verifyWrites } from "./verdict.ts";
 
@@ -14,26 +16,61 @@ export const standbyAccountSql = [
   "GRANT REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN, PROCESS, SELECT ON *.* TO standby",
 ];
 
-/** A cluster without data, whose server IDs differ from those of any `startCluster`. */
-export async function startEmptySite(options: StartOptions = {}): Promise<Cluster> {
+export interface SiteOptions extends Partial<ClusterOptions> {
+  /** Runs the nodes on the hosts of this network, instead of the loopback interface. */
+  readonly network?: HostNetwork;
+}
+
+/** The nodes' numbers, and so their server IDs and hosts, begin after `offset`. */
+async function createSite({ network, ...given }: SiteOptions, offset: number): Promise<Cluster> {
+  const options = { cacheDirectory, program, mysqld: await findMysqld(), ...given };
+  return new Cluster(options, (first) => {
+    const setup = { ...first, number: first.number + offset };
+    return network
+      ? new NamespaceNode(setup, { network, disk: null, vip: null })
+      : loopbackNode(setup);
+  });
+}
+
+/** A cluster without data. */
+export async function startEmptySite(
+  options: SiteOptions = {},
+  offset = defaultSize,
+): Promise<Cluster> {
   await using cleanup = new AsyncDisposableStack();
-  const editServer = (text: string, { setup }: ClusterNode) =>
-    `${text}server_id = ${50 + setup.number}\n`;
-  const site = cleanup.use(await startCluster({ ...options, editServer, bootstrap: false }));
+  const site = cleanup.use(await createSite(options, offset));
+  await site.startServers();
   await site.startAgents();
-  await site.nodes[0]?.xenonOk("cluster", "add", site.nodes.map(({ id }) => id).join(","));
+  const ids = site.nodes.map(({ id }) => id);
+  await site.nodes[0]?.xenonOk(
+    "cluster",
+    "add",
+    ids.join(","),
+    ...ids.length === 1 ? ["--alone"] : [],
+  );
   await site.waitHealthy();
   cleanup.move();
   return site;
 }
 
 /** `east` has the writers' tables and the standby's account. `west` is empty and does not follow yet. */
-export async function startSites(options: StartOptions = {}) {
+export async function startSites(options: SiteOptions = {}) {
   await using cleanup = new AsyncDisposableStack();
-  const east = cleanup.use(await startCluster({ ...options, prepare: requireTls() }));
+  const east = cleanup.use(await createSite({ ...options, prepare: requireTls() }, 0));
+  await east.start();
   const west = cleanup.use(await startEmptySite({ ...options, prepare: requireTls() }));
   await (await east.waitForPrimary()).sql(...standbyAccountSql);
   return Object.assign(cleanup.move(), { east, west });
+}
+
+/**
+ * One writer for each node, with the ledger and account of `site`. Each keeps trying its own server, so a
+ * server that is writable at the wrong time gets writes.
+ */
+export function writeEverywhere(site: Cluster, nodes: readonly ClusterNode[], everyMs = 100): void {
+  for (const { mysql: endpoint } of nodes) {
+    site.startWorkload({ endpoint, writers: 1, everyMs, timeoutMs: 5_000 });
+  }
 }
 
 /** The arguments of `xenon cluster follow`, for a new token of a cluster or a server's address. */

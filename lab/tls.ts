@@ -23,7 +23,10 @@ export function requireTls(): (node: ClusterNode) => Promise<void> {
   let authority: KeyPair | undefined;
   return async (node) => {
     authority ??= await createAuthority(365);
-    const { cert, key } = await issueCertificate(authority, { names: ["127.0.0.1"], days: 365 });
+    const { cert, key } = await issueCertificate(authority, {
+      names: [node.address.host],
+      days: 365,
+    });
     const dir = tlsDirectory(node);
     Deno.mkdirSync(dir);
     const files = { "ca.pem": authority.cert, "node.pem": cert, "node.key": key };

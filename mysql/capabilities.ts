@@ -142,3 +142,8 @@ function isFrom(version: Version, release: Release): boolean {
   const [major = 0, minor = 0, patch = 0] = release.split(".").map(Number);
   return atLeast(version, major, minor, patch);
 }
+
+/** MySQL does not support replication to an older series. */
+export function replicatesFrom(replica: Version, source: Version): boolean {
+  return atLeast(replica, source.major, source.minor, 0);
+}

@@ -22,10 +22,12 @@ import { openVip } from "../features/vip/service.ts";
 import { Release } from "../features/release/release.ts";
 import { rewoundMethods } from "../features/rewind/stopped_server.ts";
 import { checkupMethods } from "../features/doctor/host_facts.ts";
+import type { SiteContext } from "../features/sites/context.ts";
+import { openSites } from "../features/sites/service.ts";
 import { protocolConfig } from "../base/config/running_config.ts";
 
 export interface BuildOptions
-  extends Pick<AgentContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
+  extends Pick<SiteContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
   readonly security: Security;
   readonly renewPassword: DatabaseOptions["renewPassword"];
   /** The configuration fingerprint that other members compare with their own. */
@@ -41,7 +43,12 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const { config, database, security } = context;
   const { service: backups, kinds } = openRepository(context);
   const verification = openVerification(context, () => jobRunner, resources);
-  const jobRunner: Jobs = await openJobs(context, { ...kinds, verify: verification.kind });
+  const sites = openSites(context, () => jobRunner, resources);
+  const jobRunner: Jobs = await openJobs(context, {
+    ...kinds,
+    verify: verification.kind,
+    follow: sites.kind,
+  });
   const sender = resources.use(await createSender(context));
   const jobs = (): JobView => ({
     ...jobRunner.view,
@@ -60,6 +67,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...backups.methods(),
     ...sender.methods(),
     ...verification.methods,
+    ...sites.methods,
     ...jobMethods(jobRunner),
     ...rewoundMethods(config),
     ...checkupMethods(config),
@@ -84,7 +92,7 @@ async function openContext(options: BuildOptions, resources: AsyncDisposableStac
   const settings = await databaseSettings(base);
   const database = resources.use(createDatabase(settings));
   const { endpoint } = settings;
-  const query = (sql: string) => database.cloning.ask(sql);
+  const query = (sql: string, deadlineMs?: number) => database.cloning.ask(sql, deadlineMs);
   const warn = (message: string) => log.write("warning", message, {});
   const location = await readServerLocation(config);
   return {

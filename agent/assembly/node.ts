@@ -48,6 +48,10 @@ export class Node implements RunningNode {
     });
   }
 
+  get site(): Pick<NodeParts, "standby" | "access"> {
+    return this.#parts;
+  }
+
   get state(): State {
     return this.#parts.loop.state;
   }

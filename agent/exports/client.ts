@@ -68,3 +68,4 @@ export {
 export type { VerifyReport, VerifySummary } from "../base/schemas/verify.ts";
 export { CLONE_USER } from "../features/jobs/copy_calls.ts";
 export { type Grant, inviteMsMax } from "../base/schemas/join.ts";
+export { featureRefusal } from "../base/schemas/features.ts";

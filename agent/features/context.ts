@@ -60,7 +60,7 @@ export interface AgentContext {
   readonly logins: Logins;
   readonly takesConnections: TakesConnections;
   /** Runs one query in an agent session. */
-  readonly query: (sql: string) => Promise<readonly Row[]>;
+  readonly query: (sql: string, deadlineMs?: number) => Promise<readonly Row[]>;
   /** The agent's account on the local server, for a connection outside its sessions. */
   readonly endpoint: Endpoint;
   /** Full control of the mysqld process, for jobs. The node uses `server`. */

@@ -68,6 +68,8 @@ export interface RebuildOptions {
   /** The configured data directory; null if only the server's options define it. */
   readonly configuredDirectory: string | null;
   readonly keepOld: boolean;
+  /** For `cluster follow`: this node is the primary, and the donor is outside its cluster. */
+  readonly seeds?: boolean;
   /** Unix time in milliseconds, for mysqld-auto.cnf. */
   readonly date: () => number;
   readonly markSuspect: (serverUuid: string, donor: string) => Promise<void>;
@@ -110,7 +112,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   if (choice.kind === "donor") control.report(`Donor: ${choice.donor.id} (${choice.why})`);
   const extra = errantTransactions(local, cluster);
   const problems = [
-    ...clusterProblems(options, { local, cluster }),
+    ...options.seeds ? [] : clusterProblems(options, { local, cluster }),
     ...(choice.kind === "none" ? choice.problems : []),
     ...found.problems,
     ...await errantProblems(options, { local, extra, empty: !found.holdsData }),

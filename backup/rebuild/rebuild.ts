@@ -67,10 +67,11 @@ async function begin(run: Run, request: RebuildRequest): Promise<string> {
 /** Handles a rebuild that an agent restart interrupted. */
 async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string> {
   const { task } = run;
+  const command = run.options.seeds ? "xenon cluster follow" : "xenon mysql rebuildme";
   const next = begun === null ? "nothing" : afterRestart(begun.phase);
   if (begun === null || next === "nothing") {
     throw new Error(
-      'The agent restarted before the rebuild changed anything: run "xenon mysql rebuildme" again',
+      `The agent restarted before the rebuild changed anything: run "${command}" again`,
     );
   }
   const { phase } = begun;
@@ -82,7 +83,7 @@ async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string
   const reason = "The agent restarted during the rebuild";
   await undo(run, begun, reason);
   throw new Error(
-    `${reason}: rolled back to the old data. Run "xenon mysql rebuildme" again`,
+    `${reason}: rolled back to the old data. Run "${command}" again`,
   );
 }
 

@@ -202,7 +202,7 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
     run.task.report("The agent manages MySQL again; automatic restarts are resumed");
   }
   if (at.suspect) await markSuspect(run, at);
-  await follow(run, at);
+  if (!run.options.seeds) await follow(run, at);
   return await finish(run, at);
 }
 

@@ -5,6 +5,7 @@
 import { versionOf } from "../../mysql/server/server.ts";
 import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
+import { realDirectories } from "../files/real_directories.ts";
 import { dictionaryQueries, type Inventory, inventoryOf } from "../inventory.ts";
 import { crashRecoveryMs, runServer, type TemporaryServerOptions } from "./server.ts";
 
@@ -14,8 +15,12 @@ export interface Started {
   readonly inventory: Inventory;
 }
 
-/** Rejects with the end of the error log if the server does not start. */
-export async function startOnce(options: TemporaryServerOptions): Promise<Started> {
+/** Rejects with the end of the error log if the server does not start. `statements` change the copy first, without GTIDs. */
+export async function startOnce(
+  { statements = [], ...options }: TemporaryServerOptions & {
+    readonly statements?: readonly string[];
+  },
+): Promise<Started> {
   const { dataDirectory, workDirectory } = options;
   const initFile = `${workDirectory}/queries.sql`;
   const version = await versionOf(options.mysqld);
@@ -28,7 +33,9 @@ export async function startOnce(options: TemporaryServerOptions): Promise<Starte
   const lines = queries.map((sql, index) =>
     `${sql} INTO OUTFILE ${quoteString(resultFile(index))} FIELDS ESCAPED BY '';\n`
   );
-  Deno.writeTextFileSync(initFile, `${lines.join("")}SHUTDOWN;\n`, { mode: 0o644 });
+  const changes = statements.length === 0 ? [] : ["SET GLOBAL read_only = OFF", ...statements];
+  const script = [...changes.map((sql) => `${sql};\n`), ...lines, "SHUTDOWN;\n"];
+  await realDirectories.write(initFile, script.join(""), options.owner);
   const own = [
     `--init-file=${initFile}`,
     "--secure-file-priv=",

@@ -4,6 +4,7 @@ import { membershipCommand } from "./change.ts";
 import { failoverCommand } from "./failover.ts";
 import { leaveCommand } from "./leave.ts";
 import { logCommand } from "./log.ts";
+import { followCommand, promoteCommand } from "./sites.ts";
 import { pauseCommand, resumeCommand } from "./pause.ts";
 import { readdressCommand } from "./readdress.ts";
 import { releaseCommand } from "./release.ts";
@@ -47,6 +48,7 @@ export const clusterCommand = group({
       leaveCommand,
       releaseCommand,
     ]),
+    section("Migration and a second site", [followCommand, promoteCommand]),
     section("Compatibility with xenoncli", detailCommands),
   ],
 });

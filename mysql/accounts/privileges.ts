@@ -57,7 +57,8 @@ export function seesSessions(grants: readonly string[]): boolean {
   return account === "" || held.has("ALL PRIVILEGES") || held.has("PROCESS");
 }
 
-function globalPrivileges(grants: readonly string[]) {
+/** The account and its privileges on `*.*`, from the lines of SHOW GRANTS. */
+export function globalPrivileges(grants: readonly string[]) {
   const held = new Set<string>();
   let account = "";
   for (const grant of grants) {

@@ -16,6 +16,7 @@ import { checkupSchema, proofSchema } from "./checks.ts";
 import * as errant from "./errant.ts";
 import * as auth from "./auth.ts";
 import { nodeStatusSchema } from "./status.ts";
+import * as sites from "./sites.ts";
 import * as tls from "./tls.ts";
 import * as verify from "./verify.ts";
 import { type DeepReadonly, isRecord } from "../../../lib/json.ts";
@@ -130,6 +131,13 @@ export const methods = {
   "mysql.setGlobal": admin(mysql.setGlobalParams, report),
   "user.list": read(none, mysql.accountsSchema),
   "user.change": { ...admin(mysql.accountChangeParams, report), confidential: true },
+
+  "site.follow": { ...admin(sites.sourceParams, jobs.jobNumberSchema), confidential: true },
+  "site.promote": admin(sites.promoteParams, sites.promotedSchema),
+  "site.demote": {
+    ...site(sites.demoteParams, v.object({ executed: v.string() })),
+    confidential: true,
+  },
 
   "backup.status": read(none, backup.backupStatusSchema),
   "backup.start": change(backup.startParamsSchema, backup.startedSchema),

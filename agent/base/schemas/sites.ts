@@ -1,6 +1,8 @@
 /** The schemas of `cluster follow` and `cluster promote`, and of the calls between two sites. */
 import * as v from "valibot";
 import { tokenPattern } from "./auth.ts";
+import { id } from "./membership.ts";
+import { followParams, lastAppliedSchema } from "./standby.ts";
 
 /** The credentials for the agents of another cluster. `ca` is PEM text, or null without TLS. */
 export const siteAccessSchema = v.object({
@@ -9,3 +11,30 @@ export const siteAccessSchema = v.object({
 });
 
 export type SiteAccess = Readonly<v.InferOutput<typeof siteAccessSchema>>;
+
+export const sourceParams = v.object({
+  /** `host:port` of the server or, with `site`, of any agent. */
+  address: id,
+  ...v.pick(followParams, ["user", "password", "transport", "site"]).entries,
+  /** Data that does not match the source may be replaced. */
+  replace: v.boolean(),
+  dryRun: v.boolean(),
+});
+
+export type SourceRequest = Readonly<v.InferOutput<typeof sourceParams>>;
+
+export const promoteParams = v.object({ force: v.boolean(), dryRun: v.boolean() });
+
+export const promotedSchema = v.object({
+  /** If false, transactions remain to be applied, and the call must be repeated. */
+  done: v.boolean(),
+  messages: v.array(v.string()),
+  last: v.optional(lastAppliedSchema),
+});
+
+export const demoteParams = v.object({
+  /** The cluster that is being promoted. */
+  cluster: id,
+  /** How to follow it; null after a forced promotion. */
+  follow: v.nullable(v.omit(followParams, ["cluster"])),
+});

@@ -25,16 +25,7 @@ export const followParams = v.object({
 });
 
 /** The last transaction that this leader applied, with its commit time on the upstream. */
-const last = v.nullable(v.object({ gtid: id, committedAt: id }));
-
-export const detachParams = v.object({
-  /** The final GTID set of the read-only upstream. With null, whatever was received is applied. */
-  until: v.nullable(gtids),
-  writable: v.boolean(),
-});
-
-/** If `done` is false, transactions remain to be applied and the call must be repeated. */
-export const detachedSchema = v.object({ done: v.boolean(), executed: text, last });
+export const lastAppliedSchema = v.nullable(v.object({ gtid: id, committedAt: id }));
 
 export const positionParams = v.object({
   /** The standby's cluster. */
@@ -65,7 +56,7 @@ export const upstreamStatusSchema = v.object({
     state: v.picklist(["replicating", "connecting", "failed"]),
     lagSeconds: v.nullable(v.number()),
     error: v.nullable(text),
-    last,
+    last: lastAppliedSchema,
   })),
 });
 

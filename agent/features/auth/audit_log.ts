@@ -185,6 +185,8 @@ function shorten(text: string): string {
 /** For methods whose other parameters may contain a secret. */
 const shownParams: Readonly<Partial<Record<MethodName, readonly string[]>>> = {
   "user.change": ["kind", "user", "host"],
+  "site.follow": ["address", "user", "replace", "dryRun"],
+  "site.demote": ["cluster"],
   "node.set": ["key", "write"],
   "join.invite": ["nodes", "forMs"],
   "token.create": ["name", "role", "forMs"],

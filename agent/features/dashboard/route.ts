@@ -99,6 +99,10 @@ async function openWithToken({ authenticate, sessions }: DashboardOptions, token
   const principal = await authenticate({ headers: { get: () => `Bearer ${token}` } });
   // A session must not renew itself.
   if ("denied" in principal || principal.session) return null;
-  const grant: Grant = { ...principal, token: true };
+  const grant: Grant = {
+    ...principal,
+    role: principal.role === "viewer" ? "viewer" : "operator",
+    token: true,
+  };
   return { grant, session: await sessions.open(grant) };
 }

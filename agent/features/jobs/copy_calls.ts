@@ -169,7 +169,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
   };
 }
 
-async function offerOf(server: DonorServer): Promise<CloneOffer> {
+export async function offerOf(server: Pick<DonorServer, "ask">): Promise<CloneOffer> {
   const settings = await server.ask(offerQueries.settings);
   const read = parseVersion(text(settings[0] ?? {}, "version"));
   if (!read.ok) throw new Error(read.reason);

@@ -28,7 +28,7 @@ import { parseEndpoint } from "../../base/config/endpoint.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 
 /** Enough memory to start a prepared backup, without burdening the production server. */
-const checkMemoryBytes = 128 * 1024 ** 2;
+export const checkMemoryBytes = 128 * 1024 ** 2;
 
 /** The donor's side. Processes and files left by an interrupted stream are removed first. */
 export async function createSender(

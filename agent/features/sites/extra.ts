@@ -1,0 +1,48 @@
+/** Separates the transactions that a cluster commits by itself from data that its source lacks. */
+import { isAgentAccount } from "../../../mysql/accounts/agent_account.ts";
+import { isReplicationAccount } from "../../../mysql/accounts/replication_account.ts";
+import { type GtidSet, isEmpty, ofSource, parse, subtract } from "../../../mysql/gtid.ts";
+import { upstreamOf } from "../../../raft/standby.ts";
+import type { AgentContext } from "../context.ts";
+import { CLONE_USER } from "../jobs/copy_calls.ts";
+import type { ServerSummary } from "./follow_plan.ts";
+
+const accountChange = /^(?:(?:CREATE|ALTER|DROP) (?:USER|ROLE)|GRANT|REVOKE|SET PASSWORD)\b/i;
+const accountName = /['`]([^'`]+)['`]@/g;
+
+/**
+ * `extra` may have changed tables; so may any transaction that is not in the binary log. `accounts`
+ * were changed here by someone other than xenon.
+ */
+export async function findExtra(
+  { administration, config, store }: Pick<AgentContext, "administration" | "config" | "store">,
+  local: ServerSummary,
+  source: ServerSummary & { readonly cluster: string | undefined },
+): Promise<{ readonly extra: GtidSet; readonly accounts: readonly string[] }> {
+  const { durable } = store.current;
+  const markers = ofSource(local.executed, durable.membership?.cluster ?? "");
+  let extra = subtract(subtract(local.executed, source.executed), markers);
+  const accounts = new Set<string>();
+  const wanted = subtract(extra, local.purged);
+  if (!isEmpty(wanted)) {
+    await administration.errant.search({
+      wanted,
+      hint: null,
+      found({ gtid, kind, statement }) {
+        if (kind !== "harmless" && !accountChange.test(statement)) return;
+        extra = subtract(extra, parse(gtid));
+        for (const [, name = ""] of statement.matchAll(accountName)) accounts.add(name);
+      },
+    });
+  }
+  // A standby has had no client writes since it passed this check.
+  const upstream = upstreamOf(durable);
+  for (const origin of upstream ? extra.sources.keys() : []) {
+    const isOwn = upstream?.cluster === source.cluster || !source.executed.sources.has(origin);
+    if (isOwn) extra = subtract(extra, ofSource(local.purged, origin));
+  }
+  const isManaged = (name: string) =>
+    name === CLONE_USER || isAgentAccount(name) ||
+    isReplicationAccount(config.replication.user, name);
+  return { extra, accounts: [...accounts].filter((name) => !isManaged(name)) };
+}

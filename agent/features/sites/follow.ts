@@ -1,0 +1,262 @@
+/**
+ * The job of `xenon cluster follow`, on the primary: checks the source, clones it if necessary, rebuilds
+ * the replicas that lack the cloned or loaded data, and starts replication.
+ */
+import type { JobTask } from "../../../backup/ports.ts";
+import { checkRebuild } from "../../../backup/rebuild/checks.ts";
+import { rebuild } from "../../../backup/rebuild/rebuild.ts";
+import { waitUnless } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/text.ts";
+import { contains, formatLine, type GtidSet, parse, union } from "../../../mysql/gtid.ts";
+import { callEach } from "../../base/schemas/calls.ts";
+import { featureRefusal } from "../../base/schemas/features.ts";
+import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
+import type { SourceRequest } from "../../base/schemas/sites.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { createCluster } from "../cluster/agents.ts";
+import { gatherCluster } from "../cluster/gather.ts";
+import { endPause, pauseMsMax, startPause } from "../cluster/pause.ts";
+import { isPrimary, primaryState, type SiteContext } from "./context.ts";
+import { findExtra } from "./extra.ts";
+import { planFollow, readSummary } from "./follow_plan.ts";
+import { seedOptions, seedRequest } from "./seed.ts";
+import { sitePeers } from "./site_peers.ts";
+import { call, findLeader, identifyAgent, readMembers, readMs, sourceServer } from "./source.ts";
+
+/** The checkpoint once the primary has the data. Before, it is null or that of the rebuild. */
+const copied = "copied";
+const reason = "cluster follow is copying the data";
+const pollMs = 250;
+const retryMs = 5_000;
+
+export class FollowJob {
+  readonly #context: SiteContext;
+  readonly #task: JobTask;
+  readonly #request: SourceRequest;
+
+  constructor(context: SiteContext, task: JobTask, request: SourceRequest) {
+    this.#context = context;
+    this.#task = task;
+    this.#request = request;
+  }
+
+  async run(): Promise<string> {
+    const task = this.#task;
+    const checked = task.checkpoint === null ? await this.#check(task.report) : null;
+    if (this.#request.dryRun) return "Dry run: nothing was changed";
+    try {
+      if (checked !== null) await this.#begin(checked.clones);
+      else if (task.checkpoint !== copied) await this.#clone(this.#request.address);
+      await task.save({ step: "replicas", checkpoint: copied });
+      await this.#retry(() => this.#rebuildReplicas());
+      await this.#retry(() => this.#follow());
+    } catch (error) {
+      throw new Error(
+        `${
+          messageOf(error)
+        }. The cluster stays read-only: repeat the command, or run "xenon cluster read-write"`,
+      );
+    } finally {
+      if (!task.agentIsStopping()) {
+        await this.#setPaused(false).catch((error) => task.report(messageOf(error)));
+      }
+    }
+    return await this.#waitForChannel();
+  }
+
+  /** `leader` is null for a plain server. */
+  async #findSource() {
+    const { site, address } = this.#request;
+    if (site === undefined) return { mysql: address, leader: null };
+    using peers = sitePeers(site);
+    const leader = await findLeader(peers, [await identifyAgent(this.#request)]);
+    return { mysql: leader.mysql.endpoint, leader };
+  }
+
+  /** Throws all problems at once. */
+  async #check(report: (line: string) => void) {
+    const [context, request] = [this.#context, this.#request];
+    const { cluster, members: ids, record } = primaryState(context);
+    const { mysql, leader } = await this.#findSource();
+    if (leader?.cluster === cluster) {
+      throw new Error(`${request.address} is a member of this cluster`);
+    }
+    if (leader?.upstream?.cluster === cluster && record?.upstream === undefined) {
+      throw new Error(
+        'The source follows this cluster: to switch, run "xenon cluster promote" there',
+      );
+    }
+    using peers = leader && sitePeers(request.site);
+    const members = await readMembers(context.peers, ids);
+    const sourceMembers = leader && peers && await readMembers(peers, leader.members);
+    const unsupported = featureRefusal([...members, ...sourceMembers ?? []], "standby");
+    if (unsupported !== null) throw new Error(`Cannot follow the source: ${unsupported}`);
+    const local = await readSummary(context.query);
+    const source = await readSummary(sourceServer(mysql, request).query);
+    report(
+      `Source: MySQL ${source.version.text} at ${mysql}${
+        leader ? `, the primary of cluster ${leader.cluster}` : ""
+      }`,
+    );
+    const { extra, accounts } = await findExtra(context, local, {
+      ...source,
+      cluster: leader?.cluster ?? undefined,
+    });
+    const plan = planFollow({
+      local,
+      source,
+      members,
+      sourceMembers,
+      extra,
+      replace: request.replace,
+    });
+    for (const warning of plan.warnings) report(`warning: ${warning}`);
+    if (accounts.length > 0) {
+      report(
+        `warning: the source lacks this cluster's changes to the accounts ${accounts.join(", ")}`,
+      );
+    }
+    const problems = plan.clones && plan.problems.length === 0
+      ? await this.#cloneProblems(mysql)
+      : plan.problems;
+    if (problems.length > 0) throw new Error(`Cannot follow the source. ${problems.join(". ")}`);
+    const stale = members.filter(({ id, serverId, mysql }) =>
+      id !== context.self && serverId !== null &&
+      (plan.clones || lacks(mysql, local.purged))
+    );
+    const steps = [
+      "make this cluster read-only",
+      ...plan.clones ? [`replace the data and accounts of ${context.self} with a clone`] : [],
+      ...stale.map(({ id }) => `rebuild ${id}`),
+      "replicate from the source",
+    ];
+    report(`Plan: ${steps.join("; ")}`);
+    return {
+      clones: plan.clones,
+      mysql,
+      leader,
+      start: plan.clones ? source.executed : local.executed,
+    };
+  }
+
+  async #cloneProblems(donor: string): Promise<readonly string[]> {
+    const { number: job, signal } = this.#task;
+    const control = { signal, report: () => {}, progress: () => {} };
+    const options = seedOptions(this.#context, this.#request, donor);
+    const result = await checkRebuild({ ...options, request: seedRequest(donor), job, control });
+    return result.kind === "problems" ? result.problems : [];
+  }
+
+  async #begin(planned: boolean): Promise<void> {
+    const { access, cluster, record, version } = primaryState(this.#context);
+    // This also ends an earlier channel, which must not run on the clone.
+    if (planned || !record?.readOnly) await access.set({ readOnly: true, reason }, version);
+    // Clients may have written since the first check.
+    const { clones, mysql, leader, start } = await this.#check(() => {});
+    if (leader !== null) {
+      using peers = sitePeers(this.#request.site);
+      // From now on, every member there keeps the binary logs that this cluster will need.
+      const params = { cluster, executed: formatLine(start) };
+      await callEach(peers, leader.members, {
+        method: "standby.position",
+        params,
+        deadlineMs: readMs,
+      });
+      if (clones) await call(peers, leader.id, { method: "copy.offer", params: {} });
+    }
+    if (!clones) return;
+    await this.#setPaused(true);
+    await this.#clone(mysql);
+  }
+
+  /** After a restart of the agent, this finishes or rolls back the rebuild without the donor. */
+  async #clone(donor: string): Promise<void> {
+    await rebuild(seedOptions(this.#context, this.#request, donor), this.#task, seedRequest(donor));
+  }
+
+  /** No replica may be elected while only the primary has the data. An operator's pause is not ended. */
+  async #setPaused(paused: boolean): Promise<void> {
+    const { peers, self, date, node } = this.#context;
+    const { paused: isPaused, durable } = node()?.state ?? {};
+    if (!paused && !(isPaused && durable?.pause?.reason === reason)) return;
+    const cluster = createCluster(peers, self);
+    const pause = { forMs: pauseMsMax, reason, date: date(), deadlineMs: readMs };
+    await (paused ? startPause : endPause)(cluster, await gatherCluster(cluster, readMs), pause);
+  }
+
+  async #rebuildReplicas(): Promise<void> {
+    const { peers, self, query, node } = this.#context;
+    await this.#waitFor(() => node()?.status().leader !== "");
+    const { purged } = await readSummary(query);
+    for (const id of node()?.status().members ?? []) {
+      const { role, mysql } = await call(peers, id, { method: "node.status", params: {} });
+      if (id === self || role === "WITNESS") continue;
+      if (mysql.state !== "ALIVE") throw new Error(`MySQL on ${id} is not responding`);
+      if (!lacks(mysql, purged)) continue;
+      const params = encodeSubmitParams("rebuild", { from: self, force: true });
+      const { number } = await call(peers, id, { method: "jobs.submit", params });
+      this.#task.report(`Rebuilding ${id} (its job ${number})`);
+      await this.#waitFor(async () => {
+        const { job } = await call(peers, id, { method: "jobs.read", params: { number, from: 0 } });
+        if (job.progress !== null) this.#task.progress(job.progress);
+        if (job.state === "failed" || job.state === "canceled") {
+          throw new Error(`${id}: ${job.sentence}`);
+        }
+        return job.state === "done";
+      });
+    }
+  }
+
+  async #follow(): Promise<void> {
+    const { self, node } = this.#context;
+    await this.#waitFor(() => isPrimary(this.#context) || node()?.state.role !== "leader");
+    if (!isPrimary(this.#context)) {
+      throw new Error(`The primary has changed: run "xenon cluster switchover --to ${self}"`);
+    }
+    const { leader } = await this.#findSource();
+    const { standby, record, version } = primaryState(this.#context);
+    if (!record?.readOnly) {
+      throw new Error("The cluster was made writable: cancel this job and repeat the command");
+    }
+    const addresses = leader?.members ?? [this.#request.address];
+    await standby.follow(
+      { ...this.#request, cluster: leader?.cluster ?? null, addresses },
+      version,
+    );
+  }
+
+  async #waitForChannel(): Promise<string> {
+    await this.#waitFor(() => {
+      const channel = primaryState(this.#context).standby.status().upstream?.channel;
+      if (channel?.state === "failed") {
+        throw new Error(`The cluster is a standby, but cannot replicate: ${channel.error}`);
+      }
+      return channel?.state !== "connecting";
+    });
+    return `This cluster is a read-only standby of ${this.#request.address}`;
+  }
+
+  /** A finished copy is not given up for a problem that the operator can fix. */
+  async #retry(step: () => Promise<void>): Promise<void> {
+    const { report, signal } = this.#task;
+    for (let reported = "";; await waitUnless(signal, this.#context.clock, retryMs)) {
+      try {
+        return await step();
+      } catch (error) {
+        signal.throwIfAborted();
+        if (messageOf(error) !== reported) {
+          report(`Retrying until the job is canceled: ${messageOf(error)}`);
+        }
+        reported = messageOf(error);
+      }
+    }
+  }
+
+  async #waitFor(condition: () => boolean | Promise<boolean>): Promise<void> {
+    while (!await condition()) await waitUnless(this.#task.signal, this.#context.clock, pollMs);
+  }
+}
+
+function lacks({ executed, received }: NodeStatus["mysql"], gtids: GtidSet): boolean {
+  return !contains(union(parse(executed), parse(received)), gtids);
+}

@@ -1,0 +1,55 @@
+/** The methods, the job and the background task of `cluster follow` and `cluster promote`. */
+import { randomBytes } from "node:crypto";
+import * as v from "valibot";
+import { Periodic } from "../../../lib/periodic.ts";
+import { messageOf } from "../../../lib/text.ts";
+import { WorkQueue } from "../../../mysql/operations/work_queue.ts";
+import { sourceParams } from "../../base/schemas/sites.ts";
+import { seal, SEAL_NONCE_BYTES, unseal } from "../../transport/rpc/sealing.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import type { JobKind, Jobs } from "../jobs/jobs.ts";
+import type { SiteContext } from "./context.ts";
+import { FollowJob } from "./follow.ts";
+import { demote, demoteFormer, promote } from "./promote.ts";
+
+/** The request has credentials, so the job journal gets it encrypted. */
+const journaledSchema = v.object({ dryRun: v.boolean(), sealed: v.string() });
+const formerEveryMs = 500;
+
+export function openSites(context: SiteContext, jobs: () => Jobs, resources: AsyncDisposableStack) {
+  const { clock, log, secrets } = context;
+  const sealing = () => ({
+    secret: secrets.rpcSecret ?? secrets.replicationPassword,
+    method: "the follow job",
+  });
+  const kind: JobKind = {
+    accept: (request) => v.parse(journaledSchema, request),
+    async run(task) {
+      const text = unseal(v.parse(journaledSchema, task.request).sealed, sealing());
+      if (text === null) {
+        throw new Error("The cluster secret has changed since the job began: restore the old one");
+      }
+      return await new FollowJob(context, task, v.parse(sourceParams, JSON.parse(text))).run();
+    },
+  };
+  let logged = "";
+  const onError = (error: unknown) => {
+    const message = `The old site may still accept writes: ${messageOf(error)}`;
+    if (message !== logged) log.write("warning", logged = message, {});
+  };
+  resources.use(
+    new Periodic({ clock, intervalMs: formerEveryMs, run: () => demoteFormer(context), onError }),
+  ).start();
+  const promotions = new WorkQueue();
+  const methods = serve({
+    "site.follow": (request) =>
+      refusing(async () => {
+        const sealed = seal(JSON.stringify(request), sealing(), randomBytes(SEAL_NONCE_BYTES));
+        return { number: await jobs().submit("follow", { dryRun: request.dryRun, sealed }) };
+      }),
+    "site.promote": (params) =>
+      refusing(() => promotions.run("promote", () => promote(context, params))),
+    "site.demote": (params) => refusing(() => demote(context, params)),
+  });
+  return { kind, methods };
+}

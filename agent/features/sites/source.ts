@@ -1,0 +1,117 @@
+/** Finds the server that a standby follows, and logs in to it with the standby's account. */
+import { messageOf } from "../../../lib/text.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import type { Query } from "../../../mysql/sql/rows.ts";
+import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/config/endpoint.ts";
+import { callEach, callPeer, type Peers } from "../../base/schemas/calls.ts";
+import type { MethodCall, MethodName, Result } from "../../base/schemas/methods.ts";
+import type { SourceRequest } from "../../base/schemas/sites.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { ApiError } from "../api/client.ts";
+import { decodeSiteAccess, siteClient } from "./site_peers.ts";
+
+export interface SourceServer {
+  readonly address: Endpoint;
+  /** Each query has its own connection, because hours may pass between two. */
+  readonly query: Query;
+}
+
+export const readMs = 5_000;
+const changeMs = 20_000;
+
+export function sourceServer(
+  endpoint: string,
+  { user, password, transport }: Pick<SourceRequest, "user" | "password" | "transport">,
+): SourceServer {
+  const address = parseEndpoint(endpoint);
+  if (address === null) throw new Error(`The source ${JSON.stringify(endpoint)} is not HOST:PORT`);
+  const login = {
+    ...address,
+    user,
+    password,
+    transport,
+    connectMs: readMs,
+    programName: "xenon-job",
+  };
+  return {
+    address,
+    async query(sql) {
+      await using connection = await Connection.connect(login).catch((error) => {
+        throw new Error(
+          `Cannot log in to the source ${formatEndpoint(address)} as "${user}": ${
+            messageOf(error)
+          }`,
+        );
+      });
+      return await connection.query(sql, { deadlineMs: changeMs });
+    },
+  };
+}
+
+/** The member ID of the agent at `address`, which may be another name for it. Verifies the token. */
+export async function identifyAgent({ address, site }: SourceRequest): Promise<string> {
+  using client = siteClient(decodeSiteAccess(site), address);
+  const create = 'run "xenon token create NAME --role site" on the source cluster';
+  const signal = AbortSignal.timeout(readMs);
+  const { node, role } = await client.whoami({}, { signal }).catch((error) => {
+    throw new Error(
+      error instanceof ApiError && error.status === 401
+        ? `The token is unknown, expired or revoked: ${create}`
+        : `${messageOf(error)}; give an agent's address, and --ca-file if it uses TLS`,
+    );
+  });
+  if (role !== "site") throw new Error(`The token has the ${role} role: ${create}`);
+  return node;
+}
+
+/** The status of the leader that the first responding agent knows. */
+export async function findLeader(peers: Peers, ids: readonly string[]): Promise<NodeStatus> {
+  const read = { method: "node.status", params: {}, deadlineMs: readMs } as const;
+  return await Promise.any(ids.map(async (id) => {
+    const own = await call(peers, id, read);
+    const status = own.role === "LEADER" || own.leader === ""
+      ? own
+      : await call(peers, own.leader, read);
+    if (status.role !== "LEADER" || status.promotion !== "") {
+      throw new Error(`${id} knows no primary`);
+    }
+    return status;
+  })).catch(({ errors }: AggregateError) => {
+    throw new Error(
+      `Cannot find the primary of the other cluster: ${errors.map(messageOf).join("; ")}`,
+    );
+  });
+}
+
+/** Rejects with the node's error. */
+export async function call<M extends MethodName>(
+  peers: Peers,
+  id: string,
+  request: MethodCall<M> & { readonly deadlineMs?: number },
+): Promise<Result<M>> {
+  const answer = await callPeer(peers, id, { deadlineMs: changeMs, ...request });
+  if ("ok" in answer) return answer.ok;
+  throw new Error(`${id}: ${answer.failed.because}`);
+}
+
+/** Rejects unless every member responds. A witness has no `serverId`. */
+export async function readMembers(peers: Peers, ids: readonly string[]) {
+  const answers = await callEach(peers, ids, {
+    method: "node.status",
+    params: {},
+    deadlineMs: readMs,
+  });
+  return await Promise.all(answers.map(async (answer) => {
+    if ("failed" in answer) {
+      throw new Error(
+        `Cannot check the member ${answer.id}: ${answer.failed.because}; start or remove it`,
+      );
+    }
+    if (answer.ok.role === "WITNESS") return { ...answer.ok, serverId: null };
+    const { server } = await call(peers, answer.id, { method: "node.replication", params: {} });
+    if (server === null) {
+      throw new Error(`Cannot check the member ${answer.id}: its MySQL is not responding`);
+    }
+    return { ...answer.ok, serverId: server.serverId };
+  }));
+}

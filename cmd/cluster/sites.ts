@@ -1,0 +1,198 @@
+/** `xenon cluster follow` and `promote`. The primary's agent does the work; see agent/features/sites/. */
+import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { featureRefusal, tokenPattern } from "../../agent/exports/client.ts";
+import { assessCluster, statusesOf } from "../../agent/exports/cluster.ts";
+import { parseEndpoint } from "../../agent/exports/config.ts";
+import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
+import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
+import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
+import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
+import { gatherWithLeader } from "../calls/gather.ts";
+import { callOrThrow, printReport } from "../calls/request.ts";
+import { command } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import { followJob } from "../jobs.ts";
+import type { Cluster, CommandContext, Environment } from "../ports.ts";
+
+/** An agent ends every call after 30 s. */
+const callMs = 35_000;
+const promoteMs = 300_000;
+
+export const followCommand = command({
+  name: "follow",
+  description: "Make this cluster a read-only standby of a MySQL server or another cluster",
+  examples: [
+    "xenon cluster follow old-db --user standby --dry-run",
+    "xenon cluster follow 10.0.0.1 --user standby --token-file east.token --ca-file east-ca.pem",
+  ],
+  options: followOptions,
+  async run(context, options, [source]) {
+    const { user, passwordFile: path, tokenFile, replace, dryRun } = options;
+    const address = tokenFile === undefined ? serverAddress(source) : parseNode(source);
+    const transport = transportOf(options);
+    const site = await readSiteAccess(context.env, options);
+    const primary = await openPrimary(context);
+    const password = await context.env.readSecret(
+      path === undefined ? { kind: "prompt" } : { kind: "file", path },
+      "--password-file",
+    );
+    const tooLong = whyNoPassword(password);
+    if (tooLong !== null) throw new InvalidArgumentError(`Cannot use the account: ${tooLong}`);
+    const { number } = await callOrThrow(primary, {
+      method: "site.follow",
+      params: { address, user, password, transport, replace, dryRun, ...site },
+      deadlineMs: callMs,
+      action: "follow the source",
+      next: `on ${primary.local}, check xenon jobs`,
+    });
+    if (!dryRun) context.env.report(`Job ${number} runs on ${primary.local}`);
+    return await followJob(primary, { number, context });
+  },
+});
+
+function followOptions(line: CommandLine) {
+  return line.argument("<source>", "HOST[:PORT] of the server or, with --token-file, of any agent")
+    .requiredOption("--user <name>", "The replication account on the source")
+    .option("--password-file <path>", "Its password (default: prompt)")
+    .option("--token-file <path>", "A site token of the source cluster")
+    .option("--ca-file <path>", "The CA of the source's agents, if they use TLS")
+    .addOption(
+      new Option(
+        "--ssl-mode <mode>",
+        "TLS to the source's MySQL (default: REQUIRED; with --ssl-ca, VERIFY_CA)",
+      ).choices(sslModes),
+    )
+    .option("--ssl-ca <path>", "The CA of the source's MySQL, at this path on every member")
+    .option(
+      "--replace",
+      "Replace this cluster's data with a clone if it does not match the source",
+      false,
+    )
+    .option("--dry-run", "Run the checks and show the plan; change nothing", false);
+}
+
+type FollowOptions = OptionsOf<typeof followOptions>;
+
+/** An invalid address is not echoed, because it may be a URL with a password. */
+function serverAddress(text: string): string {
+  const address = [text, `${text}:3306`].find((one) => parseEndpoint(one) !== null);
+  if (address === undefined) {
+    throw new InvalidArgumentError("Expected the source as HOST or HOST:PORT.");
+  }
+  return address;
+}
+
+function transportOf(
+  { sslCa, sslMode: mode = sslCa === undefined ? "REQUIRED" : "VERIFY_CA" }: FollowOptions,
+) {
+  if (verifiesServer(mode) !== (sslCa !== undefined)) {
+    throw new InvalidArgumentError(
+      "--ssl-ca and --ssl-mode VERIFY_CA or VERIFY_IDENTITY need each other.",
+    );
+  }
+  if (sslCa?.startsWith("/") === false) {
+    throw new InvalidArgumentError("--ssl-ca needs an absolute path.");
+  }
+  return { mode, caFile: sslCa ?? null };
+}
+
+async function readSiteAccess(env: Environment, { tokenFile: path, caFile }: FollowOptions) {
+  if (path === undefined) {
+    if (caFile === undefined) return {};
+    throw new InvalidArgumentError(
+      "--ca-file needs --token-file; the CA of a MySQL server is --ssl-ca.",
+    );
+  }
+  const token = (await env.readSecret({ kind: "file", path }, "--token-file")).trim();
+  if (!tokenPattern.test(token)) {
+    throw new InvalidArgumentError(
+      `"${path}" has no token: run "xenon token create NAME --role site" on the source.`,
+    );
+  }
+  const ca = caFile === undefined ? null : await env.readText(caFile) ?? "";
+  if (ca?.includes("BEGIN CERTIFICATE") === false) {
+    throw new InvalidArgumentError(
+      `"${caFile}" is missing or has no certificate: copy the source's tls.ca-file.`,
+    );
+  }
+  return { site: JSON.stringify({ token, ca }) };
+}
+
+export const promoteCommand = command({
+  name: "promote",
+  description: "Make this standby cluster writable, after stopping the writes of its source",
+  examples: ["xenon cluster promote", "xenon cluster promote --force --dry-run"],
+  options: (line) =>
+    line.option(
+      "--force",
+      "The source is lost: give up the transactions that have not arrived",
+      false,
+    )
+      .option("--dry-run", "Run the checks and show the plan; change nothing", false)
+      .addOption(outputOption()),
+  async run(context, { force, dryRun }) {
+    const primary = await openPrimary(context);
+    if (force && !dryRun && (await context.services.openSetup()).interactive) {
+      for (const line of (await promote(context, primary, { force, dryRun: true })).messages) {
+        context.env.report(line);
+      }
+      const next = "without --force, the promotion loses nothing";
+      await requireConfirmation(context, {
+        question: "Promote by force?",
+        withoutTerminal: "continue",
+        next,
+      });
+    }
+    const { messages, last = null } = await promote(context, primary, { force, dryRun });
+    return {
+      text: printReport({ sentences: messages }).stdout,
+      table: { header: ["Message"], rows: messages.map((message) => [message]) },
+      value: { primary: primary.local, dryRun, forced: force, last, messages },
+    };
+  },
+});
+
+/** Repeats the call while transactions remain to be applied. */
+async function promote(
+  { env, timeoutMs = promoteMs }: CommandContext,
+  primary: Cluster,
+  params: { readonly force: boolean; readonly dryRun: boolean },
+) {
+  const next = `check xenon cluster status, then repeat the command${
+    params.force ? "" : "; if the source is lost, use --force"
+  }`;
+  const endsAt = env.now() + timeoutMs;
+  for (let reported = "";;) {
+    const result = await callOrThrow(primary, {
+      method: "site.promote",
+      params,
+      deadlineMs: callMs,
+      action: "promote",
+      next,
+    });
+    if (result.done) return result;
+    const state = result.messages.join("; ");
+    if (params.dryRun || env.now() >= endsAt) {
+      throw new CommandError(`The standby has not caught up. ${state}`, { next });
+    }
+    if (state !== reported) env.report(reported = state);
+  }
+}
+
+/** The cluster, with its primary as the agent to call. */
+async function openPrimary(context: CommandContext): Promise<Cluster> {
+  const cluster = await openCluster(context);
+  const seen = await gatherWithLeader(cluster, changeDeadlineMs(context));
+  if (seen.view?.role !== "LEADER") {
+    throw new CommandError(
+      `Nothing was changed: this needs a primary. ${assessCluster(seen).sentence}`,
+      { next: "run xenon why" },
+    );
+  }
+  const unsupported = featureRefusal(statusesOf(seen.nodes), "standby");
+  if (unsupported === null) return { ...cluster, local: seen.view.id };
+  throw new CommandError(`Nothing was changed: ${unsupported}`, {
+    next: "check xenon version --all",
+  });
+}

@@ -1,0 +1,113 @@
+/** Migrates a plain MySQL server to a cluster under writes: from a dump across series, and by clone. */
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
+import type { Cluster } from "../../../lab/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import {
+  assertSitesAgree,
+  followArguments,
+  standbyAccount,
+  standbyAccountSql,
+  startEmptySite,
+  waitForLeader,
+  writeEverywhere,
+} from "../../../lab/sites.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+import { workloadSchema } from "../../../lab/workload.ts";
+import { run } from "../../../lib/process.ts";
+import { testWithSeries } from "../support/series.ts";
+import { expectCommand, waitForWriteOn } from "./steps.ts";
+
+await testWithSeries("a plain 8.0 server is migrated to an 8.4 cluster from a dump", {
+  series: ["8.0", "8.4"],
+}, async (_test, [older = "", newer = ""]) => {
+  await using plain = await startCluster({ size: 1, bootstrap: false, mysqld: older });
+  await using site = await startEmptySite({ mysqld: newer });
+  const source = await serveWrites(plain);
+  const follow = await followArguments(site, source.mysql);
+  await expectCommand(site, follow, { code: 1, output: /same release series.*load a dump/ });
+
+  const manual = Deno.readTextFileSync(new URL("../../../docs/standby.md", import.meta.url));
+  const [, options] = /^mysqldump --host old-db (.*) shop > dump.sql$/m.exec(manual) ?? [];
+  const primary = await site.waitForPrimary();
+  await runClient(source, `mysqldump ${options} xenon_demo > ${site.directory}/dump.sql`);
+  await runClient(primary, `mysql < ${site.directory}/dump.sql`);
+  await primary.sql(...workloadSchema(plain.account).slice(-2));
+  await expectCommand(site, follow, { output: /read-only; rebuild [^]*standby of/ });
+  await migrate(plain, source, site);
+});
+
+Deno.test("a plain server is cloned into an empty cluster, which keeps other data", async () => {
+  await using plain = await startCluster({ size: 1, bootstrap: false });
+  await using site = await startEmptySite();
+  const source = await serveWrites(plain);
+  const primary = await site.waitForPrimary();
+  const follow = await followArguments(site, source.mysql);
+  await expectCommand(site, [...follow, "--user", "nobody"], { code: 1, output: /Cannot log in/ });
+  await expectCommand(site, follow, { code: 1, output: /INSTALL PLUGIN clone/ });
+  await source.sql(
+    "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
+    "CREATE TABLE xenon_demo.old (a INT) ENGINE=MyISAM",
+  );
+  await expectCommand(site, follow, { code: 1, output: /xenon_demo.*old/ });
+  await source.sql("DROP TABLE xenon_demo.old");
+  await primary.sql("CREATE DATABASE precious");
+  await expectCommand(site, follow, { code: 1, output: /has data.*--replace/ });
+  await expectCommand(site, [...follow, "--replace", "--dry-run"], { output: /with a clone/ });
+  await primary.sql("DROP DATABASE precious");
+
+  // The job continues after a crash of its agent.
+  const following = expectCommand(site, follow, { output: /standby of/ });
+  await Promise.race([
+    following,
+    site.waitFor(() => primary.log().includes("Rebuilding "), "no rebuild", 300_000),
+  ]);
+  await primary.stopAgent("SIGKILL");
+  await primary.startAgent();
+  await following;
+  assert.doesNotMatch(await expectCommand(site, follow, { output: /standby of/ }), /clone|rebuild/);
+  const files = [primary.stateDirectory, primary.logPath];
+  const search = await run(["grep", "-rl", standbyAccount.password, ...files], {
+    deadlineMs: 60_000,
+  });
+  assert.equal(search.stdoutTail + search.stderrTail, "");
+  await migrate(plain, source, site);
+});
+
+async function serveWrites(plain: Cluster): Promise<ClusterNode> {
+  const [source] = plain.nodes;
+  assert.ok(source);
+  await source.sql(
+    "SET GLOBAL read_only = OFF",
+    ...workloadSchema(plain.account),
+    ...standbyAccountSql,
+  );
+  writeEverywhere(plain, [source]);
+  await waitForWriteOn(plain, plain);
+  return source;
+}
+
+async function runClient({ setup, socket }: ClusterNode, command: string): Promise<void> {
+  const line = `${dirname(setup.mysqld)}/${
+    command.replace(" ", ` --no-defaults -uroot -S ${socket} `)
+  }`;
+  outputOf(
+    await run(["sh", "-c", line], { deadlineMs: 120_000, env: { MYSQL_PWD: setup.rootPassword } }),
+  );
+}
+
+async function migrate(plain: Cluster, source: ClusterNode, site: Cluster): Promise<void> {
+  writeEverywhere(plain, site.nodes);
+  const leader = await waitForLeader(site);
+  await leader.signalServer("SIGKILL");
+  await waitForLeader(site, leader);
+  await expectCommand(site, ["cluster", "promote"], {
+    code: 1,
+    output: /is writable: set super_read_only/,
+  });
+  await source.sql("SET GLOBAL super_read_only = ON");
+  await expectCommand(site, ["cluster", "promote"], { output: /has every transaction/ });
+  await waitForWriteOn(site, plain);
+  await site.waitHealthy();
+  await assertSitesAgree(plain, site, site.nodes);
+}
