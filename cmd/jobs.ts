@@ -29,7 +29,7 @@ const next = "list this node's jobs with xenon jobs";
 
 export const jobsCommand = group({
   name: "jobs",
-  description: "List, follow and cancel rebuild and backup jobs",
+  description: "List, follow and cancel rebuilds, backups and restarts",
   examples: ["xenon jobs", "xenon jobs follow", "xenon jobs cancel 3"],
   commands: [
     command({
@@ -86,10 +86,15 @@ export async function cancelJob(
   return success(`Canceling job ${canceled}. To watch it: xenon jobs follow ${canceled}\n`);
 }
 
+interface Submission extends Pick<FollowOptions, "quiet"> {
+  readonly kind: string;
+  readonly request: Readonly<Record<string, unknown>>;
+}
+
 /** Submits a job to the local agent and follows it until it ends. */
 export async function submitJob(
   cluster: Cluster,
-  { kind, request }: { readonly kind: string; readonly request: Readonly<Record<string, unknown>> },
+  { kind, request, quiet = false }: Submission,
   context: CommandContext,
 ): Promise<Outcome> {
   const { number } = await askJobs(cluster, {
@@ -97,7 +102,7 @@ export async function submitJob(
     params: encodeSubmitParams(kind, request),
     deadlineMs: submitMs,
   });
-  return await followJob(cluster, { number, context });
+  return await followJob(cluster, { number, context, quiet });
 }
 
 export interface FollowOptions {

@@ -11,7 +11,7 @@ import { buildTree, parseArguments, run } from "./program.ts";
 Deno.test("a usage error is one line that names the help command", async () => {
   await expectRefusals({
     "mysql stat": /unknown command 'stat' \(Did you mean status\?\); next: xenon help mysql$/,
-    "mysql st": /'st' \(Did you mean start, startmonitor, stopmonitor, status\?\); next/,
+    "mysql st": /'st' \(Did you mean start, startmonitor, stopmonitor, stop, status\?\); next/,
     "clutser status": /unknown command 'clutser' \(Did you mean cluster\?\); next: xenon help$/,
     "help nothing": /^Unknown command "nothing" for "xenon"; next: xenon help$/,
     "--config a.toml help nothing": /^Unknown command "nothing" for "xenon"; next: xenon help$/,

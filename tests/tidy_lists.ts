@@ -25,7 +25,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   base: "schemas config . host state credentials",
   transport: "http rpc tls",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
-    adoption checks cluster operations failover members jobs release backup verify doctor metrics
+    adoption checks cluster operations failover members jobs release backup verify restart doctor metrics
     reload auth join dashboard api standby sites`,
   assembly: ".",
   exports: ".",
@@ -96,6 +96,10 @@ export const impureFiles: readonly string[] = [
   "agent/features/release/release.ts",
   "agent/features/release/steps.ts",
   "agent/features/reload/",
+  "agent/features/restart/pending.ts",
+  "agent/features/restart/server_restart.ts",
+  "agent/features/restart/service.ts",
+  "agent/features/restart/upgrade_command.ts",
   "agent/features/rewind/forced_shutdown.ts",
   "agent/features/rewind/offline_binlog.ts",
   "agent/features/rewind/stopped_server.ts",

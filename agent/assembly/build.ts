@@ -25,6 +25,7 @@ import { checkupMethods } from "../features/doctor/host_facts.ts";
 import type { SiteContext } from "../features/sites/context.ts";
 import { openSites } from "../features/sites/service.ts";
 import { protocolConfig } from "../base/config/running_config.ts";
+import { openRestart } from "../features/restart/service.ts";
 
 export interface BuildOptions
   extends Pick<SiteContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
@@ -44,8 +45,13 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const { service: backups, kinds } = openRepository(context);
   const verification = openVerification(context, () => jobRunner, resources);
   const sites = openSites(context, () => jobRunner, resources);
+  const history = await openHistory(context);
+  resources.defer(() => history.close());
+  const { recordEvent } = history;
+  const restart = openRestart({ ...context, recordEvent }, () => jobRunner, resources);
   const jobRunner: Jobs = await openJobs(context, {
     ...kinds,
+    ...restart.kinds,
     verify: verification.kind,
     follow: sites.kind,
   });
@@ -54,8 +60,6 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...jobRunner.view,
     ...sender.busy ? { backupState: "BACKUPING" } : {},
   });
-  const history = await openHistory(context);
-  resources.defer(() => history.close());
   const { vip, vipMethods } = await openVip(context, resources);
   const release = await Release.open({ ...context, vip, jobs });
   const server = { ...serverPort(context.mysqlServer), start: () => release.startServer() };
@@ -68,11 +72,12 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...sender.methods(),
     ...verification.methods,
     ...sites.methods,
+    ...restart.methods,
     ...jobMethods(jobRunner),
     ...rewoundMethods(config),
     ...checkupMethods(config),
   };
-  const services = { backups, jobRunner, history, vip, release, certificates };
+  const services = { backups, jobRunner, history, vip, release, restart, certificates };
   return { ...context, ...services, server, jobs, methods };
 }
 

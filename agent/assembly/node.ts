@@ -22,7 +22,8 @@ import {
 import type { NodeStatus } from "../base/schemas/status.ts";
 import { completeView, type LeaderEnd } from "../features/watch/view.ts";
 import { NodeParts } from "./parts.ts";
-import type { RunningNode } from "../features/context.ts";
+import type { RestartSteps, RunningNode, StopOptions } from "../features/context.ts";
+import type { ServerIdentity } from "../base/ports.ts";
 import type { Services } from "./build.ts";
 import { shownSettings } from "../base/config/running_config.ts";
 
@@ -91,6 +92,14 @@ export class Node implements RunningNode {
     return this.#parts.suspicion.inherit(serverUuid, donor);
   }
 
+  get serverProcess(): ServerIdentity | null {
+    return this.#parts.watch.identity;
+  }
+
+  restartServer(options: StopOptions, steps: RestartSteps): Promise<void> {
+    return this.#parts.operations.server.restart(options, steps);
+  }
+
   pollNow(): void {
     this.#parts.watch.pollNow();
   }
@@ -130,6 +139,7 @@ export class Node implements RunningNode {
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
       monitor: watch.restartsServer,
+      pendingRestart: this.#services.restart.pending.causes,
       notes: [...operations.notes(), rewind.note, throttle.note(watch.facts), publisher.note]
         .filter((note) => note !== null),
       publish: publisher.status,

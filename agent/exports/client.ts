@@ -69,3 +69,4 @@ export type { VerifyReport, VerifySummary } from "../base/schemas/verify.ts";
 export { CLONE_USER } from "../features/jobs/copy_calls.ts";
 export { type Grant, inviteMsMax } from "../base/schemas/join.ts";
 export { featureRefusal } from "../base/schemas/features.ts";
+export { restartKinds } from "../base/schemas/restart.ts";

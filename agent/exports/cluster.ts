@@ -42,6 +42,11 @@ export {
   startPause,
 } from "../features/cluster/pause.ts";
 export { needsAttention, rateMember } from "../features/cluster/rating.ts";
+export {
+  pendingRestartLines,
+  planRestart,
+  type RestartPlan,
+} from "../features/cluster/restart_plan.ts";
 export { remoteServer } from "../features/cluster/remote_server.ts";
 export {
   askCandidates,

@@ -21,6 +21,7 @@ import type {
   Log,
   Logins,
   Server,
+  ServerIdentity,
   ServerLocation,
   TakesConnections,
 } from "../base/ports.ts";
@@ -98,6 +99,10 @@ export interface RunningNode {
   isWritable(): boolean;
   /** The same, but also true in a read-only cluster. */
   isPrimary(): boolean;
+  /** The running mysqld, or null. */
+  readonly serverProcess: ServerIdentity | null;
+  /** Runs `steps`, and refuses "mysql start" and "mysql stop" meanwhile. */
+  restartServer(options: StopOptions, steps: RestartSteps): Promise<void>;
   /** Polls MySQL without waiting for the next interval. */
   pollNow(): void;
   /** Replaces the health warnings of one source. */
@@ -107,3 +112,14 @@ export interface RunningNode {
   /** Leaves the cluster without a fence, if `decide` returns a state that has no member list. */
   detach(decide: (state: State) => Promise<Durable | null>): Promise<void>;
 }
+
+export interface StopOptions {
+  /** Stops a primary even if no replica can take over. */
+  readonly force: boolean;
+  readonly report: (message: string) => void;
+}
+
+/** Receives the operations of "mysql stop" and "mysql start". */
+export type RestartSteps = (
+  server: Readonly<Record<"stop" | "start", () => Promise<unknown>>>,
+) => Promise<void>;

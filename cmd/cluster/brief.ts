@@ -5,6 +5,7 @@ import {
   type Gathered,
   needsAttention,
   oneLine,
+  pendingRestartLines,
   rateMember,
   sentenceOf,
   standbyLines,
@@ -34,6 +35,7 @@ export function statusBrief(gathered: Gathered, columns: number): string {
     ...gathered.nodes.flatMap(readerLines),
     ...repositoryLines(gathered.view),
     ...verificationLines(gathered),
+    ...pendingRestartLines(gathered),
   ].flatMap(
     (line) => wrap(line, columns),
   );

@@ -8,6 +8,7 @@ import { followCommand, promoteCommand } from "./sites.ts";
 import { pauseCommand, resumeCommand } from "./pause.ts";
 import { readdressCommand } from "./readdress.ts";
 import { releaseCommand } from "./release.ts";
+import { restartCommand } from "./restart.ts";
 import { detailCommands, statusCommand } from "./status.ts";
 import { switchoverCommand } from "./switchover.ts";
 import { verifyCommand } from "./verify.ts";
@@ -21,6 +22,7 @@ export const clusterCommand = group({
     section("Inspection", [statusCommand, logCommand, verifyCommand]),
     section("Maintenance", [
       switchoverCommand,
+      restartCommand,
       failoverCommand,
       pauseCommand,
       resumeCommand,

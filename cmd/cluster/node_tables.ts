@@ -225,6 +225,7 @@ export function extraKeys(node: StatusResult): Json {
     troubles: status.troubles,
     reasons: status.reasons,
     ...status.readers === undefined ? {} : { readers: status.readers },
+    ...status.mysqld.pendingRestart && { "pending-restart": status.mysqld.pendingRestart },
     ...status.verification && { verification: status.verification },
     ...status.publish === undefined ? {} : { publish: status.publish },
   };

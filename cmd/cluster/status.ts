@@ -5,6 +5,7 @@ import {
   healthyAndCaughtUp,
   oneLine,
   pauseOf,
+  pendingRestartLines,
   primaryIsWritable,
   sentenceOf,
   standbyLines,
@@ -269,6 +270,7 @@ function summary({ nodes, view }: Gathered): string {
     ...nodes.flatMap(readerLines),
     ...repositoryLines(view),
     ...verificationLines({ nodes, view }),
+    ...pendingRestartLines({ nodes, view }),
   ]
     .map((line) => `${line}\n`).join("");
 }

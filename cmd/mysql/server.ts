@@ -1,11 +1,18 @@
 /** The commands of `xenon mysql` that start, stop and adjust the local server. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { callPeer, type Input, isUnreachable, type Result } from "../../agent/exports/client.ts";
-import { integerBetween, parseReason, parseSpan } from "../arguments.ts";
+import {
+  callPeer,
+  type Input,
+  isUnreachable,
+  restartKinds,
+  type Result,
+} from "../../agent/exports/client.ts";
+import { type CommandLine, integerBetween, parseReason, parseSpan } from "../arguments.ts";
 import { openCluster, workDeadlineMs } from "../calls/connect.ts";
 import { callError, callOrThrow, printReport, requestChange, setSwitch } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
+import { submitJob } from "../jobs.ts";
 import { findConfig } from "../lookup.ts";
 import type { CommandContext } from "../ports.ts";
 
@@ -45,9 +52,10 @@ export const serverCommands = [
     run: (context) => setSwitch(context, { name: "monitor", on: false }),
   }),
   command({
-    name: "shutdown",
+    name: "stop",
+    alias: "shutdown",
     description: "Stop mysqld until the next mysql start; a primary switches over first",
-    examples: ["xenon mysql shutdown", "xenon mysql shutdown --force"],
+    examples: ["xenon mysql stop", "xenon mysql stop --force"],
     options: (line) =>
       line.option(
         "--force",
@@ -55,6 +63,14 @@ export const serverCommands = [
         false,
       ),
     run: (context, { force }) => startOrStopServer(context, "shutdown", { force }),
+  }),
+  command({
+    name: "restart",
+    description: "Check the option files and restart mysqld; a primary switches over first",
+    examples: ["xenon mysql restart", "xenon mysql restart --upgrade"],
+    options: withRestartOptions,
+    run: async (context, request) =>
+      await submitJob(await openCluster(context), { kind: restartKinds.server, request }, context),
   }),
   command({
     name: "prestop",
@@ -117,6 +133,15 @@ export const serverCommands = [
       }),
   }),
 ];
+
+export function withRestartOptions(line: CommandLine) {
+  return line.option(
+    "--upgrade",
+    "Run the host's [mysql] upgrade-command while MySQL is stopped",
+    false,
+  )
+    .option("--force", "Restart even if writes stop meanwhile", false);
+}
 
 function parseHoldMs(text: string): number {
   const { ms } = parseSpan(text);

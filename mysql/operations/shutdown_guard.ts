@@ -128,7 +128,7 @@ export class ShutdownGuard {
     if (error instanceof DatabaseError && error.errno === fileMissing) this.#plan = null;
     if (++this.#failures === failuresMax) {
       this.#settings.warn?.(
-        'A shutdown would confirm waiting commits, so use only "xenon mysql shutdown": ' +
+        'A shutdown would confirm waiting commits, so use only "xenon mysql stop": ' +
           messageOf(error),
       );
     }

@@ -40,6 +40,8 @@ export function readServerOptions(start: ServerStart, files: OptionFiles): Serve
 
 export interface ReadFiles {
   readonly options: ServerOptions;
+  /** The files that mysqld looks for, including absent ones. */
+  readonly paths: readonly string[];
   /** The !includedir directories, in order, without a trailing slash. */
   readonly directories: readonly string[];
   /** The names in the files that mysqld must know, because they lack the prefix "loose". */
@@ -49,6 +51,7 @@ export interface ReadFiles {
 /** The options, and the directories in which further option files can be placed. */
 export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFiles {
   const found = new Map<string, string | null>();
+  const paths: string[] = [];
   const directories: string[] = [];
   const required = new Set<string>();
   const given = commandLineOptions(start.args);
@@ -56,10 +59,10 @@ export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFil
   const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
   const groups = new Set(names.flatMap((name) => [name, name + suffix]));
   for (const path of filesOf(given)) {
-    readFile(path, { files, groups, found, directories, required, depth: 0 });
+    readFile(path, { files, groups, found, paths, directories, required, depth: 0 });
   }
   for (const [name, value] of given) keep(found, name, value);
-  return { options: found, directories, required };
+  return { options: found, paths, directories, required };
 }
 
 function filesOf(given: ServerOptions): readonly string[] {
@@ -87,6 +90,7 @@ interface Reading {
   readonly files: OptionFiles;
   readonly groups: ReadonlySet<string>;
   readonly found: Map<string, string | null>;
+  readonly paths: string[];
   readonly directories: string[];
   readonly required: Set<string>;
   readonly depth: number;
@@ -95,6 +99,7 @@ interface Reading {
 function readFile(path: string, reading: Reading): void {
   const { files, groups, depth } = reading;
   const text = depth > includesMax ? null : files.text(path);
+  reading.paths.push(path);
   let ours = false;
   for (const raw of (text ?? "").split("\n")) {
     const line = raw.trim();

@@ -13,7 +13,14 @@ import { ServerFinder } from "./server_finder.ts";
 import { makeDirectories } from "./server_directories.ts";
 import { explainEnd, logSize } from "./server_log.ts";
 import type { ServerPaths } from "./server_paths.ts";
-import { namedLibraries, readVariables, readWritten, usualSocket } from "./server_location.ts";
+import type { OptionError } from "./option_files.ts";
+import {
+  findOptionErrors,
+  namedLibraries,
+  readVariables,
+  readWritten,
+  usualSocket,
+} from "./server_location.ts";
 import { type ServerVariables, writtenDirectories } from "./server_variables.ts";
 import { readOnlyStartOptions } from "./start_options.ts";
 import {
@@ -110,6 +117,11 @@ export class MysqlServer {
   /** The settings of its next start. `mysqld` reads them, because a unit may start a wrapper script. */
   async variables(mysqld: string): Promise<ServerVariables> {
     return await readVariables({ mysqld, args: (await startOf(this.#settings)).args });
+  }
+
+  /** The options that would stop its next start; see `findOptionErrors`. */
+  async optionErrors(mysqld: string, running: readonly string[]): Promise<readonly OptionError[]> {
+    return await findOptionErrors({ mysqld, args: (await startOf(this.#settings)).args }, running);
   }
 
   /** Its data, log, redo and undo directories, as the option files name them. */

@@ -71,7 +71,10 @@ function seriesIn(help: string): string | null {
 export async function readVariables({ mysqld, args }: StartedBy): Promise<ServerVariables> {
   const result = await runHelp({ mysqld, args });
   if (!succeeded(result)) {
-    throw new Error(`Cannot read the options of the server: ${describeResult(result)}`);
+    // The last line says only that mysqld aborted.
+    const stderrTail = /\[ERROR\].*/.exec(result.stderrTail)?.[0] ?? result.stderrTail;
+    const cause = describeResult({ ...result, stderrTail });
+    throw new Error(`Cannot read the options of the server: ${cause}`);
   }
   const values = new Map(readHelpVariables(result.stdoutTail));
   const { options } = readWritten(args);
@@ -105,8 +108,8 @@ export function namedLibraries(args: readonly string[]): string {
 }
 
 /** The options for this command line, and the included directories. */
-export function readWritten(args: readonly string[]): ReadFiles {
-  return readOptionFiles({ args, series: null }, files);
+export function readWritten(args: readonly string[], series: string | null = null): ReadFiles {
+  return readOptionFiles({ args, series }, files);
 }
 
 /** Reads only the option files; does not run mysqld. */

@@ -156,6 +156,10 @@ const mysql = {
     .doc("MySQL option file.", "If the default does not exist, /etc/my.cnf is used."),
   pidFile: path("pid-file", "/var/run/mysqld/mysqld.pid").optional()
     .doc("PID file; detected if unset."),
+  upgradeCommand: hook("upgrade-command").reload().doc(
+    "Installs a new MySQL version.",
+    '"xenon cluster restart --upgrade" runs it on this host while MySQL is stopped.',
+  ),
   pingMs: ms("ping-timeout", 1000, [50]).reload().shared().doc("Timeout of one health check."),
   missedPingsMax: count("max-missed-pings", 2, [1, 100]).optional().derived().reload().shared()
     .alias("admit-defeat-ping-count").doc(

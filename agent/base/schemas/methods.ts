@@ -10,6 +10,7 @@ import { settingsSchema as fixedSettingsSchema } from "../../../backup/fixed_set
 import { inventorySchema } from "../../../backup/inventory.ts";
 import * as adoption from "./adoption.ts";
 import * as release from "./release.ts";
+import * as restart from "./restart.ts";
 import { nodeReplicationSchema } from "./replication.ts";
 import * as backup from "./backup.ts";
 import { checkupSchema, proofSchema } from "./checks.ts";
@@ -129,6 +130,7 @@ export const methods = {
   "mysql.release": change(mysql.releaseParams, report),
   "mysql.prestop": admin(mysql.prestopParams, report),
   "mysql.setGlobal": admin(mysql.setGlobalParams, report),
+  "restart.inspect": inspect(restart.inspectParams, restart.inspectionSchema),
   "user.list": read(none, mysql.accountsSchema),
   "user.change": { ...admin(mysql.accountChangeParams, report), confidential: true },
 

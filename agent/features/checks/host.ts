@@ -18,8 +18,7 @@ import {
 import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
-import { checkVariables } from "./variables.ts";
-import { nearestName } from "../../base/config/config.ts";
+import { checkOptionErrors, checkVariables } from "./variables.ts";
 import { comparedVariables } from "./variable_differences.ts";
 
 /** A check returns null if it does not apply. */
@@ -45,16 +44,7 @@ function run<Facts>(table: Checks<Facts>, facts: Facts): readonly Finding[] {
 const serverChecks: Checks<LoggedIn> = {
   setting: ({ server, options }) => checkVariables(server, options),
   option_invalid: ({ server, options: { file, errors = [] } }) =>
-    errors.map(({ kind, option }) => {
-      const about = option.replaceAll("-", "_");
-      const nearest = kind === "unknown" && nearestName(about, [...server.variables.keys()]);
-      const problem = kind === "unknown" ? "is unknown" : "has an invalid value";
-      return {
-        message: `the option ${about} ${problem}, so MySQL would not start again`,
-        fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${file} or an included file`,
-        about,
-      };
-    }),
+    checkOptionErrors(errors, file, [...server.variables.keys()]),
   // A failover has about one second.
   login_slow: ({ greetingMs }) =>
     greetingMs > 500 ? slowLogin(greetingMs) : passed("new logins are fast"),

@@ -1,4 +1,6 @@
 /** The MySQL variables that a member needs or should have, and why. Pure. */
+import type { OptionError } from "../../../mysql/server/option_files.ts";
+import { nearestName } from "../../base/config/config.ts";
 import { verbosityMin } from "../../../mysql/plans/primary_settings.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { type SettingLine, settingMismatches } from "../../../mysql/eligibility.ts";
@@ -192,4 +194,22 @@ export interface Recommendation extends SettingLine {
   readonly live?: boolean;
   /** A manual step that must come first. It disables the automatic fix. */
   readonly first?: string;
+}
+
+/** `known` has the names to suggest for a misspelled option. */
+export function checkOptionErrors(
+  errors: readonly OptionError[],
+  file: string,
+  known: readonly string[],
+): Result[] {
+  return errors.map(({ kind, option }) => {
+    const about = option.replaceAll("-", "_");
+    const nearest = kind === "unknown" && nearestName(about, known);
+    const problem = kind === "unknown" ? "is unknown" : "has an invalid value";
+    return {
+      message: `the option ${about} ${problem}, so MySQL would not start again`,
+      fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${file} or an included file`,
+      about,
+    };
+  });
 }

@@ -60,15 +60,20 @@ export function readLockOf({ troubles }: NodeStatus): string | null {
   return lock === undefined ? null : oneLine(lock.sentence);
 }
 
-/**
- * Like `clusterIsHealthy`, and every voter has applied what the primary had at the first check.
- * MySQL reports no lag while a receiver is still fetching a backlog.
- */
 export function healthyAndCaughtUp(): Condition {
+  const inSync = caughtUp();
+  return (gathered) => clusterIsHealthy(gathered) ?? inSync(gathered);
+}
+
+/**
+ * No voter lags, and each has applied what the primary had at the first check. MySQL reports no lag
+ * while a receiver is still fetching a backlog.
+ */
+export function caughtUp(): Condition {
   let first: NodeStatus | undefined;
   return (gathered) => {
-    const problem = clusterIsHealthy(gathered);
-    if (problem !== null) return problem;
+    const lag = lagging(gathered);
+    if (lag !== null) return lag;
     const leader = leaderOf(gathered);
     if (first?.term !== leader?.term) first = leader;
     const target = parse(first?.mysql.executed ?? "");

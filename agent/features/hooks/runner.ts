@@ -115,11 +115,12 @@ const safeErrors =
   /unexpected EOF while looking for matching `..?'|unexpected end of file|unexpected token `([();&|<>{}]+|newline|then|elif|else|fi|do|done|esac)'/;
 
 /** Invalid start and stop commands are only warnings, because 0.1.0 started with them. */
-export async function checkCommandSyntax({ raft, publish }: Config): Promise<FileFindings> {
+export async function checkCommandSyntax({ raft, mysql, publish }: Config): Promise<FileFindings> {
   const [problems, warnings] = await Promise.all([
     syntaxErrors([
       ["raft.leader-check-command", raft.leaderCheckCommand],
       ["raft.switchover-check-command", raft.switchoverCheckCommand],
+      ["mysql.upgrade-command", mysql.upgradeCommand],
       ["publish.command", publish.command],
     ]),
     syntaxErrors([

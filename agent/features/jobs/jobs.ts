@@ -18,6 +18,7 @@ import {
   jobsKeptMax,
   type JobSummary,
 } from "../../base/schemas/jobs.ts";
+import { isRestart } from "../../base/schemas/restart.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { JobTask } from "../../../backup/ports.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
@@ -80,9 +81,9 @@ export class Jobs {
   /** How the jobs affect the node. */
   get view(): JobView {
     const running = this.#records.findLast(({ state }) => state === "running");
-    // Status shows the result of a verification separately.
+    // Status shows this error in the Backup column, so only jobs that copy data count.
     const ended = this.#records.findLast((one) =>
-      one.state !== "running" && !isDryRun(one) && one.kind !== "verify"
+      one.state !== "running" && !isDryRun(one) && one.kind !== "verify" && !isRestart(one)
     );
     return {
       backupState: running?.backupState ?? "NONE",

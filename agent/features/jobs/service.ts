@@ -162,7 +162,7 @@ function copyMethods(context: AgentContext, tools: RebuildTools): readonly CopyM
   ];
 }
 
-function nodeOf({ node }: AgentContext): RunningNode {
+export function nodeOf({ node }: AgentContext): RunningNode {
   const built = node();
   if (built === null) throw new Error("Cannot run a job before the node is built");
   return built;

@@ -32,6 +32,7 @@ export interface OperationsOptions extends Context {
 }
 
 export class Operations {
+  readonly server: ServerCommands;
   readonly #options: OperationsOptions;
   readonly #purge: BinlogPurger;
   readonly #switchover: SwitchoverScheduler;
@@ -44,19 +45,20 @@ export class Operations {
     this.#purge = new BinlogPurger(options);
     this.#switchover = new SwitchoverScheduler(options);
     this.#unitStop = new UnitStop(options);
+    this.server = new ServerCommands({
+      ...options,
+      unitStop: this.#unitStop,
+      member: () => isManaged(options.state().durable),
+      monitored: () => options.watch.restartsServer,
+      leadership: {
+        leads: () => options.state().role === "leader",
+        successor: () => this.#successor(),
+        alone: () => this.#alone(),
+        leave: options.leave,
+      },
+    });
     this.#methods = {
-      ...new ServerCommands({
-        ...options,
-        unitStop: this.#unitStop,
-        member: () => isManaged(options.state().durable),
-        monitored: () => options.watch.restartsServer,
-        leadership: {
-          leads: () => options.state().role === "leader",
-          successor: () => this.#successor(),
-          alone: () => this.#alone(),
-          leave: options.leave,
-        },
-      }).methods(),
+      ...this.server.methods(),
       ...new UserCalls({
         ...options,
         leader: () => leaderOf(protocol, options.state()),
@@ -98,6 +100,7 @@ export class Operations {
       memory: store.current.memory,
       state: state(),
       facts: watch.facts,
+      restarting: this.server.restarting,
       purgeHeld: this.#purge.held,
       leftDown: !protocol.witness && watch.identity === null && !watch.restartsServer &&
         jobs().lockReason === null,

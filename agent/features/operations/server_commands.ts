@@ -1,5 +1,5 @@
 /**
- * The agent's side of "mysql start", "shutdown", "kill" and "sysvar".
+ * The agent's side of "mysql start", "stop", "kill" and "sysvar".
  *
  * A shutdown on the leader switches over first. Only a fenced server is shut down cleanly, because
  * MySQL reports waiting commits as successful during a shutdown. An operator's shutdown is
@@ -9,12 +9,13 @@ import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
 import type { Log, ServerIdentity } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/text.ts";
+import { restartingNote } from "../status/notes.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { Report } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-import type { Context } from "../context.ts";
+import type { Context, RestartSteps, StopOptions } from "../context.ts";
 
 /** The node's leadership, as these commands need it. */
 export interface Leadership {
@@ -73,6 +74,7 @@ const fenceMsMin = 5_000;
 export class ServerCommands {
   readonly #options: ServerCommandsOptions;
   readonly #work: ServerWork;
+  #restarting = false;
 
   constructor(options: ServerCommandsOptions) {
     this.#options = options;
@@ -81,13 +83,41 @@ export class ServerCommands {
 
   methods(): RpcMethods {
     return serve({
-      "mysql.start": () => this.#start(),
-      "mysql.shutdown": ({ force }) => this.#shutdown(force),
+      "mysql.start": () => this.#begin("start", (report) => this.#startServer(report)),
+      "mysql.shutdown": ({ force }) =>
+        this.#begin("shutdown", (report) => this.#stopServer(force, report)),
       "mysql.prestop": async ({ pid }) => ({ sentences: [await this.#prestop(pid)] }),
       "mysql.work": () => this.#work.page,
       "mysql.kill": () => this.#kill(),
       "mysql.setGlobal": ({ statement }) => this.#setGlobal(statement),
     });
+  }
+
+  get restarting(): boolean {
+    return this.#restarting;
+  }
+
+  async restart({ force, report }: StopOptions, steps: RestartSteps): Promise<void> {
+    const { watch } = this.#options;
+    const stop = async () => {
+      const former = watch.identity;
+      await this.#stopServer(force, report);
+      // Otherwise a start could take the former process for a running server.
+      await this.#until(killMs, () => former === null || watch.identity !== former);
+    };
+    this.#work.needIdle();
+    this.#restarting = true;
+    try {
+      await steps({ stop, start: () => this.#startServer(report) });
+    } finally {
+      this.#restarting = false;
+    }
+  }
+
+  #begin(...operation: Parameters<ServerWork["begin"]>): WorkPage {
+    this.#needFreeServer();
+    if (this.#restarting) throw new RpcError("refused", restartingNote);
+    return this.#work.begin(...operation);
   }
 
   #needServer(): void {
@@ -101,11 +131,6 @@ export class ServerCommands {
     this.#needServer();
     const job = this.#options.jobs().lockReason;
     if (job !== null) throw new RpcError("refused", job);
-  }
-
-  #start(): WorkPage {
-    this.#needFreeServer();
-    return this.#work.begin("start", (report) => this.#startServer(report));
   }
 
   async #startServer(report: (sentence: string) => void): Promise<string> {
@@ -137,12 +162,6 @@ export class ServerCommands {
   #ended(): string {
     const again = this.#options.monitored() ? "; the monitor will retry" : "";
     return `mysqld exited during startup${again}; ${this.#options.server.whyItDied()}`;
-  }
-
-  #shutdown(force: boolean): WorkPage {
-    this.#needFreeServer();
-
-    return this.#work.begin("shutdown", (report) => this.#stopServer(force, report));
   }
 
   async #stopServer(force: boolean, report: (sentence: string) => void): Promise<string> {
@@ -205,7 +224,7 @@ export class ServerCommands {
     if (force) return false;
     throw new Error(
       `Nothing was changed: this node is the leader and no other node can take over: ${because}; ` +
-        'fix that first, or run "xenon mysql shutdown --force", which stops all writes',
+        'fix that first, or run "xenon mysql stop --force", which stops all writes',
     );
   }
 
@@ -353,19 +372,20 @@ class ServerWork {
    */
   begin(what: string, work: (report: (message: string) => void) => Promise<string>): WorkPage {
     const { state, what: running, number } = this.#page;
-    if (state === "running") {
-      if (running === what) return this.#page;
-      throw new RpcError(
-        "refused",
-        `the server is busy: ${running} is in progress; wait until it ends`,
-      );
-    }
+    if (state === "running" && running === what) return this.#page;
+    this.needIdle();
     this.#page = { number: number + 1, what, state: "running", sentences: [] };
     work((message) => this.#report(message)).then(
       (message) => this.#end("done", message),
       (error) => this.#end("failed", messageOf(error)),
     );
     return this.#page;
+  }
+
+  needIdle(): void {
+    const { state, what } = this.#page;
+    if (state !== "running") return;
+    throw new RpcError("refused", `the server is busy: ${what} is in progress; wait until it ends`);
   }
 
   #report(message: string): void {

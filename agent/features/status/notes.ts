@@ -19,17 +19,19 @@ export interface NotesContext {
   readonly purgeHeld: string | null;
   /** The server is down, and automatic restart is off. */
   readonly leftDown: boolean;
+  readonly restarting?: boolean;
 }
 
 /** The most urgent first. */
 export function notesOf(
-  { memory, state, facts, purgeHeld, leftDown }: NotesContext,
+  { memory, state, facts, purgeHeld, leftDown, restarting }: NotesContext,
 ): readonly string[] {
   const notes: string[] = [];
   const unsafe = looseSemiSync(state, facts);
   if (unsafe !== null && !memory.semiSyncCheck) notes.push(unsafe);
   else if (!memory.semiSyncCheck) notes.push(uncheckedNote);
-  if (memory.stopped) notes.push(stoppedNote(facts !== null));
+  if (restarting) notes.push(restartingNote);
+  else if (memory.stopped) notes.push(stoppedNote(facts !== null));
   else if (leftDown && isManaged(state.durable)) notes.push(leftDownNote);
   notes.push(...heldNotes(state, facts));
   if (memory.disabledUntil !== null && state.durable.disabled) {
@@ -80,6 +82,8 @@ function heldNotes(state: State, facts: ServerFacts | null): readonly string[] {
     `former primary returns or "${release}" is run on this host`,
   ];
 }
+
+export const restartingNote = 'a job is restarting MySQL: see "xenon jobs follow" on its host';
 
 const uncheckedNote = "an operator disabled the semi-sync check on this node";
 

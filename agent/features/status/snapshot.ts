@@ -38,6 +38,7 @@ export interface SnapshotContext {
   /** MySQL is restarting, and the host has not rebooted. */
   readonly serverIsRestarting: boolean;
   readonly monitor: boolean;
+  readonly pendingRestart?: readonly string[];
   /** Appended to the status message. */
   readonly notes: readonly string[];
   readonly troubles: readonly Finding[];
@@ -195,6 +196,7 @@ function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
     monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
     restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
       voterRefusal(config, state.durable) === null,
+    ...context.pendingRestart?.length ? { pendingRestart: context.pendingRestart } : {},
   };
 }
 

@@ -1,4 +1,4 @@
-/** Upgrades MySQL in place under writes, node by node, as described in docs/maintenance.md. */
+/** Upgrades MySQL in place under writes: with `cluster restart --upgrade`, then node by node. */
 import assert from "node:assert/strict";
 import { assertRecovered, startUnderLoad } from "../rebuild/rebuild_jobs.ts";
 import { findMysqld } from "../../../lab/checkout.ts";
@@ -12,7 +12,7 @@ import { whyNotNow } from "../support/thorough.ts";
 const quick = { deadlineMs: 30_000 };
 /** The first start of a newer server rewrites its dictionary. */
 const long = { deadlineMs: 240_000 };
-const name = "a cluster of MySQL 8.0 is upgraded to 8.4, node by node";
+const name = "a cluster of MySQL 8.0 is upgraded to 8.4 with one command, and then node by node";
 
 await testWithSeries(
   name,
@@ -25,8 +25,8 @@ await testWithSeries(
       everyMs: 500,
     });
     await useNativePasswords(cluster);
-    await upgrade(cluster, next);
-    await upgrade(cluster, await findMysqld());
+    await upgradeWithOneCommand(cluster, next);
+    await upgradeByHand(cluster, await findMysqld());
     await assertRecovered(cluster);
   },
 );
@@ -34,13 +34,14 @@ await testWithSeries(
 /** Each host has its own /usr/sbin/mysqld, which a package replaces. */
 function ownProgram(config: string, program: string): string {
   const [, directory = ""] = /^defaults-file = "(.*)\/my\.cnf"$/m.exec(config) ?? [];
-  install(directory, program);
-  return config.replace(/^mysqld = .*$/m, `mysqld = "${directory}/mysqld"`);
+  install(`${directory}/mysqld`, program);
+  const command =
+    `upgrade-command = "cp --remove-destination ${directory}/next ${directory}/mysqld"`;
+  return config.replace(/^mysqld = .*$/m, `mysqld = "${directory}/mysqld"\n${command}`);
 }
 
 /** A script, because a server finds its plugins relative to its executable. */
-function install(directory: string, program: string): void {
-  const path = `${directory}/mysqld`;
+function install(path: string, program: string): void {
   Deno.writeTextFileSync(`${path}.new`, `#!/bin/sh\nexec "${program}" "$@"\n`, { mode: 0o755 });
   Deno.renameSync(`${path}.new`, path);
 }
@@ -60,8 +61,32 @@ async function useNativePasswords(cluster: Cluster): Promise<void> {
   }
 }
 
+/** The second replica has an option that 8.4 removed, so the command has to be repeated. */
+async function upgradeWithOneCommand(cluster: Cluster, program: string): Promise<void> {
+  const { primary, replicas } = await cluster.roles();
+  const { term, members } = await primary.waitForStatus(Boolean);
+  const second = replicas.find(({ id }) => id === members.findLast((one) => one !== primary.id))!;
+  for (const node of cluster.nodes) install(`${node.sandbox.directory}/next`, program);
+  const removeOption = second.configureServer("binlog_transaction_dependency_tracking=WRITESET");
+  const command = ["cluster", "restart", "--upgrade"];
+  const failed = await primary.xenon(command, long);
+  assert.match(failed.stderrTail, /unknown variable 'binlog_transaction_dependency_tracking/);
+  assert.match(failed.stdoutTail, /MySQL 8\.4\S+ is running \(version was 8\.0/);
+  assert.equal(await cluster.primary(), primary);
+  removeOption();
+  const continued = await primary.xenon(command, long);
+  assert.ok(succeeded(continued), describeResult(continued));
+  assert.deepEqual(continued.stdoutTail.match(/\d of 3/g), ["2 of 3", "3 of 3"]);
+  for (const node of cluster.nodes) {
+    const status = await node.waitForStatus(({ troubles }) => troubles.length === 0);
+    assert.deepEqual([status.mysql.version.slice(0, 3), status.term], ["8.4", term + 1]);
+  }
+  await assertRecovered(cluster);
+  cluster.startWorkload({ everyMs: 500 });
+}
+
 /** The replicas first, then the primary, whose stop causes a switchover. */
-async function upgrade(cluster: Cluster, program: string): Promise<void> {
+async function upgradeByHand(cluster: Cluster, program: string): Promise<void> {
   const { primary: leader, replica: first, other: second } = await cluster.roles();
   await upgradeOne(first, program);
   await says(first, "newer_than_others");
@@ -79,9 +104,10 @@ async function upgrade(cluster: Cluster, program: string): Promise<void> {
 }
 
 async function upgradeOne(node: ClusterNode, program: string): Promise<void> {
+  install(`${node.sandbox.directory}/mysqld`, program);
+  await node.waitForStatus(({ mysqld }) => mysqld.pendingRestart?.includes("binary"));
   const stopped = await node.xenon(["mysql", "shutdown"], long);
   assert.ok(succeeded(stopped), describeResult(stopped));
-  install(node.sandbox.directory, program);
   const started = await node.xenon(["mysql", "start"], long);
   assert.ok(succeeded(started), describeResult(started));
   const { major, minor, patch } = await versionOf(program);

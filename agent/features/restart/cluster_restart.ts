@@ -1,0 +1,295 @@
+/**
+ * The job of `xenon cluster restart`. It reads the roles again before each member, so a failover
+ * only changes the order. A cancellation takes effect when the current member is running again.
+ */
+import type { JobTask } from "../../../backup/ports.ts";
+import { wait, waitUnless } from "../../../lib/clock.ts";
+import { messageOf, plural } from "../../../lib/text.ts";
+import { callPeer } from "../../base/schemas/calls.ts";
+import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
+import {
+  type ClusterRestartRequest,
+  restartKinds,
+  type RestartPhase,
+  type RestartProgress,
+  type ServerRestartRequest,
+} from "../../base/schemas/restart.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { type Cluster, Refusal } from "../cluster/agents.ts";
+import { caughtUp, type Condition, primaryIsWritable, unhealthy } from "../cluster/conditions.ts";
+import { gatherCluster, type Gathered, statusesOf } from "../cluster/gather.ts";
+import {
+  describeJob,
+  hasReason,
+  hasSuccessor,
+  isDown,
+  operatorHold,
+  planRestart,
+  restartCallMs,
+  restartOrder,
+  runningJobs,
+} from "../cluster/restart_plan.ts";
+import { planSwitchover, runSwitchover } from "../cluster/switchover.ts";
+import { oneLine } from "../cluster/text.ts";
+import { assessCluster } from "../cluster/verdict.ts";
+import type { Context } from "../context.ts";
+
+/** The restart of the local server, as a job of its own or within a cluster restart. */
+export interface ServerRestartTask extends Pick<JobTask, "number" | "signal" | "report"> {
+  readonly request: ServerRestartRequest;
+  /** Where to begin. */
+  readonly phase: RestartPhase;
+  readonly save: (phase: RestartPhase) => Promise<void>;
+}
+
+export interface ClusterRestartOptions extends Pick<Context, "clock" | "date"> {
+  readonly cluster: Cluster;
+  readonly restartServer: (task: ServerRestartTask) => Promise<string>;
+}
+
+/** A fault ends the job if it lasts. Work that grows with the data has no time limit. */
+interface Delay {
+  readonly kind: "fault" | "work";
+  readonly message: string;
+}
+
+const pollMs = 500;
+const faultMsMax = 120_000;
+const reportEveryMs = 10_000;
+const switchoverMs = 25_000;
+/** An agent that returns later than this stops no further server, because nobody expects it. */
+const resumeMsMax = 3_600_000;
+
+/** `saved` is the checkpoint of an earlier agent process, or null. */
+export async function restartCluster(
+  options: ClusterRestartOptions,
+  task: JobTask & { readonly request: ClusterRestartRequest },
+  saved: RestartProgress | null,
+): Promise<string> {
+  if (saved !== null) return await new ClusterRestart(options, task, saved).run();
+  if (task.resumed) throw new Error("The agent restarted during the checks: repeat the command");
+  const date = options.date();
+  const plan = await planRestart(options.cluster, task.request, { date, ownJob: task.number })
+    .catch((error) => Promise.reject(new Error(withDetails(error))));
+  return await new ClusterRestart(options, task, {
+    savedAt: date,
+    upgrade: task.request.upgrade,
+    remaining: plan.restart,
+    restarted: plan.alreadyRestarted,
+    current: null,
+    finished: false,
+  }).run();
+}
+
+class ClusterRestart {
+  readonly #options: ClusterRestartOptions;
+  readonly #task: JobTask;
+  readonly #request: ClusterRestartRequest;
+  #progress: RestartProgress;
+
+  constructor(
+    options: ClusterRestartOptions,
+    task: JobTask & { readonly request: ClusterRestartRequest },
+    progress: RestartProgress,
+  ) {
+    this.#options = options;
+    this.#task = task;
+    this.#request = task.request;
+    this.#progress = progress;
+  }
+
+  async run(): Promise<string> {
+    try {
+      await this.#restartAll();
+    } catch (error) {
+      if (this.#task.agentIsStopping()) throw error;
+      this.#task.report(await this.#verdict());
+      const { remaining } = this.#progress;
+      const left = remaining.length === 0 ? "" : ` Not finished: ${remaining.join(", ")}.`;
+      const message = withDetails(error).replace(/\.$/, "");
+      throw new Error(`${message}.${left} Repeat the command to continue`, { cause: error });
+    }
+    const servers = plural(this.#progress.restarted.length, "server");
+    return `Restarted ${servers}. ${await this.#verdict()}`;
+  }
+
+  async #restartAll(): Promise<void> {
+    const expired = this.#options.date() - this.#progress.savedAt > resumeMsMax;
+    await this.#save({});
+    await this.#finishCurrent();
+    if (expired) throw new Error("The agent restarted over an hour after the last step began");
+    while (true) {
+      const inSync = caughtUp();
+      const { seen, next } = await this.#retry((seen) => this.#nextMember(seen, inSync));
+      if (next === undefined) return await this.#save({ finished: true });
+      if (next.role === "LEADER" && hasSuccessor(seen)) await this.#switchOver(next.id);
+      else await this.#restart(next);
+    }
+  }
+
+  /** The next member, once the cluster can do without it. There is none after the last. */
+  async #nextMember(seen: Gathered, inSync: Condition) {
+    const { remaining, restarted } = this.#progress;
+    const gone = remaining.find((id) => !seen.view.members.includes(id));
+    if (gone !== undefined) return fault(`${gone} is no longer a member`);
+    const [job] = await runningJobs(this.#options.cluster, seen, this.#task.number);
+    if (job !== undefined && remaining.length > 0) {
+      // Two cluster restarts would wait for each other.
+      return (job.kind === restartKinds.cluster ? fault : work)(describeJob(job));
+    }
+    const [next] = restartOrder(seen, remaining);
+    if (next !== undefined && isDown(next)) return { seen, next };
+    const nodes = seen.nodes.filter(({ id }) =>
+      id === seen.view.leader || (id !== next?.id && !this.#request.skip.includes(id))
+    );
+    const unfit = statusesOf(nodes).find((status) =>
+      restarted.includes(status.id) && hasReason(status, "server_unfit", "server_unavailable")
+    );
+    const [problem] = [
+      primaryIsWritable(seen),
+      ...nodes.map((node) => unhealthy(node, seen.view)),
+      unfit && `${unfit.id} could not be promoted: ${oneLine(unfit.unfit?.sentence ?? "")}`,
+    ].filter((one) => typeof one === "string");
+    if (problem !== undefined) return fault(problem);
+    const uncertain = statusesOf(nodes).find((status) =>
+      seen.view.voters.includes(status.id) && hasReason(status, "transactions_uncertain")
+    );
+    const behind = uncertain ? `${uncertain.id} is catching up` : inSync({ ...seen, nodes });
+    return behind === null ? { seen, next } : work(behind);
+  }
+
+  async #switchOver(from: string): Promise<void> {
+    const { cluster, clock } = this.#options;
+    const { plan } = await this.#retry(async (seen) => {
+      if (seen.view.leader !== from) return { plan: null };
+      try {
+        const plan = await planSwitchover(cluster, seen, undefined);
+        // The target refuses until it has seen the new versions of the other replicas.
+        const newer = plan.doubts.find(({ name }) => name === "newer_than_others");
+        return newer === undefined ? { plan } : fault(`${plan.to}: ${newer.sentence}`);
+      } catch (error) {
+        if (error instanceof Refusal) return fault(withDetails(error));
+        throw error;
+      }
+    });
+    if (plan === null) return;
+    this.#task.report(`Switching over from ${from} to ${plan.to}`);
+    const timing = { now: () => clock.now(), sleep: (ms: number) => wait(clock, ms) };
+    const { sentence } = await runSwitchover(cluster, plan, { deadlineMs: switchoverMs, timing });
+    this.#task.report(sentence);
+  }
+
+  async #restart(status: NodeStatus): Promise<void> {
+    const { id: node } = status;
+    const hold = operatorHold(status);
+    if (hold !== null) throw new Error(hold);
+    const { remaining, restarted } = this.#progress;
+    const position = `${restarted.length + 1} of ${restarted.length + remaining.length}`;
+    this.#task.report(`Restarting MySQL on ${node} (${position})`);
+    const isLocal = node === this.#options.cluster.local;
+    await this.#save({
+      current: isLocal ? { node, phase: "check" } : { node, job: await this.#submit(node) },
+    });
+    await this.#finishCurrent();
+  }
+
+  get #serverRequest(): ServerRestartRequest {
+    const { upgrade, force } = this.#request;
+    return { upgrade, force, coordinator: this.#options.cluster.local };
+  }
+
+  async #submit(node: string): Promise<number> {
+    const params = encodeSubmitParams(restartKinds.server, this.#serverRequest);
+    const call = { method: "jobs.submit", params, deadlineMs: restartCallMs } as const;
+    const answer = await callPeer(this.#options.cluster, node, call);
+    if ("failed" in answer) throw new Error(`${node}: ${answer.failed.because}`);
+    return answer.ok.number;
+  }
+
+  async #finishCurrent(): Promise<void> {
+    const { current, remaining, restarted } = this.#progress;
+    if (current === null) return;
+    const { node } = current;
+    const report = (line: string) => this.#task.report(`  ${line}`);
+    try {
+      report(
+        "job" in current ? await this.#follow(current, report) : await this.#options.restartServer({
+          ...this.#task,
+          request: this.#serverRequest,
+          phase: current.phase,
+          save: (phase) => this.#save({ current: { node, phase } }),
+          report,
+        }),
+      );
+    } catch (error) {
+      throw new Error(`${node}: ${messageOf(error)}`, { cause: error });
+    }
+    await this.#save({
+      current: null,
+      remaining: remaining.filter((id) => id !== node),
+      restarted: [...restarted, node],
+    });
+  }
+
+  /** Relays the output of a member's job, also across a restart of its agent. Returns its result. */
+  async #follow(
+    { node, job: number }: { readonly node: string; readonly job: number },
+    report: (line: string) => void,
+  ): Promise<string> {
+    const { cluster, clock } = this.#options;
+    for (let from = 0, answeredAt = clock.now();; await wait(clock, pollMs)) {
+      const call = { method: "jobs.read", params: { number, from } } as const;
+      const answer = await callPeer(cluster, node, { ...call, deadlineMs: restartCallMs });
+      if ("failed" in answer) {
+        if (clock.now() - answeredAt < faultMsMax) continue;
+        throw new Error(answer.failed.because);
+      }
+      const { job, lines } = answer.ok;
+      [from, answeredAt] = [answer.ok.from + lines.length, clock.now()];
+      for (const line of job.state === "running" ? lines : lines.slice(0, -1)) report(line);
+      if (job.state === "done") return job.sentence;
+      if (job.state !== "running") throw new Error(job.sentence);
+    }
+  }
+
+  /** Repeats `attempt` with a new view of the cluster for as long as it returns a delay. */
+  async #retry<T extends object>(attempt: (seen: Gathered) => Promise<T | Delay>): Promise<T> {
+    const { cluster, clock } = this.#options;
+    const { signal, report } = this.#task;
+    let [healthyAt, reportedAt] = [clock.now(), clock.now()];
+    for (;; await waitUnless(signal, clock, pollMs)) {
+      const seen = await gatherCluster(cluster, restartCallMs);
+      const result = seen.view === null ? fault("no agent responds") : await attempt(seen);
+      signal.throwIfAborted();
+      if (!("message" in result)) return result;
+      if (result.kind === "work") healthyAt = clock.now();
+      if (clock.now() - healthyAt >= faultMsMax) {
+        throw new Error(`Stopped after waiting ${faultMsMax / 1_000} s: ${result.message}`);
+      }
+      if (clock.now() - reportedAt < reportEveryMs) continue;
+      reportedAt = clock.now();
+      report(`Waiting: ${result.message}`);
+    }
+  }
+
+  async #save(change: Partial<RestartProgress>): Promise<void> {
+    this.#progress = { ...this.#progress, ...change, savedAt: this.#options.date() };
+    await this.#task.save({ step: this.#progress.current?.node ?? "", checkpoint: this.#progress });
+  }
+
+  async #verdict(): Promise<string> {
+    return assessCluster(await gatherCluster(this.#options.cluster, restartCallMs)).sentence;
+  }
+}
+
+function fault(message: string): Delay {
+  return { kind: "fault", message };
+}
+
+function work(message: string): Delay {
+  return { kind: "work", message };
+}
+
+function withDetails(error: unknown): string {
+  return [messageOf(error), ...error instanceof Refusal ? error.details : []].join("; ");
+}

@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { messageOf } from "../../../lib/text.ts";
+import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
+import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
+import { type CallResult, errorResult } from "../../base/schemas/calls.ts";
+import type { ClusterRestartRequest, RestartProgress } from "../../base/schemas/restart.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
+import { restartCluster } from "./cluster_restart.ts";
+
+const [a = "", b = "", c = ""] = guideNodes;
+const job = { number: 7, step: "", word: "NONE", startedAt: "", endedAt: null, progress: null };
+const { mysql } = statusOf(a);
+const unfit = (name: string) => ({ unfit: { sentence: name, reasons: [{ name }] } });
+
+/** Three agents whose servers restart at once. `a` coordinates, and `c` is the primary. */
+class Agents {
+  readonly local = a;
+  readonly clock = new FakeClock();
+  readonly abort = new AbortController();
+  readonly events: string[] = [];
+  readonly changes: Record<string, Partial<NodeStatus> | "unreachable" | "older"> = {};
+  leader = c;
+  /** The kind of job that `b` is running. */
+  busy: string | null = null;
+  progress: RestartProgress | null = null;
+  result: string | null = null;
+  afterFirstRestart: () => unknown = () => {};
+
+  call(id: string, { method }: { readonly method: string }): Promise<CallResult> {
+    const change = this.changes[id];
+    return Promise.resolve(
+      change === "unreachable"
+        ? { failed: { kind: "refused", because: "connection refused" } }
+        : change === "older" && method === "restart.inspect"
+        ? errorResult("methodNotFound", method)
+        : { ok: this.#answer(id, method, change === "older" ? {} : change) },
+    );
+  }
+
+  #answer(id: string, method: string, change: Partial<NodeStatus> = {}): unknown {
+    const { leader, busy } = this;
+    switch (method) {
+      case "node.status":
+        return { ...statusOf(id === leader ? c : a), id, leader, ...change };
+      case "restart.inspect":
+        return { problems: [], pending: [], last: this.progress };
+      case "jobs.list":
+        return {
+          jobs: busy && id === b ? [{ ...job, kind: busy, state: "running", sentence: "" }] : [],
+        };
+      case "jobs.submit":
+        this.#restart(id);
+        return job;
+      case "jobs.read":
+        return {
+          job: { ...job, kind: "restart", state: "done", sentence: "" },
+          from: 0,
+          lines: [],
+        };
+      case "raft.successors": {
+        const policy = { priority: 100, zone: "", unapplied: 0, unappliedMs: 0 };
+        return { busy: null, successors: [{ id: a, refused: null, ...policy }] };
+      }
+      case "raft.tryToLeader":
+        this.leader = id;
+        this.events.push("switchover");
+        return { sentences: [] };
+    }
+    return null;
+  }
+
+  #restart(id: string): string {
+    if (this.events.push(id) === 1) this.afterFirstRestart();
+    return "";
+  }
+
+  /** Returns the job's last message, or "running" after five minutes. */
+  run(changes: Partial<ClusterRestartRequest> = {}, saved: RestartProgress | null = null) {
+    const { clock } = this;
+    const restartServer = () => Promise.resolve(this.#restart(a));
+    this.result = null;
+    restartCluster({ clock, date: clock.now, cluster: this, restartServer }, {
+      number: 1,
+      request: { upgrade: false, force: false, pending: false, skip: [], ...changes },
+      checkpoint: saved,
+      resumed: saved !== null,
+      signal: this.abort.signal,
+      agentIsStopping: () => false,
+      report() {},
+      progress() {},
+      save: ({ checkpoint }) =>
+        Promise.resolve(void (this.progress = checkpoint as RestartProgress)),
+    }, saved).catch(messageOf).then((message) => this.result = message);
+    return this.wait();
+  }
+
+  async wait(): Promise<string> {
+    for (let seconds = 0; seconds < 300 && this.result === null; seconds += 10) {
+      await settle(500);
+      await this.clock.advance(10_000);
+    }
+    return this.result ?? "running";
+  }
+}
+
+Deno.test("after a failover midway, the new primary is restarted last", async () => {
+  const agents = new Agents();
+  agents.afterFirstRestart = () => agents.leader = b;
+  assert.match(await agents.run(), /^Restarted 3 servers/);
+  assert.deepEqual(agents.events, [a, c, "switchover", b]);
+});
+
+Deno.test("lag, an uncertain voter and a backup delay the next member without a time limit", async () => {
+  for (
+    const change of [
+      { mysql: { ...mysql, secondsBehind: "60" } },
+      unfit("transactions_uncertain"),
+      null,
+    ]
+  ) {
+    const agents = new Agents();
+    agents.afterFirstRestart = () => change ? agents.changes[a] = change : agents.busy = "backup";
+    assert.deepEqual([await agents.run(), agents.events], ["running", [a]]);
+    [agents.changes[a], agents.busy] = [{}, null];
+    assert.match(await agents.wait(), /^Restarted 3 servers/);
+  }
+});
+
+Deno.test("a lasting fault ends the run, the next one continues it, and a third begins again", async () => {
+  const faults = [
+    [a, { mysql: { ...mysql, applierRunning: false } }],
+    [a, unfit("server_unfit")],
+    [b, "unreachable"],
+  ] as const;
+  for (const [id, fault] of faults) {
+    const agents = new Agents();
+    agents.afterFirstRestart = () => agents.changes[id] = fault;
+    assert.match(await agents.run(), new RegExp(`^Stopped after waiting 120 s: ${id}`));
+    assert.deepEqual(agents.events, [a]);
+    agents.changes[id] = {};
+    await agents.run();
+    await agents.run({ skip: [a] });
+    assert.deepEqual(agents.events, [a, b, "switchover", c, b, c]);
+  }
+});
+
+Deno.test("a canceled job stops no further server", async () => {
+  const agents = new Agents();
+  agents.afterFirstRestart = () => agents.abort.abort(new Error("Canceled"));
+  assert.match(await agents.run(), /^Canceled\. Not finished/);
+  assert.deepEqual(agents.events, [a]);
+});
+
+Deno.test("an agent that returns hours later finishes only its own server", async () => {
+  const agents = new Agents();
+  const current = { node: a, phase: "start" } as const;
+  const saved = {
+    savedAt: -1e7,
+    upgrade: false,
+    remaining: [a, b],
+    restarted: [],
+    finished: false,
+  };
+  assert.match(await agents.run({}, { ...saved, current }), /over an hour/);
+  assert.deepEqual(agents.events, [a]);
+});
+
+Deno.test("an unsafe restart is refused before any server stops", async () => {
+  const cases: [Agents["changes"], string[], RegExp][] = [
+    [{ [b]: "older" }, [], /upgrade xenon there first/],
+    [{ [b]: "unreachable" }, [], /pass --skip/],
+    [{ [b]: "unreachable" }, [b], /too few replicas remain/],
+    [{ [b]: unfit("server_stopped") }, [], /an operator stopped MySQL/],
+    [
+      { [a]: unfit("priority_zero"), [b]: unfit("replica_delayed") },
+      [],
+      /no replica can take over/,
+    ],
+    [{}, ["other:8801"], /is not a member/],
+  ];
+  for (const [changes, skip, message] of cases) {
+    const agents = new Agents();
+    Object.assign(agents.changes, changes);
+    assert.match(await agents.run({ skip }), message);
+    assert.deepEqual(agents.events, []);
+  }
+});

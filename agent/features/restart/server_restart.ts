@@ -1,0 +1,133 @@
+/**
+ * Restarts the local server: check, stop, upgrade, start. Once the stop has begun, a cancellation
+ * has no effect, and a restarted agent continues, so that neither leaves MySQL down.
+ */
+import { waitUnless } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/text.ts";
+import { text } from "../../../mysql/sql/rows.ts";
+import { describe } from "../../base/schemas/checks.ts";
+import { isRestart, type RestartPhase } from "../../base/schemas/restart.ts";
+import { checkOptionErrors } from "../checks/variables.ts";
+import type { Cluster } from "../cluster/agents.ts";
+import { gatherCluster } from "../cluster/gather.ts";
+import { describeJob, restartCallMs, runningJobs, writeOutage } from "../cluster/restart_plan.ts";
+import type { AgentContext, Context } from "../context.ts";
+import { nodeOf } from "../jobs/service.ts";
+import type { ServerRestartTask } from "./cluster_restart.ts";
+import { type PendingRestart, readGlobals } from "./pending.ts";
+import { prepareUpgrade, runUpgrade } from "./upgrade_command.ts";
+
+export interface ServerRestartOptions extends AgentContext, Pick<Context, "recordEvent"> {
+  readonly cluster: Cluster;
+  readonly pending: PendingRestart;
+}
+
+const pollMs = 250;
+
+export async function restartServer(
+  options: ServerRestartOptions,
+  task: ServerRestartTask,
+): Promise<string> {
+  const { request: { upgrade, force }, report } = task;
+  const node = nodeOf(options);
+  const before = node.status().mysql.version;
+  let { phase } = task;
+  const enter = (next: RestartPhase) => task.save(phase = next);
+  // The cluster may have changed while the agent was down.
+  if (phase === "check" || (phase === "stop" && !options.store.current.memory.stopped)) {
+    await refuseUnsafe(options, task);
+    task.signal.throwIfAborted();
+    await enter("stop");
+    options.recordEvent(
+      "mysql_restart",
+      `Stopping MySQL for ${upgrade ? "an upgrade" : "a restart"}`,
+    );
+  } else if (phase === "stop") {
+    await waitUntilUpOrDown(options, { report, signal: new AbortController().signal });
+  }
+  await node.restartServer({ force, report }, async ({ stop, start }) => {
+    if (phase === "stop") {
+      if (upgrade) await prepareUpgrade(options);
+      await stop();
+      await enter(upgrade ? "upgrade" : "start");
+    }
+    const failure = phase === "upgrade" ? await runUpgrade(options, report) : null;
+    if (failure !== null) {
+      const state = await start().then(() => "MySQL is running again", messageOf);
+      throw new Error(`${failure}; ${state}`);
+    }
+    await enter("start");
+    await start();
+    if (upgrade && (await options.pending.refresh()).length > 0) {
+      report("The upgrade command started mysqld before its last change");
+      await stop();
+      await start();
+    }
+  });
+  await options.pending.refresh();
+  const { version } = node.status().mysql;
+  const change = before === version ? upgrade && "unchanged" : before && `was ${before}`;
+  return `MySQL ${version} is running${change ? ` (version ${change})` : ""}`;
+}
+
+async function refuseUnsafe(
+  options: ServerRestartOptions,
+  task: ServerRestartTask,
+): Promise<void> {
+  const { request: { upgrade, force, coordinator }, number } = task;
+  const { cluster, self, config } = options;
+  if (config.raft.witness) throw new Error("A witness has no MySQL server");
+  const problems = await hostProblems(options, upgrade);
+  if (problems.length === 0) await waitUntilUpOrDown(options, task);
+  const seen = await gatherCluster(cluster, restartCallMs);
+  if (seen.view === null) throw new Error("Cannot read the cluster's status: run xenon why");
+  const jobs = await runningJobs(cluster, seen, number);
+  // A rebuild may be copying from this server.
+  const conflicts = jobs.filter((job) =>
+    isRestart(job) ? job.node !== coordinator : job.kind === "rebuild" && !force
+  );
+  problems.push(...conflicts.map(describeJob));
+  const isUnmanagedPrimary = seen.view.cluster === null && seen.view.mysql.option === "READWRITE";
+  const outage = isUnmanagedPrimary
+    ? "It is writable, and is in no cluster that could take over"
+    : writeOutage(seen, self);
+  if (outage !== null && !force) problems.push(`${outage}; --force accepts that`);
+  if (problems.length > 0) throw new Error(`MySQL was not stopped: ${problems.join("; ")}`);
+}
+
+/** A stop kills a server that does not respond, although it may be upgrading its data dictionary. */
+async function waitUntilUpOrDown(
+  context: AgentContext,
+  { signal, report }: Pick<ServerRestartTask, "signal" | "report">,
+): Promise<void> {
+  for (let polls = 0; nodeOf(context).status().mysql.state !== "ALIVE"; polls++) {
+    if (await context.mysqlServer.identify() === null) return;
+    if (polls === 0) {
+      report('Waiting until mysqld responds or exits; if it hangs, run "xenon mysql kill"');
+    }
+    await waitUnless(signal, context.clock, pollMs);
+  }
+}
+
+/** What would keep this host from starting or upgrading its server. */
+export async function hostProblems(context: AgentContext, upgrade: boolean): Promise<string[]> {
+  const missing = 'upgrade-command is not set: add it to [mysql] and run "xenon config reload"';
+  return [
+    ...upgrade && context.config.mysql.upgradeCommand === null ? [missing] : [],
+    ...await optionProblems(context),
+  ];
+}
+
+async function optionProblems(context: AgentContext): Promise<readonly string[]> {
+  const { mysqlServer, query, location: { mysqld, defaultsFile } } = context;
+  const names = await Promise.all([readGlobals(context), query("SHOW PLUGINS")]).then(
+    ([globals, plugins]) => [...globals.keys(), ...plugins.map((row) => text(row, "Name"))],
+    () => [],
+  );
+  // Only a running server knows the options of its plugins.
+  const errors = (await mysqlServer.optionErrors(mysqld, names))
+    .filter(({ kind }) => kind !== "unknown" || names.length > 0);
+  if (errors.length > 0) return checkOptionErrors(errors, defaultsFile, names).map(describe);
+  // This fails for a syntax error, or if mysqld cannot run.
+  return await mysqlServer.variables(mysqld).then(() => [], (error) => [messageOf(error)]);
+}

@@ -1,0 +1,78 @@
+/** `xenon cluster restart`: shows the plan, then follows the job on the local agent. */
+import { Option } from "@commander-js/extra-typings";
+import { restartKinds } from "../../agent/exports/client.ts";
+import { planRestart, type RestartPlan } from "../../agent/exports/cluster.ts";
+import { outputOption, parseNodes } from "../arguments.ts";
+import { openCluster } from "../calls/connect.ts";
+import { command } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { exitCodes } from "../exit.ts";
+import { submitJob } from "../jobs.ts";
+import { withRestartOptions } from "../mysql/server.ts";
+import type { Output } from "../output/formats.ts";
+
+export const restartCommand = command({
+  name: "restart",
+  description: "Restart or upgrade MySQL on one member at a time, with one switchover",
+  examples: [
+    "xenon cluster restart --dry-run",
+    "xenon cluster restart --pending",
+    "xenon cluster restart --upgrade",
+  ],
+  options: (line) =>
+    withRestartOptions(line)
+      .addOption(
+        new Option("--pending", "Only members whose option files or mysqld have changed")
+          .default(false).conflicts("upgrade"),
+      )
+      .option("--skip <nodes>", "Neither restart these members nor wait for them", parseNodes)
+      .option("--dry-run", "Run the checks and show the plan; change nothing", false)
+      .option("--yes", "Do not ask for confirmation", false)
+      .addOption(outputOption()),
+  defaultFormat: "table",
+  async run(context, { upgrade, force, pending, skip = [], dryRun, yes }) {
+    const cluster = await openCluster(context);
+    const request = { upgrade, force, pending, skip };
+    const plan = await planRestart(cluster, request, { date: context.env.date() });
+    const text = describePlan(plan, upgrade);
+    if (dryRun) return planOutput(plan, `${text}Dry run: nothing was changed.\n`, false);
+    if (plan.restart.length + plan.alreadyRestarted.length === 0) {
+      return planOutput(plan, text, true);
+    }
+    for (const line of text.trimEnd().split("\n")) context.env.report(line);
+    if (!yes) {
+      const next = "repeat the command and answer yes";
+      await requireConfirmation(context, {
+        question: "Continue?",
+        withoutTerminal: "continue",
+        next,
+      });
+    }
+    const quiet = context.format !== "table" && context.format !== "wide";
+    const outcome = await submitJob(
+      cluster,
+      { kind: restartKinds.cluster, request, quiet },
+      context,
+    );
+    // Only a command that detached from the job has output of its own.
+    const done = outcome.stdout === "";
+    return quiet && outcome.code === exitCodes.ok ? planOutput(plan, text, done) : outcome;
+  },
+});
+
+function describePlan(plan: RestartPlan, upgrade: boolean): string {
+  const { primary, restart, alreadyRestarted, warnings } = plan;
+  const continued = `Continuing an unfinished run. Already done: ${alreadyRestarted.join(", ")}.`;
+  const title = `MySQL will be ${upgrade ? "upgraded" : "restarted"} in this order:`;
+  return [
+    ...alreadyRestarted.length > 0 ? [continued] : [],
+    restart.length > 0 ? title : "No member needs a restart.",
+    ...restart.map((id, at) => `  ${at + 1}. ${id}${id === primary ? " (the primary)" : ""}`),
+    ...warnings.map((warning) => `${warning}.`),
+  ].map((line) => `${line}\n`).join("");
+}
+
+function planOutput(plan: RestartPlan, text: string, done: boolean): Output {
+  const table = { header: ["Node"], rows: plan.restart.map((id) => [id]) };
+  return { text, table, value: { ...plan, done } };
+}
