@@ -71,7 +71,8 @@ export function changeMember(
   if (unreachable !== null) {
     return [state, [{ kind: "answer", request, refused: unreachable, temporary: true }]];
   }
-  return storeList(config, state, { members, target: change.id, request, at });
+  const replaced = change.kind === "remove" && change.replaced === true;
+  return storeList(config, state, { members, replaced, target: change.id, request, at });
 }
 
 /** An idle node that becomes a learner keeps its member entry. */
@@ -103,6 +104,7 @@ export function storeList(
     readonly members?: readonly Member[];
     readonly access?: Omit<Access, "version">;
     readonly override?: Override;
+    readonly replaced?: boolean;
     readonly target: NodeId;
     readonly request: number | null;
     readonly at: Millis;
@@ -114,14 +116,14 @@ export function storeList(
   const { term } = state.durable;
   const { override, access } = wanted;
   const epoch = current.epoch + 1;
-  const list: Membership = {
+  const list = withVacancy(current, {
     ...current,
     ...override && { override },
     ...access && { access: { ...access, version: `${term}.${epoch}` } },
     term,
     epoch,
     members,
-  };
+  }, wanted.replaced);
   // If the voters are unchanged, every quorum of one list intersects every quorum of the other.
   const membership = sameVoters(current, list) ? list : unsettled(current, list);
   // If the current list is not stored by enough voters yet, earlier lists can still elect too.
@@ -142,6 +144,17 @@ export function storeList(
   const removed = getsHeartbeats ? [] : toAll([wanted.target], heartbeat(config, next, wanted.at));
   const sends = [...heartbeats(config, next, wanted.at), ...removed];
   return [after, [persisting(durable), ...sends, ...effects]];
+}
+
+/** A vacancy lasts while exactly two voters stay. It only keeps k at 1, and never raises it. */
+function withVacancy(
+  before: Membership,
+  { vacancy, ...list }: Membership,
+  replaced = false,
+): Membership {
+  const staying = voters(list).filter(({ kind }) => kind !== "leaving").length;
+  const vacant = (vacancy || replaced) && staying === 2 && quorum(before).k > 0;
+  return vacant ? { ...list, vacancy: true } : list;
 }
 
 /**

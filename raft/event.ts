@@ -105,5 +105,10 @@ export type MemberChange =
    * Adds a learner or an idle node. An idle member that is added without `idle` becomes a learner.
    */
   | { readonly kind: "add"; readonly id: NodeId; readonly member: string; readonly idle: boolean }
-  /** With `onlyIdle`, only an idle member may be removed. */
-  | { readonly kind: "remove"; readonly id: NodeId; readonly onlyIdle: boolean };
+  /** With `onlyIdle`, only an idle member may be removed. `replaced` leaves a `vacancy`. */
+  | {
+    readonly kind: "remove";
+    readonly id: NodeId;
+    readonly onlyIdle: boolean;
+    readonly replaced?: boolean;
+  };

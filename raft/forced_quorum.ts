@@ -230,7 +230,7 @@ export function listWithout(
   { membership }: Assessment,
   replies: InventoryResult,
 ): Membership {
-  const { unsettled: _, newVoter: __, ...before } = membership;
+  const { unsettled: _, newVoter: __, vacancy: ___, ...before } = membership;
   const epoch = before.epoch + 1;
   const survivors = before.members.flatMap((member) => staying(member, { id, replies, epoch }));
   // Beside one server, a witness's vote would require an acknowledgement that no joining server may

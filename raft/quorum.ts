@@ -24,7 +24,8 @@ export function counted(count: number, one: string, many = `${one}s`): string {
 
 /** Sizes for a member list; a leaving member still votes. */
 export function quorum(membership: Membership): Quorum {
-  return quorumOf(voters(membership).length);
+  const sizes = quorumOf(voters(membership).length);
+  return membership.vacancy && sizes.n === 2 ? { ...sizes, k: 1 } : sizes;
 }
 
 /**

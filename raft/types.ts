@@ -82,6 +82,11 @@ export interface Membership {
    * election under the previous list need not include it.
    */
   readonly newVoter?: NodeId;
+  /**
+   * One of three voters is leaving or has left, to be replaced. The other two keep k = 1 until there
+   * is a third again.
+   */
+  readonly vacancy?: true;
   /** The last forced failover. Every later list keeps it. */
   readonly override?: Override;
   /** The node whose running primary was adopted, see `adoption.ts`. Every later list keeps it. */

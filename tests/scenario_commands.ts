@@ -145,7 +145,12 @@ function id(words: Words, key: string): NodeId {
 function change(words: Words): MemberChange {
   const node = id(words, "id");
   if (words.name === "remove") {
-    return { kind: "remove", id: node, onlyIdle: words.given.has("onlyIdle") };
+    return {
+      kind: "remove",
+      id: node,
+      onlyIdle: words.given.has("onlyIdle"),
+      replaced: words.given.has("replaced"),
+    };
   }
   const member = text(words, "member", `member-${node}`);
   return { kind: "add", id: node, member, idle: words.given.has("idle") };

@@ -47,5 +47,6 @@ export {
   describeWaiting,
   type EffectiveSetting,
   effectiveSettings,
+  RunningConfig,
 } from "../base/config/running_config.ts";
 export { Secret } from "../base/config/secret.ts";

@@ -214,6 +214,18 @@ Deno.test("settings fixed at initialization are compared before any file moves",
   assert.ok(!node.calls.includes("stopServer"));
 });
 
+Deno.test("a rebuild is refused if the server has gtid_mode = OFF", async () => {
+  const node = new FakeNode();
+  const options = optionsOf(node);
+  const variables = async () => new Map(await options.host.variables()).set("gtid_mode", "OFF");
+  const { task } = taskOf();
+  await assert.rejects(
+    rebuild({ ...options, host: { ...options.host, variables } }, task, rebuildRequest),
+    /gtid_mode is OFF on this host/,
+  );
+  assert.ok(!node.calls.includes("stopServer"));
+});
+
 Deno.test("errant transactions block a rebuild, and are saved before a forced one", async () => {
   const node = new FakeNode();
   node.position = `${others}:1-10,${own}:1-3`;

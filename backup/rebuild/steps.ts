@@ -260,7 +260,7 @@ async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   if (!checkpoint.member) {
     task.report("Replication was not started: this node is not in a cluster yet");
     task.report(
-      `Next: run "xenon cluster add ${run.options.host.self}" on a cluster member`,
+      `Next: run "xenon cluster add ${run.options.host.self}" on a cluster member; xenon join does that by itself`,
     );
     await run.record.write(checkpoint, "S18");
     return;

@@ -31,6 +31,8 @@ export interface ChangeRequest extends AddOptions {
   /** The agents to add or to remove, as `host:port`. */
   readonly nodes: readonly string[];
   readonly deadlineMs: number;
+  /** Another node will take the place of the removed one. */
+  readonly replaced?: boolean;
 }
 
 export type ChangeVerb = "add" | "addidle" | "remove" | "removeidle";
@@ -215,9 +217,10 @@ async function whileCatchingUp(
 }
 
 /** Only the options that were given are sent to the agent. */
-function paramsOf({ nodes, alone, primary, ignoreManagers }: ChangeRequest) {
+function paramsOf({ nodes, alone, primary, ignoreManagers, replaced }: ChangeRequest) {
   return {
     nodes,
+    ...replaced && { replaced },
     ...alone && { alone },
     ...primary !== undefined && { primary },
     ...ignoreManagers && { ignoreManagers },

@@ -7,6 +7,8 @@ import {
 } from "../../tests/fakes/cluster.ts";
 import { exitCodes } from "../exit.ts";
 import { changeCluster } from "./change.ts";
+import { contextOf, runLine } from "../../tests/fakes/commands.ts";
+import type { Setup } from "../ports.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const deadlineMs = 1500;
@@ -106,5 +108,21 @@ Deno.test("each membership command has its own RPC method and error text", async
       changeCluster(refusing, word as keyof typeof methods, request),
       /Cannot (add|remove) .*idle.*: it is idle already/,
     );
+  }
+});
+
+Deno.test("on a terminal, cluster remove asks before commits become asynchronous", async () => {
+  const cases = [[second, "no", false], [second, "yes", true], [`${second} --yes`, "no", true], [
+    "idle:1",
+    "no",
+    true,
+  ]] as const;
+  for (const [words, answer, removes] of cases) {
+    const cluster = createFakeCluster(healthy());
+    const context = contextOf(cluster);
+    const setup: Partial<Setup> = { interactive: true, ask: () => Promise.resolve(answer) };
+    context.services.openSetup = () => Promise.resolve(setup as Setup);
+    await runLine(`cluster remove ${words}`, context);
+    assert.equal(cluster.calls.some(({ method }) => method === "cluster.remove"), removes, words);
   }
 });

@@ -3,14 +3,13 @@ import { lookup } from "node:dns/promises";
 import { dirname } from "node:path";
 import { sameAddress } from "../../agent/exports/checks.ts";
 import { type Grant, tlsFileNames } from "../../agent/exports/client.ts";
-import { parseEndpoint } from "../../agent/exports/config.ts";
+import { parseEndpoint, RunningConfig } from "../../agent/exports/config.ts";
 import {
   inheritedFiles,
   isInherited,
   type JoinToken,
   newPrivateKey,
   parseToken,
-  readNodeReplication,
   redeemToken,
 } from "../../agent/exports/host.ts";
 import { quoteAccount, quoteString } from "../../mysql/sql/quote.ts";
@@ -18,10 +17,10 @@ import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { CommandError } from "../exit.ts";
 import { describeServer, loginError } from "../init/server.ts";
 import type { CommandContext, SecretSource, Setup } from "../ports.ts";
-import { readConfig } from "../real/cluster.ts";
+import { readWhole } from "../real/cluster.ts";
 import { doctor } from "../real/doctor.ts";
 import { CERTIFICATE_DAYS, writeCertificate } from "../tls/certificates.ts";
-import { isUnused } from "./host.ts";
+import type { Host } from "./host.ts";
 import type { JoinRequest } from "./options.ts";
 import type { Progress } from "./progress.ts";
 
@@ -118,11 +117,12 @@ async function writeTls({ ca }: Grant, names: string[], context: Configuring): P
   if (ca === null) return {};
   const dir = `${dirname(context.path)}/tls`;
   const [certFile, keyFile] = [`${dir}/${tlsFileNames.cert}`, `${dir}/${tlsFileNames.key}`];
-  const caFile = await writeBeside(`tls/${tlsFileNames.ca}`, ca.cert, context);
+  const caFile = `${dir}/${tlsFileNames.ca}`;
   if (ca.key !== null) await writeBeside(`tls/${tlsFileNames.caKey}`, ca.key, context);
+  await context.services.writePrivate(caFile, ca.cert, { replace: true });
   if (await context.env.readText(certFile) === undefined) {
     if (ca.key === null) {
-      throw new CommandError("This host has no certificate, and the cluster has no CA key", {
+      throw new CommandError("This host has no certificate, and no member has the CA key", {
         next: `put one for ${names[0]} into ${certFile} and ${keyFile}, and ${sameToken}`,
       });
     }
@@ -136,7 +136,7 @@ async function writeTls({ ca }: Grant, names: string[], context: Configuring): P
  * agent uses the cluster's login where it can.
  */
 async function withServer(shared: Settings, context: Configuring): Promise<Settings> {
-  const { request, path, env } = context;
+  const { request, progress, env } = context;
   const { "mysql.admin": admin = "root", "mysql.passwd-file": file, ...others } = shared;
   const quiet = { env, setup: { ...context.setup, interactive: false } };
   const login = { mysqlAdmin: String(admin), mysqlPasswdFile: file?.toString() };
@@ -144,19 +144,40 @@ async function withServer(shared: Settings, context: Configuring): Promise<Setti
   if (common.loggedIn) return { ...others, ...common.settings };
   const own = await describeServer(request, context);
   if (!own.loggedIn) throw loginError(own, sameToken);
-  const config = readConfig({ path, text: render(own.settings) });
-  const replaceable = request.discardData || isUnused((await readNodeReplication(config)).server);
-  if (file === undefined || !replaceable) return { ...others, ...own.settings };
-  const account = quoteAccount(login.mysqlAdmin, "localhost");
-  const password = await env.readSecret({ kind: "file", path: String(file) }, "mysql.passwd-file");
-  await doctor.execute(config, [
+  if (file !== undefined) {
+    await progress.update({ login: { user: String(admin), file: String(file) } });
+  }
+  return { ...others, ...own.settings };
+}
+
+/**
+ * Creates the cluster's account on a server that has no data to keep, and configures the agent to
+ * use it.
+ */
+export async function useClusterLogin(host: Host, progress: Progress): Promise<void> {
+  const { env, services, settings, found } = host;
+  const { login } = progress.state;
+  if (login === undefined) return;
+  const account = quoteAccount(login.user, "localhost");
+  const password = await env.readSecret({ kind: "file", path: login.file }, "mysql.passwd-file");
+  await doctor.execute(settings, [
     "SET sql_log_bin = 0",
+    "SET GLOBAL super_read_only = OFF",
     `CREATE USER IF NOT EXISTS ${account} IDENTIFIED BY ${quoteString(password)}`,
     `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`,
     `ALTER USER ${account} IDENTIFIED BY ${quoteString(password)}`,
   ]);
+  const kept = new RunningConfig(readWhole(found)).given().filter(([key]) =>
+    key !== "mysql.passwd"
+  );
+  const text = render({
+    ...Object.fromEntries(kept),
+    "mysql.admin": login.user,
+    "mysql.passwd-file": login.file,
+  });
+  await services.writePrivate(found.path, text, { replace: true });
+  await progress.update({ login: undefined });
   env.report(`Set up ${account} in MySQL with the password that the cluster uses`);
-  return { ...others, ...common.settings };
 }
 
 function render(settings: Settings): string {

@@ -61,7 +61,7 @@ export async function copyData(host: Host, members: Gathered, { after, force }: 
   const { number } = earlier?.state === "running"
     ? earlier
     : await askJobs(cluster, { method: "jobs.submit", params, deadlineMs });
-  await followJob(cluster, { number, context: host, quiet: format !== undefined });
+  await followJob(cluster, { number, context: host, deadlineMs, quiet: format !== undefined });
   const job = await latest();
   if (job?.state === "done") return;
   const state = job?.state === "running" ? "is still running" : `failed: ${job?.sentence}`;

@@ -1,6 +1,6 @@
 /** Gets a configured host ready for a cluster: runs doctor's checks, sets up a new MySQL, and starts the agent. */
 import { checkHost, describe, type Finding, toJson } from "../../agent/exports/checks.ts";
-import { callPeer, type NodeReplication } from "../../agent/exports/client.ts";
+import { callPeer, featureRefusal, type NodeReplication } from "../../agent/exports/client.ts";
 import type { Config } from "../../agent/exports/config.ts";
 import { sha256 } from "../../agent/exports/connection.ts";
 import { readNodeReplication } from "../../agent/exports/host.ts";
@@ -12,6 +12,7 @@ import { findConfig } from "../lookup.ts";
 import type { Cluster, CommandContext, FoundConfig } from "../ports.ts";
 import { readConfig } from "../real/cluster.ts";
 import { doctor } from "../real/doctor.ts";
+import { type Gathered, statusesOf } from "../../agent/exports/cluster.ts";
 
 export interface Host extends CommandContext {
   readonly found: FoundConfig;
@@ -20,7 +21,7 @@ export interface Host extends CommandContext {
 }
 
 /** An agent that does not respond within this time counts as down. */
-export const probeMs = 3_000;
+export const probeMs = 10_000;
 
 const agentUnit = { service: "xenon" };
 
@@ -38,6 +39,12 @@ export function isUnused(server: NodeReplication["server"]): boolean {
 export async function agentResponds({ cluster }: Host): Promise<boolean> {
   const call = { method: "node.ping", params: {}, deadlineMs: probeMs } as const;
   return "ok" in await callPeer(cluster, cluster.local, call);
+}
+
+export function requireUpgraded({ nodes }: Gathered): void {
+  const refusal = featureRefusal(statusesOf(nodes), "join");
+  if (refusal === null) return;
+  throw new CommandError(`Cannot add a host: ${refusal}`, { next: "see xenon version --all" });
 }
 
 interface Preparation {

@@ -1,5 +1,5 @@
 /** Issues join tokens, for `xenon invite` and `xenon init --invite`. */
-import { callEach, isError } from "../../agent/exports/client.ts";
+import { callEach } from "../../agent/exports/client.ts";
 import { statusesOf } from "../../agent/exports/cluster.ts";
 import { formatToken, newTokenSecret } from "../../agent/exports/host.ts";
 import { changeDeadlineMs, openLocalCluster } from "../calls/connect.ts";
@@ -9,7 +9,7 @@ import { CommandError } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { shareCa } from "../tls/certificates.ts";
-import { probeMs } from "./host.ts";
+import { probeMs, requireUpgraded } from "./host.ts";
 import type { InviteRequest } from "./options.ts";
 
 const defaultValidityMs = 3_600_000;
@@ -65,6 +65,7 @@ const noCaKey = "No reachable member has the CA key, so each host needs a certif
 /** Prefers a member with the CA key, then this host. A witness may lack the MySQL settings. */
 async function chooseIssuer(cluster: Cluster, { newCa }: InviteRequest, context: CommandContext) {
   const { nodes, view } = await gather(cluster, probeMs);
+  requireUpgraded({ nodes, view });
   const ids = statusesOf(nodes).map(({ id }) => id);
   const call = {
     method: "join.status",
@@ -72,12 +73,6 @@ async function chooseIssuer(cluster: Cluster, { newCa }: InviteRequest, context:
     deadlineMs: changeDeadlineMs(context),
   } as const;
   const answers = await callEach(cluster, ids, call);
-  const older = answers.find((one) => "failed" in one && isError(one.failed, "methodNotFound"));
-  if (older !== undefined) {
-    throw new CommandError(`Cannot invite a host: the agent of ${older.id} is too old`, {
-      next: "upgrade xenon on every member",
-    });
-  }
   const [issuer] = valuesIn(answers).filter(({ id }) => id !== view.witness).toSorted((a, b) =>
     +b.hasCaKey - +a.hasCaKey || +(b.id === cluster.local) - +(a.id === cluster.local)
   );

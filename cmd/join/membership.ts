@@ -39,14 +39,14 @@ export async function planReplacement(joining: Joining, members: Gathered): Prom
       next: `to take its place, run xenon join --replace ${local}`,
     });
   }
-  if (dead === undefined || dead === local && prepared && begun !== local) return;
+  if (dead === undefined || dead === local && prepared) return;
   if (!view.members.includes(dead)) {
-    if (prepared) return;
+    if (prepared || dead === begun) return;
     throw new CommandError(`Cannot replace ${dead}: it is not a member`, {
       next: `name a member (${view.members.join(", ") || "there is none"}), or omit --replace`,
     });
   }
-  if (dead !== local && nodes.some((node) => node.id === dead && "ok" in node)) {
+  if (nodes.some((node) => node.id === dead && "ok" in node)) {
     await progress.update({ replace: undefined });
     throw new CommandError(`Cannot replace ${dead}: its agent is running`, {
       next: `run xenon join without --replace, and then xenon cluster remove ${dead}`,
@@ -57,14 +57,17 @@ export async function planReplacement(joining: Joining, members: Gathered): Prom
       next: "follow xenon why on a member to restore writes, and then repeat xenon join",
     });
   }
-  if (dead === local && becomesAsynchronous(view, [dead]) && !request.allowAsync) {
-    throw new CommandError(
-      `${dead} must leave before a new host joins at its address, so commits would be ` +
-        "asynchronous for a few seconds",
-      { next: "pass --allow-async, or invite this host with another address or port" },
-    );
-  }
   await progress.update({ replace: dead, idle: view.idle.includes(dead) });
+}
+
+/** A dead member with this host's address must leave before the new agent starts. */
+export async function vacateAddress(joining: Joining, { view }: Gathered): Promise<void> {
+  const { cluster } = joining;
+  if (!view.members.includes(cluster.local)) return;
+  await changeAndWait(joining, { ...cluster, local: view.id }, {
+    verb: "remove",
+    nodes: [cluster.local],
+  });
 }
 
 /** Returns whether the member list changed. */
@@ -72,18 +75,18 @@ export async function enterCluster(joining: Joining, { view }: Gathered): Promis
   const { cluster, progress, env } = joining;
   const { local } = cluster;
   const { replace, idle = false, contacts, founders } = progress.state;
-  const dead = view.members.find((id) => id === replace);
+  const dead = view.members.find((id) => id === replace && id !== local);
   const change = (verb: ChangeVerb, node: string) =>
     changeAndWait(joining, { ...cluster, local: view.id }, { verb, nodes: [node] });
-  // With three voters, removing one first would turn semi-sync off.
-  const addsFirst = dead !== undefined && dead !== local && becomesAsynchronous(view, [dead]);
+  // With three voters, the dead one stays until its successor has been accepted.
+  const addsFirst = dead !== undefined && becomesAsynchronous(view, [dead]);
   if (addsFirst) await change("add", local);
   // The leader itself removes a witness that a new one replaces.
   const leavesByItself = addsFirst && dead === view.witness && joining.settings.raft.witness;
   if (dead !== undefined && !leavesByItself) await change("remove", dead);
   if (replace !== undefined) await progress.update({ replace: undefined });
   const complete = founders === undefined ? [...view.voters, view.witness] : view.members;
-  const joined = contacts === undefined || addsFirst || dead !== local && complete.includes(local);
+  const joined = contacts === undefined || addsFirst || complete.includes(local);
   if (!joined) await change(idle ? "addidle" : "add", local);
   if (dead !== undefined) env.report(`Replaced ${dead}`);
   return dead !== undefined || !joined;
@@ -149,7 +152,13 @@ async function changeAndWait(
   { verb, nodes }: { readonly verb: ChangeVerb; readonly nodes: readonly string[] },
 ): Promise<void> {
   // A new replica may have to apply everything that was written during its copy.
-  const change = { verb, nodes, wait: true, limitMs: workDeadlineMs(joining) };
+  const change = {
+    verb,
+    nodes,
+    wait: true,
+    replaced: verb === "remove",
+    limitMs: workDeadlineMs(joining),
+  };
   const { code, stdout, stderr } = await applyChange(through, change, joining);
   joining.env.report(stdout.trimEnd());
   if (code === 0) return;

@@ -29,7 +29,6 @@ export function joinOptions(line: CommandLine) {
     .option("--witness", "Join as a witness, without MySQL")
     .option("--interface <name>", "Interface for the virtual IP; by default that of this address")
     .option("--discard-data", "Replace this server's data with the cluster's")
-    .option("--allow-async", "Continue if the replacement makes commits briefly asynchronous")
     .option("--yes", "Confirm the adoption of running servers, and the cluster's hooks");
   return serverOptions(own).addOption(outputOption());
 }

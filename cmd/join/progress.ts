@@ -11,6 +11,8 @@ const stateSchema = v.partial(v.object({
   privateKey: v.string(),
   /** The issuer of the token, then the members at that time. */
   contacts: v.array(v.string()),
+  /** The cluster's MySQL account and its password file, while this server refuses them. */
+  login: v.object({ user: v.string(), file: v.string() }),
   /** The dead member, until it has been removed. */
   replace: v.string(),
   /** That member was idle. */

@@ -11,9 +11,16 @@ import { newConfigPath } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
 import { readWhole } from "../real/cluster.ts";
-import { configure } from "./configure.ts";
-import { copyData, needsCopy, readServers } from "./data.ts";
-import { agentResponds, enableAgent, openHost, prepareHost, probeMs } from "./host.ts";
+import { configure, useClusterLogin } from "./configure.ts";
+import { copyData, isEmpty, needsCopy, readServers } from "./data.ts";
+import {
+  agentResponds,
+  enableAgent,
+  openHost,
+  prepareHost,
+  probeMs,
+  requireUpgraded,
+} from "./host.ts";
 import { invite } from "./invite.ts";
 import {
   enterCluster,
@@ -22,6 +29,7 @@ import {
   planReplacement,
   readMembers,
   startCluster,
+  vacateAddress,
 } from "./membership.ts";
 import type { JoinRequest } from "./options.ts";
 import { Progress, startOver } from "./progress.ts";
@@ -84,6 +92,7 @@ async function open(context: CommandContext, request: JoinRequest): Promise<Join
 /** Everything that must be settled before the agent starts. */
 async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<void> {
   const { request: { discardData, yes }, progress, settings, found, env } = joining;
+  requireUpgraded({ nodes, view });
   const own = await readNodeReplication(settings);
   const ids = view.cluster === null ? [view.id] : statusesOf(nodes).map(({ id }) => id);
   const others = await readServers(joining, ids.filter((id) => id !== own.id));
@@ -114,6 +123,8 @@ async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<voi
   }
   const takenIds = others.flatMap(({ server }) => server?.serverId ?? []);
   await prepareHost(joining, { discardData, takenIds });
+  if (copies || isEmpty(own)) await useClusterLogin(joining, progress);
+  await vacateAddress(joining, { nodes, view });
   await progress.update({ prepared: true, copyAfter: copies ? env.date() : undefined });
 }
 

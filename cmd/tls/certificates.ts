@@ -3,7 +3,7 @@ import { tlsFileNames } from "../../agent/exports/client.ts";
 import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext, Setup } from "../ports.ts";
-import { changeDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
+import { changeDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
 import { callEachMember } from "../calls/request.ts";
 import { findConfig } from "../lookup.ts";
@@ -89,7 +89,7 @@ export async function shareCa(
     });
   }
   const cluster = await services.openCluster(found);
-  const { nodes } = await gather(cluster, readDeadlineMs(context));
+  const { nodes } = await gather(cluster, changeDeadlineMs(context));
   const reached = nodes.filter((node) => "ok" in node).map(({ id }) => id);
   const step = {
     call: { method: "tls.storeCa", params: ca, deadlineMs: changeDeadlineMs(context) },

@@ -62,6 +62,8 @@ export type OperatorAction =
   | "add"
   | "addIdle"
   | "remove"
+  /** Targeted only: a removal that leaves a vacancy. */
+  | "replace"
   /** Drawn only in late_witnesses.ts. */
   | "addWitness";
 

@@ -16,6 +16,7 @@ export type Operation =
   | "add"
   | "addIdle"
   | "remove"
+  | "replace"
   | "addWitness";
 
 export class Operators {
@@ -58,6 +59,7 @@ export class Operators {
       case "add":
       case "addIdle":
       case "remove":
+      case "replace":
       case "addWitness":
         return this.#change(operation, index);
     }
@@ -101,15 +103,17 @@ export class Operators {
   }
 
   /** Sent to a node that believes it leads, which may be an old leader. */
-  #change(operation: "add" | "addIdle" | "remove" | "addWitness", index: number): void {
+  #change(operation: "add" | "addIdle" | "remove" | "replace" | "addWitness", index: number): void {
     const leaders = this.#agents.filter(({ state }) => state?.role === "leader");
     const target = this.#agents[index];
     if (leaders.length === 0 || target === undefined) return;
     // Each request is made only for nodes to which it applies.
-    if (operation !== "remove" && target.isWitness !== (operation === "addWitness")) return;
+    const replaced = operation === "replace";
+    const removes = replaced || operation === "remove";
+    if (!removes && target.isWitness !== (operation === "addWitness")) return;
     const id = nameOf(index) as NodeId;
-    const change: MemberChange = operation === "remove"
-      ? { kind: "remove", id, onlyIdle: false }
+    const change: MemberChange = removes
+      ? { kind: "remove", id, onlyIdle: false, replaced }
       : { kind: "add", id, member: target.disk.member, idle: operation === "addIdle" };
     const leader = this.#random.pick(leaders);
     leader.handle({ kind: "changeMember", request: ++this.#request, change });

@@ -85,6 +85,9 @@ export const nodesParams = v.object({
   nodes: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(membersMax)),
 });
 
+/** With `replaced`, commits keep waiting for a replica although only two voters are left. */
+export const removeParams = v.object({ ...nodesParams.entries, replaced: v.optional(v.boolean()) });
+
 export const addParams = v.object({
   ...nodesParams.entries,
   alone: v.optional(v.boolean(), false),
@@ -107,6 +110,7 @@ export const changeParams = v.variant("kind", [
     kind: v.literal("remove"),
     id: v.string(),
     onlyIdle: v.optional(v.boolean(), false),
+    replaced: v.exactOptional(v.boolean()),
   }),
 ]);
 

@@ -1,6 +1,6 @@
 /** Features that every member must support before they are used. Each agent lists its own in its status. */
 
-export const features = ["read-only", "standby"] as const;
+export const features = ["join", "read-only", "standby"] as const;
 
 export type Feature = typeof features[number];
 

@@ -44,6 +44,7 @@ export const membershipSchema = v.object({
   members: v.pipe(v.array(memberSchema), v.maxLength(membersMax)),
   unsettled: v.exactOptional(v.boolean()),
   newVoter: v.exactOptional(id),
+  vacancy: v.exactOptional(v.literal(true)),
   override: v.exactOptional(overrideSchema),
   adoptedPrimary: v.exactOptional(id),
   ownAccounts: v.exactOptional(v.literal(true)),

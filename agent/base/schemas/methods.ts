@@ -114,7 +114,7 @@ export const methods = {
   "cluster.planAdd": internal(cluster.addParams, cluster.addPlanSchema),
   "cluster.add": admin(cluster.addParams, report),
   "cluster.addIdle": admin(cluster.nodesParams, report),
-  "cluster.remove": admin(cluster.nodesParams, report),
+  "cluster.remove": admin(cluster.removeParams, report),
   "cluster.removeIdle": admin(cluster.nodesParams, report),
   "cluster.change": admin(cluster.changeParams, cluster.changedSchema),
   "cluster.setAccess": change(cluster.accessParams, cluster.accessResultSchema),

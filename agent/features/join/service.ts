@@ -13,13 +13,14 @@ import { refusing, serve } from "../../transport/rpc/serve.ts";
 import { readOwnCa } from "../../transport/tls/ca_key.ts";
 import type { TlsTexts } from "../../transport/tls/files.ts";
 import type { AuditLog } from "../auth/audit_log.ts";
-import type { AgentContext } from "../context.ts";
+import type { Context } from "../context.ts";
 import { checkAutoStart } from "../server/server.ts";
 import { joinPaths, requestSchema, sealGrant } from "./exchange.ts";
 import { readInherited } from "./grant.ts";
 import { type InvitationOptions, Invitations } from "./invitations.ts";
 
-export interface JoinOptions extends InvitationOptions, Pick<AgentContext, "node"> {
+export interface JoinOptions extends InvitationOptions, Pick<Context, "node"> {
+  readonly history: Pick<Context, "recordEvent">;
   readonly config: RunningConfig;
   readonly tls: () => TlsTexts | null;
 }
@@ -83,6 +84,10 @@ export class JoinService {
     const failed = typeof grant === "string";
     await audit.change({ ...event, caller: "join token", error: failed ? grant : null });
     if (failed) throw new HttpError(500, grant);
+    this.#options.history.recordEvent(
+      "join",
+      `${node} received the cluster's secrets for its join token`,
+    );
     return jsonReply(200, sealGrant(grant, result.secret, request));
   }
 

@@ -71,7 +71,7 @@ export class MembershipCalls {
         "cluster.add": (params) => this.#add(params),
         "cluster.planAdd": (params) => this.#planAdd(params),
         "cluster.addIdle": ({ nodes }) => this.#addIdle(nodes),
-        "cluster.remove": ({ nodes }) => this.#remove(nodes),
+        "cluster.remove": (params) => this.#remove(params),
         "cluster.removeIdle": ({ nodes }) => this.#removeIdle(nodes),
         "cluster.examine": () => this.#examine(),
         // The brand of a node id exists only in the type.
@@ -169,7 +169,7 @@ export class MembershipCalls {
     }
   }
 
-  #remove(nodes: readonly string[]): Promise<Report> {
+  #remove({ nodes, replaced }: Params<"cluster.remove">): Promise<Report> {
     const { isWitness } = this.#options;
     return this.#changeAll(
       nodes.map((id) =>
@@ -177,6 +177,7 @@ export class MembershipCalls {
           kind: "remove",
           id: id as NodeId,
           onlyIdle: false,
+          ...replaced && { replaced },
           ...isWitness(id) && { witness: true },
         }) as const
       ),

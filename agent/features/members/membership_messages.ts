@@ -49,6 +49,7 @@ function removalImpact(
   const { n, k } = quorumOf(stay.length);
   if (k > 0 || n === 0) return [];
   if (n === 1) return ["One voter is left (n=1): there is no replica and no failover"];
+  if (change.replaced) return ["Until a third voter joins, commits need both remaining voters"];
   return [
     "Two voters are left (n=2, k=0): commits no longer wait for acknowledgements, so a failure " +
     "of the primary can lose writes, and an election needs both nodes",

@@ -1,0 +1,107 @@
+/** `xenon join` beyond the manual's examples: mistakes, interruptions and lost files. */
+import assert from "node:assert/strict";
+import { describeResult, succeeded } from "../../../lib/process.ts";
+import { skippable } from "../../programs.ts";
+import { type DebianHost, DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
+
+type Hosts = readonly [DebianHost, DebianHost, DebianHost];
+
+Deno.test(
+  skippable("hosts join despite mistakes and interruptions", whyNoDebianHosts()),
+  async (test) => {
+    await using hosts = await DebianHosts.open(3);
+    await Promise.all(hosts.all.map((host) => host.must("dpkg -i xenon_*.deb")));
+    const steps = {
+      "other data stays until it is discarded, and a killed join continues": startCluster,
+      "a repeated command does only what is missing": repeat,
+      "a host is replaced at its address without the CA key, and commits stay semi-sync": replace,
+    };
+    for (const [name, step] of Object.entries(steps)) {
+      if (
+        await test.step(name, () => step([hosts.host(1), hosts.host(2), hosts.host(3)]))
+      ) continue;
+      const logs = hosts.all.map((host) => host.must("hostname; journalctl -u xenon -o cat -n 40"));
+      assert.fail((await Promise.all(logs)).join("\n"));
+    }
+  },
+);
+
+/** The first server has data and an account with a password for the agent. */
+async function startCluster([first, second, third]: Hosts): Promise<void> {
+  await first.must(`(umask 077; echo of-the-agent >password)
+    mysql -e "CREATE USER ha@localhost IDENTIFIED BY 'of-the-agent';
+      GRANT ALL ON *.* TO ha@localhost WITH GRANT OPTION"`);
+  const tokens = await first.must(`xenon init --invite ${second.address},${third.address} \\
+      --mysql-admin ha --mysql-passwd-file password
+    mysql -e "CREATE DATABASE shop; CREATE TABLE shop.t (id SERIAL)"
+    systemctl restart xenon`);
+  const [forSecond, forThird] = tokens.split("\n");
+  await refused(third, `echo ${forSecond} | xenon join`, /The token is for/);
+
+  await second.must(`mysql -e "SET sql_log_bin = 0; CREATE DATABASE other"`);
+  await refused(second, `echo ${forSecond} | xenon join`, /has data that did not come from/);
+  await second.must("mysql other -e 'DO 1'; test $(systemctl is-active xenon) = inactive");
+  await refused(
+    second,
+    `echo ${forSecond} | xenon join --config again/xenon.toml`,
+    /already been used/,
+  );
+  assert.match(await first.must("xenon audit -o json --timeout 60"), /already been used/);
+  assert.match(await second.must("xenon join --discard-data"), /The cluster starts when/);
+
+  await third.must(`echo ${forThird} | xenon join >output 2>&1 &
+    until grep -q 'Stopped MySQL' output; do kill -0 $! || { cat output >&2; exit 1; }; sleep 0.2; done
+    kill -KILL $!`);
+  await refused(third, "xenon join", /xenon join --yes/);
+  assert.match(await third.must("xenon join --yes"), /is a member/);
+  assert.equal(JSON.parse(await third.must("xenon jobs list -o json --timeout 60")).jobs.length, 1);
+  await third.must("xenon doctor --timeout 60 >&2");
+}
+
+async function repeat([first, second, third]: Hosts): Promise<void> {
+  const json = async (host: DebianHost, line: string) =>
+    JSON.parse(await host.must(`${line} -o json`));
+  const init = `xenon init --invite ${second.address},${third.address}`;
+  assert.deepEqual(await json(first, init), { changed: false, tokens: [] });
+  assert.equal((await json(second, "xenon join")).changed, false);
+  await refused(second, `xenon join --replace ${third.address}`, /its agent is running/);
+
+  for (const host of [first, second]) await host.must("rm /etc/xenon/tls/ca.key");
+  await second.must("systemctl disable xenon");
+  await refused(second, "xenon doctor --timeout 60 >&2", /enable xenon.*xenon tls share/s);
+  assert.equal((await json(second, "xenon join")).changed, true);
+  assert.equal(await second.must("systemctl is-enabled xenon"), "enabled");
+}
+
+async function replace([first, second, third]: Hosts): Promise<void> {
+  await third.must(`systemctl disable --now xenon; systemctl stop mysql
+    rm -r /etc/xenon /var/lib/xenon /var/lib/mysql/* /etc/mysql/mysql.conf.d/zz-xenon.cnf
+    mysqld --initialize-insecure --user=mysql
+    printf '[mysqld]\\ngtid_mode = OFF\\nserver_id = 1\\n' >/etc/mysql/conf.d/old.cnf
+    systemctl start mysql`);
+  // Each write records whether semi-sync was on.
+  await first.must(`mysql shop -e "CREATE TABLE writes (id SERIAL, waits BOOL);
+    CREATE EVENT writer ON SCHEDULE EVERY 1 SECOND
+      DO INSERT INTO writes (waits) VALUES (@@rpl_semi_sync_source_enabled)"`);
+  const keyless = await second.must(`xenon invite ${third.address}`);
+  await refused(third, `echo ${keyless} | xenon join`, /has no certificate/);
+  const token = await second.must(`xenon invite ${third.address} --new-ca`);
+  await refused(third, `echo ${token} | xenon join`, /already has a member at/);
+  for (const result of [/is a member$/, /nothing was changed/]) {
+    assert.match(await third.must(`xenon join --replace ${third.address}`), result);
+  }
+  await first.must(
+    `mysql shop -e "DROP EVENT writer"; xenon status --wait --timeout 300; xenon tls status --timeout 60`,
+  );
+  assert.equal(await third.must(`mysql shop -Ne "SELECT MIN(waits) FROM writes"`), "1");
+  const checksum = `mysql shop -Ne "CHECKSUM TABLE writes"`;
+  for (const host of [second, third]) {
+    assert.equal(await host.must(checksum), await first.must(checksum));
+  }
+}
+
+async function refused(host: DebianHost, line: string, reason: RegExp): Promise<void> {
+  const result = await host.run(line);
+  assert.ok(!succeeded(result), `${line}: ${describeResult(result)}`);
+  assert.match(result.stderrTail, reason);
+}

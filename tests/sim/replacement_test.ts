@@ -1,0 +1,44 @@
+/** One of three voters is removed with a vacancy, and a node with its address joins. */
+import assert from "node:assert/strict";
+import { fault } from "./injected_faults.ts";
+import type { Random } from "./random.ts";
+import { threeVoters } from "./shape.ts";
+import { run } from "./world.ts";
+import { voters } from "../../raft/quorum.ts";
+import { type Core, realCore } from "./core.ts";
+
+const seeds = Array.from({ length: 30 }, (_, index) => index + 1);
+
+/** The leader fails at some point of the replacement. The operator repeats refused requests. */
+function replacement(random: Random) {
+  const node = random.below(3);
+  const failure = random.pick(["agentCrash", "serverCrash", "powerLoss", "isolate"] as const);
+  return [
+    fault("replace", { at: 3000, node, forMs: 0 }),
+    fault(failure, { at: random.between(3000, 7000), node: "leader", forMs: 1500 }),
+    ...[5000, 7000, 9000].map((at) => fault("add", { at, node, forMs: 0 })),
+  ];
+}
+
+Deno.test("a vacancy keeps semi-sync on, also if the leader fails meanwhile", () => {
+  let promotionsOfTwo = 0;
+  const step: Core["step"] = (...input) => {
+    const [state, effects] = realCore.step(...input);
+    const { membership } = state.durable;
+    for (const effect of effects) {
+      if (effect.kind === "setWaitCount") assert.equal(effect.k, 1);
+      if (effect.kind !== "promote") continue;
+      assert.equal(effect.promotion.k, 1);
+      if (membership !== null && voters(membership).length === 2) promotionsOfTwo++;
+    }
+    return [state, effects];
+  };
+  const core = { ...realCore, step };
+  const shape = { ...threeVoters, careful: true };
+  for (const seed of seeds) {
+    const options = { core, shape, priorities: false, forcesFailover: false, aim: replacement };
+    const { violation } = run(seed, options);
+    assert.equal(violation, null, `seed ${seed}: ${violation?.message}`);
+  }
+  assert.ok(promotionsOfTwo > 0);
+});
