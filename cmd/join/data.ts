@@ -29,8 +29,18 @@ export function needsCopy(own: NodeReplication, source: NodeReplication, discard
       next: "check that this is the right host; to keep the data, omit --discard-data",
     });
   }
-  if (discard) return true;
-  if (isEmpty(own)) return !isEmpty(source);
+  if (discard || isEmpty(own) && !isEmpty(source)) {
+    if (source.server?.gtidMode === "ON") return true;
+    throw new CommandError(
+      `${source.id} does not use GTIDs, so a copy would miss its later writes`,
+      {
+        next:
+          "run xenon cluster add NODES --enable-gtid on the existing servers (for one server, " +
+          "with --alone), and then repeat xenon join",
+      },
+    );
+  }
+  if (isEmpty(own)) return false;
   // `cluster add` examines a server that takes part in replication.
   if (server.channels.length + server.readers.length > 0) return false;
   const known = contains(parse(source.server?.gtidExecuted ?? ""), parse(server.gtidExecuted));

@@ -51,9 +51,7 @@ export async function join(context: CommandContext, request: JoinRequest): Promi
   const { progress, cluster: { local } } = joining;
   let members = await readMembers(joining);
   await planReplacement(joining, members);
-  const isNew = progress.state.prepared === false ||
-    request.discardData === true && progress.state.copyAfter === undefined &&
-      !progress.state.copied && !members.view.members.includes(local);
+  const isNew = await needsPreparation(joining, members);
   if (isNew) await prepare(joining, members);
   const changes = [isNew, await enableAgent(joining), await copy(joining, members)];
   // The cluster may have changed during those steps.
@@ -87,6 +85,18 @@ async function open(context: CommandContext, request: JoinRequest): Promise<Join
   throw new CommandError(`This host already has a configuration, ${path}`, {
     next: `to keep it, run xenon cluster add MEMBER; otherwise ${startOver(path)}`,
   });
+}
+
+/** A prepared host may need a copy after all: on request, or because the others have data by now. */
+async function needsPreparation(joining: Joining, { view }: Gathered): Promise<boolean> {
+  const { prepared, copyAfter, copied } = joining.progress.state;
+  if (!prepared) return prepared === false;
+  if (copied || copyAfter !== undefined || view.members.includes(joining.cluster.local)) {
+    return false;
+  }
+  if (joining.request.discardData) return true;
+  return isEmpty(await readNodeReplication(joining.settings)) &&
+    !(await readServers(joining, [view.id])).every(isEmpty);
 }
 
 /** Everything that must be settled before the agent starts. */
@@ -132,7 +142,8 @@ async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<voi
 async function copy(joining: Joining, members: Gathered): Promise<boolean> {
   const { progress, request, cluster, env } = joining;
   const { copyAfter: after } = progress.state;
-  if (after === undefined) return false;
+  // The operator may have provisioned and added the host in another way.
+  if (after === undefined || members.view.members.includes(cluster.local)) return false;
   // A rebuild checks the old data, for which a new agent must have polled its server.
   const { failed } = await waitUntil(cluster, {
     condition: ({ nodes }) => {

@@ -15,6 +15,7 @@ Deno.test(
       "other data stays until it is discarded, and a killed join continues": startCluster,
       "a repeated command does only what is missing": repeat,
       "a host is replaced at its address without the CA key, and commits stay semi-sync": replace,
+      "a witness joins a cluster without TLS": addWitness,
     };
     for (const [name, step] of Object.entries(steps)) {
       if (
@@ -98,6 +99,16 @@ async function replace([first, second, third]: Hosts): Promise<void> {
   for (const host of [second, third]) {
     assert.equal(await host.must(checksum), await first.must(checksum));
   }
+}
+
+async function addWitness([first, , third]: Hosts): Promise<void> {
+  await first.must("xenon tls disable --timeout 60");
+  await third.must("systemctl stop xenon mysql; rm -r /etc/xenon /var/lib/xenon");
+  const token = await first.must(`xenon invite ${third.address}`);
+  await third.must(`(umask 077; echo ${token} >token)
+    xenon join --token-file token --witness --replace ${third.address}
+    test ! -e /etc/xenon/tls`);
+  assert.match(await first.must("xenon status --wait --timeout 300 -o json"), /WITNESS/);
 }
 
 async function refused(host: DebianHost, line: string, reason: RegExp): Promise<void> {

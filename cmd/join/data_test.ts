@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import type { NodeReplication } from "../../agent/exports/client.ts";
+import { needsCopy } from "./data.ts";
+
+const [theirs, ours] = ["1", "2"].map((digit) => `${digit.repeat(8)}-0000-0000-0000-000000000000`);
+
+function node(changes: Readonly<Record<string, unknown>> = {}): NodeReplication {
+  const empty = {
+    hasData: false,
+    gtidMode: "ON",
+    gtidExecuted: "",
+    gtidOwned: "",
+    channels: [],
+    readers: [],
+  };
+  return { id: "a:1", server: { ...empty, ...changes } } as unknown as NodeReplication;
+}
+
+const primary = node({ hasData: true, gtidExecuted: `${theirs}:1-9` });
+
+Deno.test("only an empty server gets a copy without being asked", () => {
+  assert.equal(needsCopy(node(), primary), true);
+  assert.equal(needsCopy(node(), node()), false);
+  assert.equal(needsCopy(node({ hasData: true, channels: [{}] }), primary), false);
+  assert.equal(needsCopy(node({ hasData: true, gtidExecuted: `${theirs}:1-4` }), primary), false);
+});
+
+Deno.test("unrelated data is replaced only on request, and never on a source of replicas", () => {
+  for (const own of [node({ hasData: true }), node({ gtidExecuted: `${ours}:1` })]) {
+    assert.throws(() => needsCopy(own, primary), /did not come from/);
+    assert.equal(needsCopy(own, primary, true), true);
+  }
+  assert.throws(() => needsCopy(node({ readers: [{}] }), primary, true), /has replicas/);
+});
+
+Deno.test("a server without GTIDs is not copied", () => {
+  assert.throws(() => needsCopy(node(), node({ hasData: true, gtidMode: "OFF" })), /not use GTIDs/);
+});
