@@ -6,6 +6,7 @@ const [theirs, ours] = ["1", "2"].map((digit) => `${digit.repeat(8)}-0000-0000-0
 
 function node(changes: Readonly<Record<string, unknown>> = {}): NodeReplication {
   const empty = {
+    serverUuid: ours,
     hasData: false,
     gtidMode: "ON",
     gtidExecuted: "",

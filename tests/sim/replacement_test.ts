@@ -20,15 +20,16 @@ function replacement(random: Random) {
   ];
 }
 
-Deno.test("a vacancy keeps semi-sync on, also if the leader fails meanwhile", () => {
+/** Throws if a leader turns semi-sync off, or a safety property is violated. */
+function simulate(tested: Core["step"]): void {
   let promotionsOfTwo = 0;
   const step: Core["step"] = (...input) => {
-    const [state, effects] = realCore.step(...input);
+    const [state, effects] = tested(...input);
     const { membership } = state.durable;
     for (const effect of effects) {
-      if (effect.kind === "setWaitCount") assert.equal(effect.k, 1);
+      if (effect.kind === "setWaitCount") assert.equal(effect.k, 1, "semi-sync is off");
       if (effect.kind !== "promote") continue;
-      assert.equal(effect.promotion.k, 1);
+      assert.equal(effect.promotion.k, 1, "semi-sync is off");
       if (membership !== null && voters(membership).length === 2) promotionsOfTwo++;
     }
     return [state, effects];
@@ -41,4 +42,16 @@ Deno.test("a vacancy keeps semi-sync on, also if the leader fails meanwhile", ()
     assert.equal(violation, null, `seed ${seed}: ${violation?.message}`);
   }
   assert.ok(promotionsOfTwo > 0);
+}
+
+Deno.test("a vacancy keeps semi-sync on, also if the leader fails meanwhile", () => {
+  simulate(realCore.step);
+});
+
+Deno.test("a leader that ignores the vacancy is detected", () => {
+  const ignoring: Core["step"] = (config, state, event) =>
+    event.kind === "changeMember" && event.change.kind === "remove"
+      ? realCore.step(config, state, { ...event, change: { ...event.change, replaced: false } })
+      : realCore.step(config, state, event);
+  assert.throws(() => simulate(ignoring), /semi-sync is off/);
 });
