@@ -138,7 +138,7 @@ async function states({ page, home }: Scene) {
   await page.getByRole("banner").getByText("orders").waitFor();
   await page.locator(".node.primary").getByText(Deno.hostname(), { exact: true }).waitFor();
   await assertAccessible(page, "healthy");
-  await xenon(home, "cluster", "read-only", "--reason", "cutover", "--yes");
+  await xenon(home, "cluster", "read-only", "--reason", "cutover");
   await heading(page, /^Read-only$/);
   await assertAccessible(page, "read-only");
   await xenon(home, "cluster", "read-write");
