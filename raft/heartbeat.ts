@@ -9,6 +9,7 @@ import {
   type Common,
   type Follower,
   hasReusedGtids,
+  isReadOnly,
   type Unfollowable,
 } from "./state.ts";
 import {
@@ -34,7 +35,7 @@ import { lostOwn, markInvalid } from "./lost.ts";
 import { ineligibleReason } from "./eligibility.ts";
 import { pauseField } from "./pause.ts";
 import { policyField } from "./priority.ts";
-import { isNewer, isSame, memberOf, wasEvicted } from "./quorum.ts";
+import { isNewer, isSame, lacksAccess, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reportedIneligibility, reportedRefusal } from "./reason_messages.ts";
 import { checkedBy } from "./diverged.ts";
@@ -93,7 +94,8 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   let next = withTerm(durable, heartbeat.term);
   const [theirs, mine] = [heartbeat.membership, next.membership];
   const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
-  if (isNewer(theirs, mine) || settled) next = { ...next, membership: theirs };
+  const incomplete = mine !== null && lacksAccess(mine, theirs);
+  if (isNewer(theirs, mine) || settled || incomplete) next = { ...next, membership: theirs };
   return next.bootstrap === null || next.membership === null ? next : { ...next, bootstrap: null };
 }
 
@@ -274,6 +276,7 @@ export function heartbeatReply(
       listTerm: durable.membership?.term ?? 0,
       epoch: durable.membership?.epoch ?? 0,
       ...durable.membership?.unsettled ? { unsettled: true } : {},
+      ...isReadOnly(durable) ? { readOnly: true } : {},
       ...reportedRefusal(heard.refused),
       position: server.position,
       errant: server.errant,

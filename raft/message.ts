@@ -88,6 +88,8 @@ export interface HeartbeatReply {
   readonly epoch: number;
   /** True if the stored list is unsettled. Older releases omit it. */
   readonly unsettled?: boolean;
+  /** True if the stored list makes the cluster read-only. Older releases omit it. */
+  readonly readOnly?: boolean;
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;

@@ -130,6 +130,14 @@ export function isSame(one: ListVersion, other: ListVersion): boolean {
   return !isNewer(one, other) && !isNewer(other, one);
 }
 
+/** Whether `copy` is the same list without its read-only state, which versions up to 0.3.0 drop. */
+export function lacksAccess(
+  copy: ListVersion & Pick<Membership, "access">,
+  list: Membership,
+): boolean {
+  return list.access?.readOnly === true && copy.access === undefined && isSame(copy, list);
+}
+
 /** The list version that a member reported as stored. */
 export function storedBy(
   reply: { readonly listTerm: number | null; readonly epoch: number } | undefined,

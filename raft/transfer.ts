@@ -152,6 +152,7 @@ export function transferRefusal(
   if (membership === null || !isSame(storedBy(reply), membership)) {
     return { name: "successor_list_outdated", node };
   }
+  if (state.readOnly && reply.readOnly !== true) return { name: "agents_outdated", nodes: [node] };
   if (reply.ineligible !== null) {
     const { ineligible: because, ineligibleName: reason = null } = reply;
     return { name: "successor_unfit", node, because, reason };

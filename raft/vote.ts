@@ -10,7 +10,7 @@ import {
   type Position,
   type ServerView,
 } from "./types.ts";
-import { canVote, isNewer, type ListVersion, memberOf, wasEvicted } from "./quorum.ts";
+import { canVote, isNewer, lacksAccess, type ListVersion, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 
 /**
@@ -54,7 +54,7 @@ export function candidateRefusal(
 ): Reason | null {
   const membership = durable.membership;
   if (membership === null) return { name: "no_cluster" };
-  if (isNewer(membership, candidate.list)) {
+  if (isNewer(membership, candidate.list) || lacksAccess(candidate.list, membership)) {
     return { name: "candidate_list_outdated", epoch: membership.epoch };
   }
   const entry = memberOf(membership, candidate.id);

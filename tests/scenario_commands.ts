@@ -82,6 +82,11 @@ export function toEvent(words: Words, state: State): Event {
       };
       return { kind: name, at, request: number(words, "request", 1), notice };
     }
+    case "readOnly":
+    case "readWrite": {
+      const access = { readOnly: name === "readOnly", reason: "" };
+      return { kind: "setAccess", at, request: number(words, "request", 1), access };
+    }
     case "add":
     case "remove":
       return {

@@ -172,3 +172,12 @@ Deno.test("a diverged replica gets no vote, and votes only if it acknowledged no
     assert.equal(refused?.name ?? null, expected, `case ${index}`);
   }
 });
+
+Deno.test("a candidate whose agent dropped the read-only state gets no vote", () => {
+  const dropped = list({ a: "voter", b: "voter", c: "voter" });
+  const membership = { ...dropped, access: { version: "0.1", readOnly: true, reason: "" } };
+  const refusal = (list: Membership) =>
+    candidateRefusal(durable({ membership }), { id: id("b"), member: "member-b", list });
+  assert.equal(refusal(dropped)?.name, "candidate_list_outdated");
+  assert.equal(refusal(membership), null);
+});

@@ -23,6 +23,7 @@ import {
   fillMarkers,
   type Outcome,
   promote,
+  setReadOnly,
   setWaitCount,
   type Site,
   statement,
@@ -348,6 +349,10 @@ export class SimAgent {
         );
       case "demote":
         return work.add({ scope: "leadership", op, begin: () => demote(site, closeLimitMs) });
+      case "setReadOnly": {
+        const begin = () => setReadOnly(site, effect.readOnly, closeLimitMs);
+        return work.add({ scope: "leadership", op, begin });
+      }
       case "setWaitCount": {
         const revoke = effect.revoke === null ? null : accountOf(effect.revoke);
         return work.add({

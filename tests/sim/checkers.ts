@@ -32,6 +32,9 @@ export type CheckerName =
   | "errantStays"
   | "divergedStaysReadOnly"
   | "relayLogKept"
+  | "accessStays"
+  | "standbyMatches"
+  | "oneWritableSite"
   | "liveness";
 
 /** A violated property ends the run. */

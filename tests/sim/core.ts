@@ -7,6 +7,9 @@ import { detachRefusal, quorumRefusal } from "../../raft/release.ts";
 import type { State } from "../../raft/state.ts";
 import { nextDeadline, start, step } from "../../raft/step.ts";
 import type { Config, Durable, Millis } from "../../raft/types.ts";
+import { activeUpstream, applyLimit, lostUpstream } from "../../raft/standby.ts";
+import { committedPosition } from "../../raft/committed.ts";
+import { demotionOf } from "../../raft/promotion.ts";
 
 type Stepped = readonly [State, readonly Effect[]];
 
@@ -21,6 +24,11 @@ export interface Core {
   readonly relayLogReplacement: typeof relayLogReplacement;
   readonly detachRefusal: typeof detachRefusal;
   readonly quorumRefusal: typeof quorumRefusal;
+  readonly activeUpstream: typeof activeUpstream;
+  readonly applyLimit: typeof applyLimit;
+  readonly committedPosition: typeof committedPosition;
+  readonly demotionOf: typeof demotionOf;
+  readonly lostUpstream: typeof lostUpstream;
   readonly describeState: (config: Config, state: State) => string;
   readonly describeEvent: (event: Event) => string;
   readonly describeEffect: (effect: Effect) => string;
@@ -33,6 +41,11 @@ export const realCore: Core = {
   relayLogReplacement,
   detachRefusal,
   quorumRefusal,
+  activeUpstream,
+  applyLimit,
+  committedPosition,
+  demotionOf,
+  lostUpstream,
   describeState,
   describeEvent,
   describeEffect,

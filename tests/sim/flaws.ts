@@ -74,4 +74,10 @@ export interface Flaws {
   readonly adoptsUnprotected?: boolean;
   /** A primary with too few replicas opens no guard sessions. */
   readonly shutdownUnguarded?: boolean;
+  /** super_read_only is turned off for the term marker in a read-only cluster too. */
+  readonly markerAdmitsSuper?: boolean;
+  /** A standby keeps its relay log when the upstream's term changes. */
+  readonly upstreamRelayLogKept?: boolean;
+  /** A standby is promoted without waiting for the upstream's final GTID set. */
+  readonly promotesEarly?: boolean;
 }

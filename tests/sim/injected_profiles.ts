@@ -16,6 +16,7 @@ import {
 } from "./injected_core.ts";
 import { compactPositions } from "./transactions.ts";
 import { profiles } from "./profiles.ts";
+import { isReadOnly } from "../../raft/state.ts";
 
 interface ProfileBug {
   readonly name: string;
@@ -186,6 +187,92 @@ const bugs: readonly ProfileBug[] = [
     profile: "shutdown",
     flaws: { shutdownUnguarded: true },
     foundBy: lostWrite,
+  },
+  {
+    name: "a new primary ignores the read-only state",
+    profile: "readOnly",
+    core: onEffect(
+      "promote",
+      ({ promotion: { readOnly: _, ...promotion }, ...effect }) => ({ ...effect, promotion }),
+    ),
+    foundBy: ["accessStays"],
+  },
+  {
+    name: "privileged accounts can write beside the term marker",
+    profile: "readOnly",
+    flaws: { markerAdmitsSuper: true },
+    foundBy: ["accessStays"],
+  },
+  {
+    name: "read-only is confirmed while commits wait",
+    profile: "readOnly",
+    flaws: { closeReadsEarly: true },
+    foundBy: ["accessStays"],
+  },
+  {
+    name: "read-only is confirmed before other voters have stored it",
+    profile: "readOnlyIsolated",
+    core: {
+      step(config, state, event) {
+        const [next, effects] = realCore.step(config, state, event);
+        const request = event.kind === "readOnlySet" && next.role === "leader" &&
+          next.change?.request;
+        return [next, request ? [...effects, { kind: "answer", request, refused: null }] : effects];
+      },
+    },
+    foundBy: ["accessStays"],
+  },
+  {
+    name: "a standby applies what the upstream has not committed",
+    profile: "standby",
+    core: {
+      applyLimit: (config, sets) =>
+        realCore.applyLimit(config, { ...sets, committed: sets.received }),
+    },
+    foundBy: ["standbyMatches"],
+  },
+  {
+    name: "a standby keeps rewound transactions in its relay log",
+    profile: "standby",
+    flaws: { upstreamRelayLogKept: true },
+    foundBy: ["liveness"],
+  },
+  {
+    name: "a standby continues after the upstream has lost transactions",
+    profile: "standbyAhead",
+    core: { lostUpstream: () => EMPTY_POSITION },
+    foundBy: ["standbyMatches"],
+  },
+  {
+    name: "a standby is promoted before it has the last transaction",
+    profile: "siteSwitches",
+    flaws: { promotesEarly: true },
+    foundBy: ["oneWritableSite"],
+  },
+  {
+    name: "a promotion ignores that its site was demoted meanwhile",
+    profile: "siteSwitches",
+    core: withEvents((event) =>
+      event.kind === "setAccess" ? { ...event, expected: undefined } : event
+    ),
+    foundBy: ["oneWritableSite"],
+  },
+  {
+    name: "the demotion of a standby writes no new version",
+    profile: "siteSwitches",
+    core: {
+      step: (config, state, event) =>
+        event.kind === "setAccess" && event.access.readOnly && isReadOnly(state.durable)
+          ? [state, [{ kind: "answer", request: event.request, refused: null }]]
+          : realCore.step(config, state, event),
+    },
+    foundBy: ["oneWritableSite"],
+  },
+  {
+    name: "a site that follows a third one accepts a demotion",
+    profile: "threeSites",
+    core: { demotionOf: () => "follow" },
+    foundBy: ["oneWritableSite"],
   },
 ];
 

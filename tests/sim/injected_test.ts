@@ -49,6 +49,7 @@ for (const [name, options] of Object.entries(profiles)) {
 
 /** One of the injected bugs for each file of raft/ that has rules. */
 const bugByFile = {
+  access: "read-only is confirmed before other voters have stored it",
   adoption: "replicas campaign before they have heard the adopted primary",
   bootstrap: "a node is reserved for two bootstraps",
   candidate: "a conditional vote counts fully",
@@ -69,9 +70,11 @@ const bugByFile = {
   lost: "a server that lost its own transactions follows as usual",
   operator: "a restart forgets that the node is disabled",
   pause: "a new leader forgets that the former leader was heard in a pause",
+  promotion: "a site that follows a third one accepts a demotion",
   quorum: "an election is won with one vote less than a majority",
   release: "the quorum of a release counts members instead of voters",
   resume: "an unfinished promotion is resumed",
+  standby: "a standby applies what the upstream has not committed",
   step: "the grace period never ends",
   succession: "a transfer grant always says that the virtual IP is free",
   timing: "the lease is longer than the election timeout",

@@ -1,7 +1,7 @@
 /** Operator requests: take over, leave, disable, enable, add and remove. */
 import type { MemberChange } from "../../raft/event.ts";
 import type { Reason } from "../../raft/reason.ts";
-import type { Durable, NodeId } from "../../raft/types.ts";
+import type { Access, Durable, NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Random } from "./random.ts";
 import { nameOf } from "./view.ts";
@@ -27,6 +27,7 @@ export class Operators {
   /** Nodes whose last confirmed state is disabled. */
   readonly off = new Set<number>();
   readonly #switching = new Map<string, "disable" | "enable">();
+  readonly #callbacks = new Map<number, (succeeded: boolean) => void>();
   #request = 0;
   #pauses = 0;
 
@@ -65,8 +66,19 @@ export class Operators {
     }
   }
 
+  /** `then` is never called if the agent dies first. */
+  setAccess(
+    agent: SimAgent,
+    change: { readonly access: Omit<Access, "version">; readonly expected?: string },
+    then: (succeeded: boolean) => void,
+  ): void {
+    this.#callbacks.set(++this.#request, then);
+    agent.handle({ kind: "setAccess", request: this.#request, ...change });
+  }
+
   /** A request was answered. */
   answered(index: number, request: number, refused: Reason | null): void {
+    this.#callbacks.get(request)?.(refused === null);
     const operation = this.#switching.get(`${index}/${request}`);
     if (refused !== null || operation === undefined) return;
     if (operation === "disable") this.off.add(index);

@@ -41,7 +41,7 @@ export type Outcome =
     readonly position: Position;
     readonly incarnation: Incarnation;
   }
-  | { readonly kind: "promoted" | "fenced" | "waitCountSet" };
+  | { readonly kind: "promoted" | "fenced" | "waitCountSet" | "readOnlySet" };
 
 export type Procedure = Generator<number, Outcome | null, void>;
 
@@ -117,7 +117,9 @@ export function* promote(anyRun: Site, promotion: Promotion): Procedure {
   const semiSync = promotion.k > 0 && !flaws.opensWithoutSemiSync;
   yield* statement(site, () => server.setSemiSync(semiSync, promotion.k));
   site.at("promoteStep");
-  yield* statement(site, () => server.openForMarker());
+  if (!promotion.readOnly || flaws.markerAdmitsSuper) {
+    yield* statement(site, () => server.openForMarker());
+  }
   site.at("promoteStep");
   const place = yield* statement(site, () => server.commitMarker(promotion.term));
   yield* acknowledgement(site, place);
@@ -126,17 +128,17 @@ export function* promote(anyRun: Site, promotion: Promotion): Procedure {
     yield* statement(site, () => server.errant.settle(server.executed));
     return { kind: "promoted" };
   }
-  yield* openNow(site, promotion.term);
+  yield* openNow(site, promotion);
   site.at("promoteStep");
   yield* statement(site, () => server.changeSource(null));
   return { kind: "promoted" };
 }
 
-function* openNow(site: Site, term: number): Generator<number, void, void> {
+function* openNow(site: Site, { term, readOnly }: Promotion): Generator<number, void, void> {
   const { server, flaws } = site;
   yield* statement(site, () => {
     if (flaws.opensHalf) server.openForMarker();
-    else server.openForClients();
+    else if (!readOnly) server.openForClients();
     server.errant.settle(server.executed);
     server.openedFor = term;
     site.opened(term);
@@ -201,6 +203,17 @@ function* closeByStatements(site: Site): Generator<number, void, void> {
 export function* demote(anyRun: Site, limitMs: number): Procedure {
   const site = bound(anyRun);
   const { server, flaws } = site;
+  yield* stopWrites(site, limitMs);
+  site.at("closeStep");
+  const position = yield* statement(site, () => reportedPosition(server, flaws));
+  if (!server.commitsWait) server.openedFor = null;
+  // The real agent does not wait for this, so the model does it as early as possible.
+  if (!server.commitsWait) yield* statement(site, () => server.setSemiSync(false, 0));
+  return { kind: "demoted", position, incarnation: incarnationOf(server) };
+}
+
+function* stopWrites(site: Site, limitMs: number): Generator<number, void, void> {
+  const { server, flaws } = site;
   yield* statement(site, () => server.requestSuperReadOnly());
   site.at("closeStep");
   const drained = () => server.superReadOnly && !server.commitsWait;
@@ -209,12 +222,12 @@ export function* demote(anyRun: Site, limitMs: number): Procedure {
     yield* statement(site, () => server.cancelSuperReadOnly());
     throw new ProcedureFailed("commits still wait for their acknowledgement");
   }
-  site.at("closeStep");
-  const position = yield* statement(site, () => reportedPosition(server, flaws));
-  if (!server.commitsWait) server.openedFor = null;
-  // The real agent does not wait for this, so the model does it as early as possible.
-  if (!server.commitsWait) yield* statement(site, () => server.setSemiSync(false, 0));
-  return { kind: "demoted", position, incarnation: incarnationOf(server) };
+}
+
+export function* setReadOnly(anyRun: Site, readOnly: boolean, limitMs: number): Procedure {
+  const site = bound(anyRun);
+  yield* readOnly ? stopWrites(site, limitMs) : statement(site, () => site.server.openForClients());
+  return { kind: "readOnlySet" };
 }
 
 export function* setWaitCount(

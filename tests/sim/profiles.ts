@@ -7,6 +7,8 @@ import { fault } from "./injected_faults.ts";
 import type { Random } from "./random.ts";
 import type { Shape } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
+import { changeAccess } from "./read_only.ts";
+import { Sites, type SitesOptions } from "./sites.ts";
 
 type Draw = (random: Random) => readonly Fault[];
 
@@ -76,6 +78,16 @@ function interruptedRelease(more: Draw, shape?: Partial<Shape>): RunOptions {
 function adoption(aim: Draw, hosts = 3): RunOptions {
   const shape = { hosts, founders: hosts, idle: [], fresh: true };
   return { shape, aim, adopts: true, priorities: false, forcesFailover: false };
+}
+
+/** Clusters of three, each under its own mix of faults. */
+function sites(options: SitesOptions): RunOptions {
+  return {
+    ...mixed(["isolate", "serverCrash", "takeover"]),
+    shape: { hosts: 3, founders: 3, idle: [], careful: true },
+    priorities: false,
+    extend: (run) => new Sites(run, options).demandLife,
+  };
 }
 
 function anyHold(random: Random): FaultKind {
@@ -177,6 +189,30 @@ export const profiles = {
       ...on([a], "powerLoss", [at + 1500, 11_500]),
     ];
   }),
+
+  readOnly: { ...mixed(["takeover", "restart", "serverCrash", "isolate"]), extend: changeAccess },
+  /** The primary is cut off while it stops writes. */
+  readOnlyIsolated: {
+    ...scripted(() =>
+      on([a], "isolate", [0, 4000]).map((cut) => ({
+        ...cut,
+        when: { at: 0, on: "closeStep", count: 1 },
+      }))
+    ),
+    extend: changeAccess,
+  },
+  standby: sites({ standbys: ["B"] }),
+  /** A forced failover of the upstream gives up writes that the standby has. */
+  standbyAhead: {
+    ...sites({ standbys: ["B"], lossy: true }),
+    ...scripted(() => [
+      ...on([c], "isolate", [3500, 5500]),
+      ...on([a, b], "powerLoss", [5400, forever]),
+      ...on([c], "giveUp", [8000]),
+    ], { lost: [a, b] }),
+  },
+  siteSwitches: sites({ standbys: ["B"], promotes: true }),
+  threeSites: sites({ standbys: ["B", "C"], promotes: true }),
 } satisfies Record<string, RunOptions>;
 
 /** The profile of `make sim FAULTS=NAME`, or the general mix. */

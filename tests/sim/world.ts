@@ -85,9 +85,21 @@ export interface RunOptions {
   readonly dissolves?: boolean;
   /** Continues the run once the cluster has recovered from its faults. */
   readonly afterRecovery?: (cluster: SimCluster) => void;
+  /** Adds to the run before it starts. A returned function replaces the liveness check. */
+  readonly extend?: (run: ExtendedRun) => (() => void) | void;
   /** Replaces the drawn faults, for shrinking. */
   readonly faults?: readonly Fault[];
   readonly trace?: (line: string) => void;
+}
+
+export interface ExtendedRun {
+  readonly cluster: SimCluster;
+  readonly random: Random;
+  readonly core: Core;
+  readonly flaws: Flaws;
+  readonly faultsEndMs: number;
+  /** Starts another cluster of the same shape, with its own faults. */
+  readonly addSite: (name: string) => SimCluster;
 }
 
 export interface RunResult {
@@ -132,6 +144,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
   const forcedFailover = new ForcedFailover(world, majority);
   const release = new Release(world, options.core ?? realCore);
   hosts.onRelease = (at) => release.run(at);
+  const demandExtended = extend(world, shape, { ...options, seed });
   let violation: Violation | null = null;
   try {
     for (const agent of agents) clock.after(random.between(0, 200), () => agent.boot());
@@ -147,7 +160,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     const founded = agents.some((agent) => agent.disk.membership !== null);
     if (options.dissolves) clock.run(faultsEndMs + lookAgainMs);
     // Operators who name different nodes may block each other's bootstrap.
-    else if (founded || !world.contested) untilAlive(clock, lives);
+    else if (founded || !world.contested) untilAlive(clock, demandExtended ?? lives);
     options.afterRecovery?.(world);
   } catch (error) {
     violation = broken(error);
@@ -160,6 +173,26 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     acknowledged: checkers.acknowledgedCount,
     leaders: checkers.leaderCount,
   };
+}
+
+function extend(
+  cluster: SimCluster,
+  shape: Shape,
+  options: RunOptions & { readonly seed: number },
+) {
+  const { seed, core = realCore, flaws = {}, trace } = options;
+  const { clock } = cluster;
+  const random = Random.aside(seed, 47);
+  function addSite(name: string): SimCluster {
+    const faults = drawFaults(random, { nodes: shape.hosts, changes: false, untilMs: faultsEndMs });
+    const traced = trace && { trace: (line: string) => trace(`${line} [site ${name}]`) };
+    const site = build(random.fork(), shape, { ...options, ...traced, faults, clock });
+    for (const server of site.servers) server.origin = name + server.origin;
+    for (const agent of site.agents) clock.after(random.between(0, 200), () => agent.boot());
+    clock.after(faultsEndMs, () => site.hosts.heal([]));
+    return site;
+  }
+  return options.extend?.({ cluster, random, core, flaws, faultsEndMs, addSite });
 }
 
 /** A run ends as soon as the cluster is healthy. If it never is, that is a violation. */
@@ -190,10 +223,13 @@ interface Built extends SimCluster {
 function build(
   random: Random,
   shape: Shape,
-  options: RunOptions & { readonly faults: readonly Fault[]; readonly seed: number },
+  options: RunOptions & {
+    readonly faults: readonly Fault[];
+    readonly seed: number;
+    readonly clock?: Clock;
+  },
 ): Built {
-  const clock = new Clock();
-  const { flaws = {}, core = realCore, backgroundWrites = true } = options;
+  const { clock = new Clock(), flaws = {}, core = realCore, backgroundWrites = true } = options;
   const rewinds = options.rewinds ?? Random.aside(options.seed, 17).chance(0.5);
   const network = new Network(drawMood(random), random.fork());
   const servers = drawServers(random, shape, { ...options, flaws });

@@ -160,6 +160,7 @@ const messageSchema = v.variant("kind", [
     listTerm: v.optional(v.nullable(count), null),
     epoch: count,
     unsettled: v.exactOptional(v.boolean()),
+    readOnly: v.exactOptional(v.boolean()),
     refused: reason,
     refusedName: reasonName,
     held: text,

@@ -22,6 +22,7 @@ export class DatabaseNode implements AsyncDisposable {
   readonly costs: string[] = [];
   /** Called after each statement of the database. */
   onStatement: (what: string) => void = silent;
+  leadsReadOnly = false;
 
   constructor(lab: LabServer) {
     this.lab = lab;
@@ -44,6 +45,7 @@ export class DatabaseNode implements AsyncDisposable {
       connectMs: statementMs,
       statementMs,
       fenceMs: statementMs,
+      leadsReadOnly: () => this.leadsReadOnly,
       now: () => performance.now(),
       timing: (what, ms) => {
         this.costs.push(`${what} ${ms.toFixed(1)}`);
