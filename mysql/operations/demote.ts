@@ -225,7 +225,9 @@ export async function demote(parts: DemoteParts): Promise<string> {
 /** The server stays writable throughout. */
 async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
   const { drain, deadlineMs } = parts;
-  const large = await largeTransaction(draining.connection, deadlineMs + undoMs);
+  const large = parts.purpose === "switchover"
+    ? await largeTransaction(draining.connection, deadlineMs + undoMs)
+    : null;
   if (large !== null) throw new Error(`${cannot(parts)}: ${large}`);
   draining.check();
   const time = new TimeLeft(drain.timeoutMs);

@@ -194,7 +194,7 @@ export class Reconciler {
     }
     const { readOnly, paused } = state;
     const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
-    const staysReadOnly = !acceptsWrites(state) || paused && !readOnly && seen.facts.readOnly;
+    const staysReadOnly = paused && !readOnly && seen.facts.readOnly || !acceptsWrites(state);
     const all = replicas(membership);
     const request = {
       clusterUuid: membership.cluster,

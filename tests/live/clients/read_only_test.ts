@@ -48,14 +48,13 @@ type Change = (cluster: NamespaceCluster, primary: ClusterNode) => Promise<void>
 
 const changes: Readonly<Record<string, Change>> = {
   "a restart of the agent": restartAgent,
-  async "a new member, and its removal"(cluster, primary) {
-    const node = await cluster.startNode();
-    await node.waitUntilReady();
-    await primary.xenonOk("cluster", "add", node.id);
-    await primary.waitForStatus(({ voters }) => voters.includes(node.id));
-    await primary.xenonOk("cluster", "remove", node.id);
-    await primary.waitForStatus(({ members }) => !members.includes(node.id));
-    await node.kill();
+  async "a member that is removed and added again"(cluster, primary) {
+    const { id } = cluster.nodes.find((node) => node !== primary)!;
+    await primary.xenonOk("cluster", "remove", id, "--yes");
+    await primary.waitForStatus(({ members }) => !members.includes(id));
+    await primary.xenonOk("cluster", "add", id);
+    await primary.waitForStatus(({ voters }) => voters.includes(id));
+    await primary.xenonOk("cluster", "status", "--wait");
   },
   async "a rebuild, which creates an account"(cluster, primary) {
     await cluster.nodes.find((node) => node !== primary)!.xenonOk(
