@@ -2,8 +2,8 @@
  * The rules of a standby: a read-only cluster whose leader replicates from an outside source, its
  * upstream. The applier of that channel commits like a client, so elections and rewinds are unchanged.
  *
- * A primary sends a transaction before it is acknowledged, and may rewind it later. A standby of a
- * xenon cluster therefore applies only what that cluster's leader reports as committed.
+ * A primary sends a transaction before it is acknowledged, and may rewind it later. A standby of
+ * another cluster therefore applies only what that cluster's leader reports as committed.
  */
 import { acceptsWrites, type State } from "./state.ts";
 import { type Config, type Durable, EMPTY_POSITION, type Position } from "./types.ts";

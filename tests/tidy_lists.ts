@@ -218,6 +218,7 @@ export const impureFiles: readonly string[] = [
   "mysql/operations/promote.ts",
   "mysql/operations/shutdown_guard.ts",
   "mysql/operations/statement_runner.ts",
+  "mysql/operations/upstream.ts",
   "mysql/operations/primary.ts",
   "mysql/replication/partial_transaction.ts",
   "mysql/server/server_directories.ts",

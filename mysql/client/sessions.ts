@@ -256,9 +256,9 @@ export class Sessions implements AsyncDisposable {
   }
 
   /** Closes all persistent connections. They reopen on demand. */
-  async closeAll(): Promise<void> {
-    const all = [...this.#kept.values()];
-    this.#kept.clear();
+  async closeAll(only: readonly SessionName[] = [...this.#kept.keys()]): Promise<void> {
+    const all = only.flatMap((name) => this.#kept.get(name) ?? []);
+    for (const name of only) this.#kept.delete(name);
     await Promise.all(all.map((connection) => connection.close()));
   }
 

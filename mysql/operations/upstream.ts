@@ -4,6 +4,7 @@
  */
 import { helpUntil } from "../../lib/real_clock.ts";
 import { copyOwnAccount } from "../accounts/agent_account.ts";
+import { accountRows, accountsQuery } from "../accounts/replication_account.ts";
 import { Connection } from "../client/client.ts";
 import { DatabaseError, secretReason } from "../client/client_error.ts";
 import type { ServerFacts } from "../facts/facts.ts";
@@ -61,10 +62,26 @@ export class UpstreamChannel {
     );
   }
 
+  /**
+   * Closes the idle sessions that need dynamic privileges, which end when their account is dropped. The
+   * next poll opens them with the agents' own account. False if this server does not have that yet.
+   */
+  async useAgentAccount(user: string): Promise<boolean> {
+    const { sessions, queue, request, settings } = this.#executor;
+    const limits = { deadlineMs: settings.statementMs };
+    const rows = accountRows(
+      await (await sessions.get("poll")).query(accountsQuery([user]), limits),
+    );
+    const idle = queue.busyWith === null && request.state !== "pending";
+    if (!idle || rows.every(({ locked }) => locked)) return false;
+    await sessions.closeAll(["work", "fence", "request", "release", "spare"]);
+    return true;
+  }
+
   /** Runs the statements that `plan` returns for the current facts, and returns those facts. */
   change(plan: (facts: ServerFacts) => readonly Statement[]): Promise<ServerFacts> {
-    this.#used = true;
     return this.#queue.run("change the upstream channel", async () => {
+      this.#used = true;
       const facts = await this.#executor.readFacts("poll");
       for (const next of plan(facts)) await this.#run(next);
       return facts;

@@ -276,6 +276,15 @@ Deno.test("fence() kills a server with waiting commits if they are to be rewound
   const idle = { ...gone, sessions: [{ ...plugin, id: 7, info: "PLUGIN" }] };
   const kept = "an idle client of the X Protocol stays in the list, and is no reason for SIGKILL";
   assert.deepEqual(fence(memory, idle, "killed").actions, [{ kind: "semiSyncOff" }], kept);
+  const applier = {
+    ...client,
+    id: 7,
+    user: "system user",
+    host: "",
+    state: "Waiting for semi-sync ACK",
+  };
+  const standby = { ...gone, sessions: [applier] };
+  assert.equal(fence(memory, standby, "killed").actions[0]?.kind, "mustKillServer");
   const own = { ...gone, ownsOwn: true };
   assert.equal(fence(memory, own, "killed").actions[0]?.kind, "mustKillServer");
 });

@@ -1,6 +1,7 @@
 /** Keeps the leader of a standby replicating from its upstream, for one term. */
 import { messageOf } from "../../../lib/text.ts";
 import { Connection } from "../../../mysql/client/client.ts";
+import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { applierHasFailed, type ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { AppliedTransaction } from "../../../mysql/operations/upstream.ts";
 import {
@@ -39,7 +40,10 @@ const loginMs = 3_000;
 const reconnectMs = 1_000;
 /** After an error that probably needs an operator. */
 const retryMs = 10_000;
+/** ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG */
+const sourceRefused = 13114;
 const shownMax = 400;
+const reseed = 'copy its data again with "xenon cluster follow --replace"';
 
 export class Replicator implements Disposable {
   last: AppliedTransaction | null = null;
@@ -49,7 +53,7 @@ export class Replicator implements Disposable {
   #sitePeers: (Peers & Disposable) | null = null;
   /** What the channel was created for; see `#connect`. */
   #created = "";
-  #connectAt = -Infinity;
+  #attempt = { wanted: "", nextAt: -Infinity };
   #connectError: string | null = null;
   /** Why the receiver must not run. */
   #conflict: string | null = null;
@@ -154,7 +158,7 @@ export class Replicator implements Disposable {
     const lost = lostUpstream(this.#options.protocol, position(executed), upstream);
     if (lost === "") return null;
     return `the upstream lost ${shown(lost)} in a failover, after this cluster had applied it: ` +
-      "save that data and seed this cluster again";
+      reseed;
   }
 
   /**
@@ -168,7 +172,9 @@ export class Replicator implements Disposable {
     const wanted = JSON.stringify([source, this.#tracker?.primary?.term, members]);
     const runs = wanted === this.#created && (facts.upstream?.receiver ?? "stopped") !== "stopped";
     if (runs) this.#connectError = null;
-    if (source === null || runs || clock.now() < this.#connectAt) return;
+    const waits = wanted === this.#attempt.wanted && clock.now() < this.#attempt.nextAt;
+    if (source === null || runs || waits) return;
+    let refused = facts.upstream?.receiverErrorNumber === sourceRefused;
     try {
       const address = await this.#check(source, { executed: facts.executed, members });
       if (wanted !== this.#created) await database.upstream.remove();
@@ -180,8 +186,9 @@ export class Replicator implements Disposable {
       this.#connectError = null;
     } catch (error) {
       this.#connectError = messageOf(error);
+      refused = error instanceof DatabaseError && error.kind === "denied";
     }
-    this.#connectAt = clock.now() + reconnectMs;
+    this.#attempt = { wanted, nextAt: clock.now() + (refused ? retryMs : reconnectMs) };
   }
 
   async #check(
@@ -195,7 +202,7 @@ export class Replicator implements Disposable {
     const [row = {}] = await connection.query(sql, { deadlineMs: loginMs });
     const purged = minus(text(row, "purged"), own.executed);
     if (purged !== "") {
-      throw new Error(`${connection.target} has purged ${shown(purged)}: seed this cluster again`);
+      throw new Error(`${connection.target} has purged ${shown(purged)}: ${reseed}`);
     }
     const serverId = integer(row, "server_id");
     const call = { method: "node.introduce", params: {}, deadlineMs: protocol.requestMs } as const;

@@ -43,7 +43,7 @@ export interface Detached {
   readonly last: AppliedTransaction | null;
 }
 
-/** The intervals between rounds. Only a standby of a xenon cluster has to restart its applier. */
+/** The intervals between rounds. Only a standby of another cluster has to restart its applier. */
 const everyMs = { finishing: 5, limited: 100, otherwise: 1_000 };
 const detachMs = 5_000;
 /** A shorter interruption, such as a failover of the upstream, is not a failure. */
@@ -59,6 +59,7 @@ export class Standby {
   readonly #queue = new WorkQueue();
   #running: { readonly key: string; readonly replicator: Replicator } | null = null;
   #activeKey = "";
+  #usesAccount = false;
   /** Between the calls of a forced `detach`, the receiver stays stopped. */
   #drainsUntil = -Infinity;
   #failure: { readonly message: string; readonly since: number; readonly at: number } | null = null;
@@ -262,6 +263,12 @@ export class Standby {
     );
   }
 
+  async #useAccount(name: string): Promise<void> {
+    const { store, database, facts } = this.#options;
+    if (store.current.memory.agentAccount !== name) await store.remember({ agentAccount: name });
+    this.#usesAccount ||= facts() !== null && await database.upstream.useAgentAccount(name);
+  }
+
   /** Follows a switch of the sites, a rotation of the cluster secret, and new members of the upstream. */
   async #maintainRecord(): Promise<void> {
     const { state, store, access } = this.#options;
@@ -269,9 +276,7 @@ export class Standby {
     const key = record?.upstream === undefined ? "former" : "upstream";
     const stored = record?.[key];
     if (record === undefined || stored === undefined) return;
-    if (store.current.memory.agentAccount !== agentAccount(cluster)) {
-      await store.remember({ agentAccount: agentAccount(cluster) });
-    }
+    await this.#useAccount(agentAccount(cluster));
     const { standbys = [] } = store.current.memory;
     const others = standbys.filter((standby) => standby.cluster !== record.upstream?.cluster);
     if (others.length < standbys.length) await store.remember({ standbys: others });
