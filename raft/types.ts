@@ -111,6 +111,8 @@ export interface Access {
   readonly upstream?: Upstream;
   /** The upstream before a forced promotion, until it is known to be read-only. */
   readonly former?: Upstream;
+  /** The cluster that took over the writes in a forced promotion. */
+  readonly replacedBy?: string;
 }
 
 /** A forced failover; see `forced_quorum.ts`. */

@@ -1,6 +1,6 @@
 /** `xenon cluster read-only` and `read-write`. The procedure is in agent/features/cluster/access.ts. */
 import { type AccessResult, setAccess } from "../../agent/exports/cluster.ts";
-import { outputOption, parseReason, withOutput } from "../arguments.ts";
+import { outputOption, parseReason } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { gatherForChange } from "../calls/gather.ts";
 import { command } from "../command.ts";
@@ -14,27 +14,33 @@ export const readOnlyCommand = command({
   options: (line) =>
     line.option("--reason <text>", "Reason to show in the cluster status", parseReason)
       .addOption(outputOption()),
-  run: (context, { reason = "" }) => change(context, true, reason),
+  run: (context, { reason = "" }) => change(context, { readOnly: true, reason }),
 });
 
 export const readWriteCommand = command({
   name: "read-write",
   description: "Allow writes again in a read-only cluster",
   examples: ["xenon cluster read-write"],
-  options: withOutput,
-  run: (context) => change(context, false, ""),
+  options: (line) =>
+    line.option("--force", "Even though its standby was promoted by force", false).addOption(
+      outputOption(),
+    ),
+  run: (context, { force }) => change(context, { readOnly: false, reason: "", force }),
 });
 
-async function change(context: CommandContext, readOnly: boolean, reason: string): Promise<Output> {
+async function change(
+  context: CommandContext,
+  access: { readonly readOnly: boolean; readonly reason: string; readonly force?: boolean },
+): Promise<Output> {
   const cluster = await openCluster(context);
   const deadlineMs = changeDeadlineMs(context);
   const seen = await gatherForChange(cluster, deadlineMs);
-  const value = await setAccess(cluster, seen, { readOnly, reason, deadlineMs });
+  const value = await setAccess(cluster, seen, { ...access, deadlineMs });
   return {
     text: linesOf(value).map((line) => `${line}\n`).join(""),
     table: {
       header: ["Read_Only", "Primary", "Executed_GTID_Set"],
-      rows: [[String(readOnly), value.primary, value.executed]],
+      rows: [[String(value.readOnly), value.primary, value.executed]],
     },
     value,
   };

@@ -260,7 +260,11 @@ export function serverTraits(facts: ServerFacts) {
   return { uuid, serverId, version: version.text, dataFolder, lowerCaseTableNames };
 }
 
-export const accessParams = v.object({ readOnly: v.boolean(), reason: accessReason });
+export const accessParams = v.object({
+  readOnly: v.boolean(),
+  reason: accessReason,
+  force: v.optional(v.boolean()),
+});
 
 /** `executed` is the primary's GTID set after the change. */
 export const accessResultSchema = v.object({ executed: v.string() });

@@ -36,6 +36,7 @@ const accessSchema = v.object({
   reason: accessReason,
   upstream: v.exactOptional(upstreamSchema),
   former: v.exactOptional(upstreamSchema),
+  replacedBy: v.exactOptional(id),
 });
 export const membershipSchema = v.object({
   cluster: id,

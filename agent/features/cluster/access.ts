@@ -20,7 +20,7 @@ export interface AccessResult {
 export async function setAccess(
   cluster: Cluster,
   seen: ClusterView,
-  { deadlineMs, ...params }: Params<"cluster.setAccess"> & { readonly deadlineMs: number },
+  { deadlineMs, force, ...params }: Params<"cluster.setAccess"> & { readonly deadlineMs: number },
 ): Promise<AccessResult> {
   const { view, nodes } = seen;
   const cannot = `Cannot make the cluster ${params.readOnly ? "read-only" : "writable"}`;
@@ -37,7 +37,7 @@ export async function setAccess(
   }
   const answer = await callPeer(cluster, view.id, {
     method: "cluster.setAccess",
-    params,
+    params: { ...params, ...force && { force } },
     deadlineMs,
   });
   if ("failed" in answer) {

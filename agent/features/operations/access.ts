@@ -29,12 +29,19 @@ export class ClusterAccess {
 
   methods(): RpcMethods {
     return serve({
-      "cluster.setAccess": (params) => {
+      "cluster.setAccess": ({ force, ...params }) => {
         const current = this.#options.state().durable.membership?.access;
         if (current?.upstream !== undefined && !params.readOnly) {
           throw new RpcError("refused", 'This cluster is a standby: use "xenon cluster promote"');
         }
-        return this.set({ ...current, ...params }, current?.version ?? "");
+        const { replacedBy, ...rest } = { ...current };
+        if (replacedBy !== undefined && !params.readOnly && !force) {
+          throw new RpcError(
+            "refused",
+            `Cluster ${replacedBy} has taken over the writes: use "xenon cluster follow", or --force if that cluster accepts none`,
+          );
+        }
+        return this.set({ ...params.readOnly ? current : rest, ...params }, current?.version ?? "");
       },
     });
   }

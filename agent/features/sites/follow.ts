@@ -19,6 +19,7 @@ import { endPause, pauseMsMax, startPause } from "../cluster/pause.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
 import { findExtra } from "./extra.ts";
 import { planFollow, readSummary } from "./follow_plan.ts";
+import { missingTables } from "./missing_tables.ts";
 import { seedOptions, seedRequest } from "./seed.ts";
 import { sitePeers } from "./site_peers.ts";
 import { call, findLeader, identifyAgent, readMembers, readMs, sourceServer } from "./source.ts";
@@ -43,6 +44,13 @@ export class FollowJob {
   async run(): Promise<string> {
     const task = this.#task;
     const checked = task.checkpoint === null ? await this.#check(task.report) : null;
+    if (checked?.clones === false) {
+      const { query } = sourceServer(checked.mysql, this.#request);
+      const missing = await missingTables(this.#context.query, query, { readRows: true }).catch(
+        messageOf,
+      );
+      if (missing !== null) task.report(`warning: the copy may be incomplete: ${missing}`);
+    }
     if (this.#request.dryRun) return "Dry run: nothing was changed";
     try {
       if (checked !== null) await this.#begin(checked.clones);
@@ -149,8 +157,11 @@ export class FollowJob {
 
   async #begin(planned: boolean): Promise<void> {
     const { access, cluster, record, version } = primaryState(this.#context);
+    const kept = record?.replacedBy !== undefined && { replacedBy: record.replacedBy };
     // This also ends an earlier channel, which must not run on the clone.
-    if (planned || !record?.readOnly) await access.set({ readOnly: true, reason }, version);
+    if (planned || !record?.readOnly) {
+      await access.set({ readOnly: true, reason, ...kept }, version);
+    }
     // Clients may have written since the first check.
     const { clones, mysql, leader, start } = await this.#check(() => {});
     if (leader !== null) {

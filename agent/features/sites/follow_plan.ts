@@ -58,7 +58,7 @@ const variableNames = [
     "clone_max_concurrency",
   ],
 ];
-const systemSchemas = ["mysql", "sys", "performance_schema", "information_schema"];
+export const systemSchemas = ["mysql", "sys", "performance_schema", "information_schema"];
 const daySeconds = 86_400;
 
 export async function readSummary(query: Query): Promise<ServerSummary> {
@@ -98,7 +98,7 @@ export function planFollow(facts: FollowFacts): FollowPlan {
       `${mismatch}: use --replace to replace this cluster's data with a clone of the source`,
     );
   }
-  return { clones, problems, warnings: [...warningsOf(facts, clones)] };
+  return { clones, problems, warnings: [...warningsOf(facts)] };
 }
 
 /** Why replication cannot continue from this cluster's data, or null. */
@@ -150,7 +150,8 @@ function* privilegeProblems({ grants }: ServerSummary, clones: boolean): Generat
   const missing = [
     "REPLICATION SLAVE",
     "REPLICATION CLIENT",
-    ...clones ? ["BACKUP_ADMIN", "PROCESS", "SELECT"] : [],
+    "SELECT",
+    ...clones ? ["BACKUP_ADMIN", "PROCESS"] : [],
   ]
     .filter((name) => !held.has(name) && !held.has("ALL PRIVILEGES"));
   if (missing.length === 0) return;
@@ -168,10 +169,7 @@ function* cloneProblems({ local, source, sourceMembers }: FollowFacts): Generato
   }
 }
 
-function* warningsOf(
-  { local, source, sourceMembers }: FollowFacts,
-  clones: boolean,
-): Generator<string> {
+function* warningsOf({ source, sourceMembers }: FollowFacts): Generator<string> {
   const { variables } = source;
   if (variables.Ssl_cipher === "") yield "the connection to the source's MySQL is not encrypted";
   const seconds = Number(variables.binlog_expire_logs_seconds);
@@ -186,11 +184,5 @@ function* warningsOf(
     !flagOf(variables.log_replica_updates ?? variables.log_slave_updates ?? "")
   ) {
     yield "the source does not log replicated transactions, so it must not be a replica itself";
-  }
-  const absent = source.schemas.filter((name) => !local.schemas.includes(name));
-  if (!clones && absent.length > 0) {
-    yield `this cluster lacks the schemas ${
-      absent.join(", ")
-    }; unless they are new, its copy is incomplete`;
   }
 }

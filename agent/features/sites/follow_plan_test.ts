@@ -69,13 +69,12 @@ Deno.test("every problem of the source is reported at once", () => {
       binlog_expire_logs_seconds: "60",
     },
     grants: ["GRANT REPLICATION CLIENT ON *.* TO `standby`@`%`"],
-    schemas: ["shop", "crm"],
   });
   assert.match(
     problems.join(),
-    /9\.7\.0.*gtid_mode = OFF.*server_id 2.*GRANT REPLICATION SLAVE ON/,
+    /9\.7\.0.*gtid_mode = OFF.*server_id 2.*GRANT REPLICATION SLAVE, SELECT ON/,
   );
-  assert.match(warnings.join(), /not encrypted.*only 60 s.*schemas crm/);
+  assert.match(warnings.join(), /not encrypted.*only 60 s/);
 });
 
 Deno.test("server IDs are compared with all members of a source cluster, except witnesses", () => {

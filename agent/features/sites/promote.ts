@@ -5,7 +5,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
-import { flag, text } from "../../../mysql/sql/rows.ts";
+import { flag, type Query, text } from "../../../mysql/sql/rows.ts";
 import { readVersion } from "../../../mysql/version.ts";
 import { demotionOf } from "../../../raft/promotion.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
@@ -17,6 +17,7 @@ import type { SiteAccess } from "../../base/schemas/sites.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { timeOf } from "../cluster/text.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
+import { missingTables } from "./missing_tables.ts";
 import { sitePeers } from "./site_peers.ts";
 import { call, findLeader, readMs, sourceServer } from "./source.ts";
 
@@ -55,9 +56,8 @@ export async function promote(
   return await (upstream.cluster === null ? promoteFromServer(promotion) : switchSites(promotion));
 }
 
-async function promoteFromServer(
-  { context, upstream, standby, version, dryRun }: Promotion,
-): Promise<Promoted> {
+async function promoteFromServer(promotion: Promotion): Promise<Promoted> {
+  const { context, upstream, standby, version, dryRun } = promotion;
   const [address = ""] = upstream.addresses;
   const { query } = sourceServer(address, { ...upstream, ...standby.secrets(upstream) });
   const channels = await query(dialectOf(await readVersion(query)).showReplicaStatus);
@@ -69,26 +69,27 @@ async function promoteFromServer(
   const [flags = {}] = await query(
     "SELECT @@GLOBAL.read_only AS clients, @@GLOBAL.super_read_only AS everyone",
   );
-  if (!flag(flags, "clients")) {
-    throw new Error(
-      `${address} is writable: set super_read_only = ON there, also for its next start`,
-    );
-  }
+  const writable =
+    `${address} is writable: set super_read_only = ON there, also for its next start`;
+  if (!flag(flags, "clients") && !dryRun) throw new Error(writable);
+  const executed = async () =>
+    text((await query("SELECT @@GLOBAL.gtid_executed AS gtids"))[0] ?? {}, "gtids");
+  const until = await executed();
+  const waiting = { done: false, messages: [`Applying the last transactions of ${address}`] };
+  if (!await catchesUp(context, until)) return waiting;
+  await refuseIncomplete(promotion, query);
+  if (!flag(flags, "clients")) throw new Error(`the other checks passed, but ${writable}`);
   const messages = flag(flags, "everyone")
     ? []
     : [`warning: without super_read_only, administrators can still write to ${address}`];
   if (dryRun) {
     return {
       done: true,
-      messages: [`Would apply the last transactions of ${address}, and accept writes`, ...messages],
+      messages: [`Would stop following ${address}, and accept writes`, ...messages],
     };
   }
-  const executed = async () =>
-    text((await query("SELECT @@GLOBAL.gtid_executed AS gtids"))[0] ?? {}, "gtids");
-  const until = await executed();
-  const waiting = { done: false, messages: [`Applying the last transactions of ${address}`] };
   // read_only alone does not stop all accounts.
-  if (!await catchesUp(context, until) || minus(await executed(), until) !== "") return waiting;
+  if (minus(await executed(), until) !== "") return waiting;
   if (!(await standby.detach({ until, writable: true }, version)).done) return waiting;
   return {
     done: true,
@@ -117,27 +118,39 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
       ? applying
       : { done: false, messages: [`Waiting to catch up with ${other}, which is unchanged`] };
   }
+  await refuseIncomplete(
+    promotion,
+    sourceServer(leader.mysql.endpoint, { ...upstream, password }).query,
+  );
+  const [own = {}] = await context.query("SELECT @@GLOBAL.gtid_purged AS purged");
+  const skip = minus(text(own, "purged"), leader.mysql.executed);
+  const skipped = skip === ""
+    ? []
+    : [`The old site records this cluster's own purged transactions as empty ones: ${skip}`];
   if (dryRun) {
     return {
       done: true,
-      messages: [
-        `Would make ${other} a standby of this one, apply its last transactions, and accept writes`,
-      ],
+      messages: [`Would make ${other} a standby, and accept writes`, ...skipped],
     };
   }
+  const tokenName = `site-${upstream.cluster}-${randomBytes(4).toString("hex")}`;
   const follow = {
     addresses: promotion.members,
     user: upstream.user,
     transport: upstream.transport,
     password,
-    site: JSON.stringify(await admitSite(context, upstream)),
-    skip: (await context.administration.errant.gtids()).executed,
+    site: JSON.stringify(await admitSite(context, tokenName)),
+    skip,
   };
   const { executed: until } = await call(peers, leader.id, {
     method: "site.demote",
     params: { cluster, follow },
   });
   if (!(await standby.detach({ until, writable: true }, version)).done) return applying;
+  const unrevoked = await revokeEarlier(context, tokenName).then(
+    () => [],
+    (error) => [`warning: earlier site tokens remain valid: ${messageOf(error)}`],
+  );
   const problem = await channelProblem(context, () => findLeader(peers, [leader.id])).catch(
     messageOf,
   );
@@ -148,6 +161,8 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
       problem === null
         ? "The old site is a read-only standby of this one"
         : `warning: the old site is read-only, but does not replicate yet: ${problem}`,
+      ...skipped,
+      ...unrevoked,
     ],
   };
 }
@@ -158,16 +173,30 @@ async function catchesUp({ query }: SiteContext, gtids: string): Promise<boolean
   return !flag(row, "late");
 }
 
-/** Replaces the token with which the old site calls this one. */
-async function admitSite(
-  { peers, self, config, files }: SiteContext,
-  { cluster }: Upstream,
-): Promise<SiteAccess> {
-  const name = `site-${cluster}`;
+/** Reading every table would lengthen the downtime, so only a dry run does. */
+async function refuseIncomplete({ context, dryRun }: Promotion, source: Query): Promise<void> {
+  const missing = await missingTables(context.query, source, { readRows: dryRun });
+  if (missing === null) return;
+  throw new Error(
+    `${missing}. Unless that is new, seed it again, or stop the source's writes and accept that with --force`,
+  );
+}
+
+/** Only after a promotion: until then, the other site needs its old token to take the writes back. */
+async function revokeEarlier({ peers, self }: SiteContext, current: string): Promise<void> {
+  const prefix = current.slice(0, current.lastIndexOf("-"));
   const { tokens } = await call(peers, self, { method: "token.list", params: {} });
-  if (tokens.some((token) => token.name === name && token.state === "active")) {
+  for (const { name, state } of tokens) {
+    if (name === current || state !== "active" || !name.startsWith(prefix)) continue;
     await call(peers, self, { method: "token.revoke", params: { name } });
   }
+}
+
+/** Creates the token with which the old site calls this one. */
+async function admitSite(
+  { peers, self, config, files }: SiteContext,
+  name: string,
+): Promise<SiteAccess> {
   const token = tokenPrefix + randomBytes(32).toString("hex");
   const params = { name, role: "site", hash: hashToken(token), forMs: null } as const;
   await call(peers, self, { method: "token.create", params });
@@ -234,7 +263,7 @@ export async function demote(
   if (demotion === "refuse") throw new Error(followsAnother);
   if (follow !== null) return await standby.follow({ ...follow, cluster }, version);
   const reason = `cluster ${cluster} was promoted by force; rejoin it with "xenon cluster follow"`;
-  return await access.set({ readOnly: true, reason }, version);
+  return await access.set({ readOnly: true, reason, replacedBy: cluster }, version);
 }
 
 /** After a forced promotion: stops the writes of the old site, if it can be reached. */

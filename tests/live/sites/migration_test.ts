@@ -13,7 +13,7 @@ import {
   writeEverywhere,
 } from "../../../lab/sites.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { workloadSchema } from "../../../lab/workload.ts";
+import { probesName, workloadSchema } from "../../../lab/workload.ts";
 import { run } from "../../../lib/process.ts";
 import { testWithSeries } from "../support/series.ts";
 import { expectCommand, waitForWriteOn } from "./steps.ts";
@@ -33,7 +33,24 @@ await testWithSeries("a plain 8.0 server is migrated to an 8.4 cluster from a du
   await runClient(source, `mysqldump ${options} xenon_demo > ${site.directory}/dump.sql`);
   await runClient(primary, `mysql < ${site.directory}/dump.sql`);
   await primary.sql(...workloadSchema(plain.account).slice(-2));
-  await expectCommand(site, follow, { output: /read-only; rebuild [^]*standby of/ });
+  await source.sql(
+    "SET sql_log_bin = 0",
+    "CREATE TABLE xenon_demo.forgotten (a INT)",
+    `INSERT INTO ${probesName} VALUES ()`,
+  );
+  await expectCommand(site, follow, {
+    output: /read-only; rebuild [^]*incomplete.*forgotten.*probes[^]*standby of/,
+  });
+  await (await waitForLeader(site)).catchUp(await source.executed());
+  await expectCommand(site, ["cluster", "promote", "--dry-run"], {
+    code: 1,
+    output: /forgotten.*probes/,
+  });
+  await source.sql(
+    "SET sql_log_bin = 0",
+    "DROP TABLE xenon_demo.forgotten",
+    `DELETE FROM ${probesName}`,
+  );
   await migrate(plain, source, site);
 });
 

@@ -202,6 +202,10 @@ async function forceWithLoss(sites: Sites): Promise<Cluster> {
   writeEverywhere(east, east.nodes);
   await network.heal();
   await old.waitForStatus(({ readOnly }) => readOnly);
+  await expectCommand(west, ["cluster", "read-write"], {
+    code: 1,
+    output: /taken over the writes/,
+  });
   const follow = await followArguments(west, east);
   await expectCommand(west, follow, {
     code: 1,
