@@ -238,7 +238,8 @@ export class FollowJob {
 
   async #waitForChannel(): Promise<string> {
     await this.#waitFor(() => {
-      const channel = primaryState(this.#context).standby.status().upstream?.channel;
+      // Null after a failover; the next primary then connects.
+      const channel = this.#context.node()?.status().upstream?.channel;
       if (channel?.state === "failed") {
         throw new Error(`The cluster is a standby, but cannot replicate: ${channel.error}`);
       }

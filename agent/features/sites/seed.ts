@@ -15,6 +15,7 @@ import { startOnce } from "../../../backup/temporary/start_once.ts";
 import { agentAccount, copyOwnAccount } from "../../../mysql/accounts/agent_account.ts";
 import type { ServerVariables } from "../../../mysql/server/server_variables.ts";
 import { text } from "../../../mysql/sql/rows.ts";
+import { plus } from "../../base/schemas/errant_record.ts";
 import type { SourceRequest } from "../../base/schemas/sites.ts";
 import type { AgentContext } from "../context.ts";
 import { offerOf } from "../jobs/copy_calls.ts";
@@ -51,7 +52,9 @@ export function seedOptions(
   const method: CopyMethod = {
     ...clone,
     async check(copy, control) {
-      kept = { gtids: await host.executed(), accounts: await accountStatements(context) };
+      // The new GTID stands for the replacement. Without it, a replica with discarded data may seem current.
+      const gtids = plus(await host.executed(), `${context.newUuid()}:1`);
+      kept = { gtids, accounts: await accountStatements(context) };
       return await clone.check(copy, control);
     },
     copy: async (copy, control) => ({ ...await clone.copy(copy, control), gtids: kept.gtids }),

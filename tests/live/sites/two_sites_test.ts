@@ -199,7 +199,7 @@ async function forceWithLoss(sites: Sites): Promise<Cluster> {
   const old = await west.waitForPrimary();
   await old.sql("CREATE TABLE xenon_demo.only_west (id INT PRIMARY KEY)");
   await expectCommand(east, [...promote, "--force"], { output: /Promoted by force/ });
-  writeEverywhere(east, east.nodes);
+  // The new site stays idle, so that the old one has all of its transactions.
   await network.heal();
   await old.waitForStatus(({ readOnly }) => readOnly);
   await expectCommand(west, ["cluster", "read-write"], {
