@@ -88,7 +88,7 @@ async function userTables(connection: Connection): Promise<ReadonlyMap<string, s
   return tables;
 }
 
-async function isWritable(server: Server): Promise<boolean> {
+export async function isWritable(server: Server): Promise<boolean> {
   await using connection = await connect(server);
   const [row] = await connection.query("SELECT @@GLOBAL.read_only AS closed", limit);
   return Number(row?.["closed"]) === 0;

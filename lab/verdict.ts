@@ -68,7 +68,10 @@ export async function verifyWrites(
 }
 
 /** The workload's integers on a server from `first` on, read in batches. */
-export async function writtenIntegers(node: ClusterNode, first = 0): Promise<ReadonlySet<number>> {
+export async function writtenIntegers(
+  node: Pick<ClusterNode, "sql">,
+  first = 0,
+): Promise<ReadonlySet<number>> {
   const all = new Set<number>();
   let last = first - 1;
   while (true) {

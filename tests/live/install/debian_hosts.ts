@@ -11,11 +11,14 @@ import type { HostDisk } from "../../../lab/hosts/disk.ts";
 import { type Host, HostNetwork } from "../../../lab/hosts/network.ts";
 import { hostsFile } from "../../../lab/hosts/packaged_files.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
+import { runStatements } from "../../../lab/sandbox.ts";
+import { defaultDeadlineMs } from "../../../lab/wait.ts";
+import { Connection, type Row } from "../../../mysql/client/client.ts";
 import { whyMissing } from "../../programs.ts";
 import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 
 const checkout = new URL("../../../", import.meta.url).pathname;
-const packages = "mysql-server,python3,nftables,iputils-arping,zstd";
+const packages = "mysql-server,python3-apt,nftables,iputils-arping,zstd";
 /** A backup needs room for a copy of the data, and leaves 1 GiB free. */
 const diskMegabytes = 4_096;
 const bootstrapMs = 1_800_000;
@@ -98,6 +101,11 @@ export class DebianHost {
     this.#system = system;
   }
 
+  /** Its node ID, once it has an agent. */
+  get id(): string {
+    return `${this.address}:8801`;
+  }
+
   get powered(): boolean {
     return this.#systemd !== null;
   }
@@ -116,6 +124,16 @@ export class DebianHost {
   /** Like `run`, but the commands must succeed. Returns their output. */
   must(commands: string): Promise<string> {
     return this.systemd.must(session + commands);
+  }
+
+  root(connectMs = defaultDeadlineMs): Promise<Connection> {
+    const socketPath = this.systemd.path("/run/mysqld/mysqld.sock");
+    return Connection.connect({ user: "root", password: "", socketPath, connectMs });
+  }
+
+  /** Returns the rows of the last statement. */
+  sql(...statements: readonly string[]): Promise<readonly Row[]> {
+    return runStatements(this.root(), ...statements);
   }
 
   /** Returns once systemd responds. The enabled units may still be starting. */

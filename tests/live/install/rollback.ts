@@ -4,6 +4,7 @@ import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { assertSafe } from "../../../lab/safety.ts";
 import type { SystemdHost } from "./systemd_host.ts";
+import { codeBlocks } from "./manual.ts";
 
 const root = new URL("../../../", import.meta.url).pathname;
 const buildMs = 600_000;
@@ -50,10 +51,7 @@ export async function upgradeAgain(host: SystemdHost, packagePath: string): Prom
 }
 
 function documentedCommands(version: string): { readonly build: string; readonly install: string } {
-  const page = Deno.readTextFileSync(`${root}docs/rollback.md`);
-  const section = page.split(/^#+ /m).find((text) => text.startsWith(`Roll back to ${version}\n`));
-  const [build, install, ...more] = [...(section ?? "").matchAll(/^```sh\n([^]*?)^```$/gm)]
-    .map(([, commands]) => commands);
+  const [build, install, ...more] = codeBlocks("rollback.md", `Roll back to ${version}`);
   assert.ok(build && install && more.length === 0, `the rollback to ${version} needs two blocks`);
   return { build, install };
 }

@@ -1,0 +1,88 @@
+/** Reads the code blocks of the manual, and types their commands into terminals on Debian hosts. */
+import assert from "node:assert/strict";
+import { stdout } from "node:process";
+import { quoteShell } from "../../../lib/text.ts";
+import type { DebianHost, DebianHosts } from "./debian_hosts.ts";
+
+const commandMs = 1_200_000;
+/** The manual's address of host N is 10.0.0.N. */
+const documentedAddress = /\b10\.0\.0\.(\d)\b/g;
+
+/** The code blocks between a heading and the next one. */
+export function codeBlocks(page: string, heading: string, language = "sh"): readonly string[] {
+  const text = Deno.readTextFileSync(new URL(`../../../docs/${page}`, import.meta.url));
+  const section = text.split(/(?:^|\n\n)#+ /).find((one) => one.startsWith(`${heading}\n`)) ?? "";
+  const blocks = [...section.matchAll(/^ *```(\w+)\n([^]*?)^ *```$/gm)]
+    .flatMap(([, name, code = ""]) => name === language ? [code] : []);
+  assert.ok(blocks.length > 0, `${page} has no ${language} block under "${heading}"`);
+  return blocks;
+}
+
+/** A reader of the manual, who pastes join tokens and confirms questions. */
+export class Operator {
+  commands = 0;
+  prompts = 0;
+  readonly #hosts: DebianHosts;
+  /** By the invited host's address. */
+  readonly #tokens = new Map<string, string>();
+
+  constructor(hosts: DebianHosts) {
+    this.#hosts = hosts;
+  }
+
+  /**
+   * Runs a section's commands. A comment names their hosts by address, or all `members` with "on each
+   * host". Other commands run on the first member.
+   */
+  async follow(page: string, heading: string, members: readonly DebianHost[]): Promise<void> {
+    const hostOf = (number: unknown) => this.#hosts.host(Number(number));
+    for (const line of codeBlocks(page, heading).join("").trim().split(/\n+/)) {
+      const [, comment = ""] = line.split(" # ");
+      const named = [...comment.matchAll(documentedAddress)].map(([, number]) => hostOf(number));
+      const unnamed = comment.includes("on each host") ? members : members.slice(0, 1);
+      const command = line.replace(documentedAddress, (_, number) => hostOf(number).address);
+      for (const host of named.length > 0 ? named : unnamed) await this.type(host, command.trim());
+    }
+  }
+
+  /** Runs a command that must succeed. */
+  async type(host: DebianHost, command: string): Promise<void> {
+    this.commands++;
+    print(`${host.name}# ${command}`);
+    const env = ["env", "--chdir=/root", "DEBIAN_FRONTEND=noninteractive", "NO_COLOR=1"];
+    const inHost = host.systemd.command([...env, "bash", "-c", command]).map(quoteShell).join(" ");
+    const args = ["-qec", inHost, "/dev/null"];
+    await using terminal = new Deno.Command("script", { args, stdin: "piped", stdout: "piped" })
+      .spawn();
+    const keyboard = terminal.stdin.getWriter();
+    const signal = AbortSignal.timeout(commandMs);
+    let screen = "";
+    try {
+      for await (const text of terminal.stdout.pipeThrough(new TextDecoderStream(), { signal })) {
+        screen += text;
+        const answer = this.#answer(host, screen);
+        if (answer === undefined) continue;
+        this.prompts++;
+        screen += "\n";
+        await keyboard.write(new TextEncoder().encode(`${answer}\n`));
+      }
+      assert.equal((await terminal.status).code, 0);
+    } catch (cause) {
+      throw new Error(`${host.name}# ${command}\n${screen}`, { cause });
+    } finally {
+      await keyboard.close();
+    }
+    for (const [, address = "", token = ""] of screen.matchAll(/([\d.]+):\d+ +(xenon-join-\S+)/g)) {
+      this.#tokens.set(address, token);
+    }
+  }
+
+  #answer(host: DebianHost, screen: string): string | undefined {
+    if (screen.endsWith("Join token: ")) return this.#tokens.get(host.address) ?? "";
+    return /\(yes\/no\).*$/.test(screen) ? "yes" : undefined;
+  }
+}
+
+export function print(line: string): void {
+  stdout.write(`${line}\n`);
+}

@@ -1,0 +1,262 @@
+/**
+ * The manual's routine jobs as they are written, on Debian hosts with Debian's mysql-server, under
+ * writes. Each job reports its commands, client errors and checksums.
+ */
+import assert from "node:assert/strict";
+import { Ledger } from "../../../lab/ledger.ts";
+import { FixedLocator, Locator } from "../../../lab/locator.ts";
+import { assertSafe, assertSameData, isWritable, tableChecksums } from "../../../lab/safety.ts";
+import { writtenIntegers } from "../../../lab/verdict.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { Workload, workloadSchema } from "../../../lab/workload.ts";
+import { succeeded } from "../../../lib/process.ts";
+import { skippable } from "../../programs.ts";
+import { type DebianHost, DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
+import { codeBlocks, Operator, print } from "./manual.ts";
+
+const account = { user: "shop", password: "of-the-shop" };
+
+interface Site {
+  readonly hosts: DebianHosts;
+  readonly ledger: Ledger;
+  members: readonly DebianHost[];
+}
+
+interface Job {
+  readonly name: string;
+  readonly run: (site: Site, operator: Operator) => Promise<void>;
+  readonly commandsMax?: number;
+  /** Clients stay connected to the first host, and must see no error. */
+  readonly undisturbed?: true;
+}
+
+Deno.test(
+  skippable("the manual installs and upgrades a cluster", whyNoDebianHosts()),
+  async (test) => {
+    await using hosts = await DebianHosts.open(3);
+    await runJobs(test, hosts, [
+      { name: "install", run: install, commandsMax: 8 },
+      { name: "upgrade MySQL", run: upgradeMysql, commandsMax: 1 },
+      { name: "upgrade MySQL with apt-get alone", run: upgradePackages },
+      { name: "upgrade a stopped MySQL", run: upgradeStopped },
+      { name: "upgrade xenon", run: upgradeXenon },
+      { name: "reboot every host", run: reboot },
+    ]);
+  },
+);
+
+Deno.test(
+  skippable("the manual adopts servers and replaces one", whyNoDebianHosts()),
+  async (test) => {
+    await using hosts = await DebianHosts.open(4);
+    await startReplication(hosts);
+    await runJobs(test, hosts, [
+      { name: "adopt", run: adopt, commandsMax: 8, undisturbed: true },
+      { name: "replace the first host", run: replace, commandsMax: 3 },
+      { name: "reboot every host", run: reboot },
+    ]);
+  },
+);
+
+async function install({ members }: Site, operator: Operator): Promise<void> {
+  await operator.follow("install.md", "Install", members);
+  await (await primaryOf(members)).sql(...workloadSchema(account));
+}
+
+async function adopt({ members }: Site, operator: Operator): Promise<void> {
+  const before = await mysqlPids(members);
+  await operator.follow("adopt.md", "Adopt existing replication", members);
+  assert.deepEqual(await mysqlPids(members), before);
+}
+
+async function replace(site: Site, operator: Operator): Promise<void> {
+  await site.hosts.host(1).powerOff();
+  site.members = site.hosts.all.slice(1);
+  const primary = await primaryOf(site.members.slice(0, 2));
+  const unacknowledged = () => primary.sql("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_no_tx'");
+  const before = await unacknowledged();
+  await operator.follow("members.md", "Replace a dead host", site.members);
+  assert.deepEqual(await unacknowledged(), before);
+}
+
+async function upgradeMysql({ members }: Site, operator: Operator): Promise<void> {
+  const [setting = ""] = codeBlocks("maintenance.md", "Upgrade MySQL", "toml");
+  for (const host of members) {
+    const path = host.systemd.path("/etc/xenon/xenon.toml");
+    Deno.writeTextFileSync(path, Deno.readTextFileSync(path).replace(/^\[mysql\]\n/m, setting));
+    await host.must("xenon config reload");
+  }
+  await upgrading(
+    members,
+    "mysql-server",
+    () => operator.follow("maintenance.md", "Upgrade MySQL", members),
+  );
+}
+
+async function upgradePackages({ members }: Site, operator: Operator): Promise<void> {
+  await upgrading(members, "mysql-server", async () => {
+    for (const host of await primaryLast(members)) {
+      await operator.follow("maintenance.md", "Package upgrades", [host]);
+    }
+  });
+}
+
+async function upgradeStopped({ members }: Site, operator: Operator): Promise<void> {
+  const [replica] = await primaryLast(members);
+  assert.ok(replica);
+  await operator.type(replica, "systemctl stop mysql");
+  await operator.type(replica, "apt-get install --reinstall mysql-server");
+  assert.match(await replica.must("xenon mysql status -o json"), /an operator stopped MySQL/);
+  assert.deepEqual(await mysqlPids([replica]), ["0"]);
+  await operator.type(replica, "systemctl start mysql");
+  assertSafe(!await isWritable(replica), "a restarted server is writable");
+}
+
+async function upgradeXenon({ members }: Site, operator: Operator): Promise<void> {
+  const before = await mysqlPids(members);
+  await upgrading(members, "xenon", async () => {
+    for (const host of await primaryLast(members)) {
+      await operator.follow("maintenance.md", "Upgrade xenon", [host]);
+    }
+  });
+  assert.deepEqual(await mysqlPids(members), before);
+}
+
+async function reboot({ members }: Site): Promise<void> {
+  for (const host of await primaryLast(members)) {
+    await host.reboot();
+    await waitFor(async () => succeeded(await host.run("systemctl is-active xenon")));
+    await host.must("xenon cluster status --wait --timeout 300");
+  }
+}
+
+/** A failed job ends the test, and prints the agents' logs. */
+async function runJobs(
+  test: Deno.TestContext,
+  hosts: DebianHosts,
+  jobs: readonly Job[],
+): Promise<void> {
+  const site = { hosts, ledger: new Ledger(), members: hosts.all.slice(0, 3) };
+  for (const job of jobs) {
+    if (await test.step(job.name, () => runJob(site, job))) continue;
+    for (const host of site.members.filter(({ powered }) => powered)) {
+      print(await host.must("hostname; journalctl -u xenon -u mysql -o cat -n 80"));
+    }
+    return;
+  }
+}
+
+async function runJob(
+  site: Site,
+  { name, run, commandsMax = Infinity, undisturbed }: Job,
+): Promise<void> {
+  const { hosts, ledger } = site;
+  const locator = undisturbed
+    ? new FixedLocator(`${hosts.host(1).address}:3306`)
+    : new Locator(hosts.all.map(({ id }) => id));
+  const pace = { writers: 1, everyMs: 100, timeoutMs: 30_000 };
+  await using workload = new Workload({ locator, ownsLocator: true, ledger, account, ...pace });
+  const operator = new Operator(hosts);
+  const earlierWrites = ledger.acknowledged.length;
+  // A new installation has no clients before it is complete.
+  if (run === install) await run(site, operator);
+  workload.start();
+  await workload.waitForWrites();
+  if (run !== install) await run(site, operator);
+  await workload.waitForWrites(10);
+  await workload.stop();
+  const checksum = await verify(site);
+  const { commands, prompts } = operator;
+  print(
+    `${name}: ${commands} commands, ${prompts} prompts, ${
+      ledger.acknowledged.length - earlierWrites
+    } writes, ` +
+      `${workload.errors.length} client errors; every member has ${checksum}`,
+  );
+  assert.ok(commands <= commandsMax, `${commands} commands`);
+  if (undisturbed) assert.deepEqual(workload.errors, []);
+}
+
+/** Checks that the members are healthy and have the same data, and returns its checksum. */
+async function verify({ members, ledger }: Site): Promise<string | undefined> {
+  const primary = await primaryOf(members);
+  const { status } = JSON.parse(
+    await primary.must("xenon cluster status --wait --timeout 300 -o json"),
+  );
+  assert.equal(status.length, members.length);
+  await assertSameData(members);
+  const present = await writtenIntegers(primary);
+  const lost = ledger.acknowledged.filter(({ integer }) => !present.has(integer));
+  assertSafe(lost.length === 0, `${lost.length} acknowledged writes are lost`);
+  for (const host of members) {
+    const [own] = await host.sql("SELECT @@gtid_executed AS gtids");
+    const [extra] = await primary.sql(
+      `SELECT GTID_SUBTRACT('${own?.["gtids"]}', @@gtid_executed) AS gtids`,
+    );
+    assertSafe(
+      extra?.["gtids"] === "",
+      `${host.name} has the errant transactions ${extra?.["gtids"]}`,
+    );
+  }
+  return (await tableChecksums(primary)).get("`xenon_demo`.`numbers`");
+}
+
+/** Records an older version as installed, so that apt has an upgrade, which `upgrade` must install. */
+async function upgrading(
+  members: readonly DebianHost[],
+  name: string,
+  upgrade: () => Promise<void>,
+): Promise<void> {
+  for (const host of members) {
+    await host.must(
+      `sed -i '/^Package: ${name}$/,/^$/ s/^Version: .*/&~old/' /var/lib/dpkg/status`,
+    );
+  }
+  await upgrade();
+  for (const host of members) {
+    assert.doesNotMatch(await host.must(`dpkg-query --show ${name}`), /~old/);
+    assert.equal(await host.must("dpkg --audit"), "");
+  }
+}
+
+/** Asynchronous replication from the first host to the next two, without xenon. */
+async function startReplication(hosts: DebianHosts): Promise<void> {
+  const source = hosts.host(1);
+  await Promise.all([1, 2, 3].map((number) =>
+    hosts.host(number).must(
+      `printf '%s\\n' '[mysqld]' server_id=${number} 'bind-address=*' gtid_mode=ON \\
+        enforce_gtid_consistency=ON >/etc/mysql/mysql.conf.d/replication.cnf
+      systemctl restart mysql`,
+    )
+  ));
+  await source.sql(
+    "CREATE USER replica IDENTIFIED BY 'of-the-replicas'",
+    "GRANT REPLICATION SLAVE ON *.* TO replica",
+    ...workloadSchema(account),
+  );
+  for (const replica of hosts.all.slice(1, 3)) {
+    await replica.sql(
+      `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${source.address}', SOURCE_USER = 'replica',
+        SOURCE_PASSWORD = 'of-the-replicas', SOURCE_AUTO_POSITION = 1, SOURCE_SSL = 1`,
+      "START REPLICA",
+      "SET PERSIST read_only = ON",
+    );
+  }
+}
+
+function primaryOf(members: readonly DebianHost[]): Promise<DebianHost> {
+  return waitFor(async () => {
+    return members[(await Promise.all(members.map(isWritable))).indexOf(true)];
+  }, "no server is writable");
+}
+
+async function primaryLast(members: readonly DebianHost[]): Promise<readonly DebianHost[]> {
+  const primary = await primaryOf(members);
+  return [...members.filter((host) => host !== primary), primary];
+}
+
+function mysqlPids(hosts: readonly DebianHost[]): Promise<readonly string[]> {
+  return Promise.all(
+    hosts.map((host) => host.must("systemctl show --property=MainPID --value mysql")),
+  );
+}
