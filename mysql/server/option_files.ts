@@ -44,8 +44,8 @@ export interface ReadFiles {
   readonly paths: readonly string[];
   /** The !includedir directories, in order, without a trailing slash. */
   readonly directories: readonly string[];
-  /** The names in the files that mysqld must know, because they lack the prefix "loose". */
-  readonly required: ReadonlySet<string>;
+  /** The names that mysqld must know, because they lack the prefix "loose", each with `file:line`. */
+  readonly required: ReadonlyMap<string, readonly string[]>;
 }
 
 /** The options, and the directories in which further option files can be placed. */
@@ -53,7 +53,7 @@ export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFil
   const found = new Map<string, string | null>();
   const paths: string[] = [];
   const directories: string[] = [];
-  const required = new Set<string>();
+  const required = new Map<string, readonly string[]>();
   const given = commandLineOptions(start.args);
   const suffix = given.get("defaults-group-suffix") ?? "";
   const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
@@ -92,7 +92,7 @@ interface Reading {
   readonly found: Map<string, string | null>;
   readonly paths: string[];
   readonly directories: string[];
-  readonly required: Set<string>;
+  readonly required: Map<string, readonly string[]>;
   readonly depth: number;
 }
 
@@ -101,7 +101,7 @@ function readFile(path: string, reading: Reading): void {
   const text = depth > includesMax ? null : files.text(path);
   reading.paths.push(path);
   let ours = false;
-  for (const raw of (text ?? "").split("\n")) {
+  for (const [index, raw] of (text ?? "").split("\n").entries()) {
     const line = raw.trim();
     const include = /^!(include|includedir)\s+(.+)$/.exec(line);
     if (include !== null) {
@@ -114,7 +114,7 @@ function readFile(path: string, reading: Reading): void {
     }
     const group = /^\[([^\]]*)\]/.exec(line)?.[1];
     if (group !== undefined) ours = groups.has(group.trim());
-    else if (ours) keepLine(line, reading);
+    else if (ours) keepLine(line, `${path}:${index + 1}`, reading);
   }
 }
 
@@ -123,11 +123,12 @@ function filesIn(directory: string, files: OptionFiles): readonly string[] {
   return names.toSorted().map((name) => `${directory}/${name}`);
 }
 
-function keepLine(line: string, { found, required }: Reading): void {
+function keepLine(line: string, location: string, { found, required }: Reading): void {
   const [, token, value] = /^([A-Za-z][\w.-]*)\s*(?:=(.*))?$/.exec(withoutComment(line)) ?? [];
   if (token === undefined) return;
-  keep(found, nameOf(token), value === undefined ? null : plain(value));
-  if (!/^loose[-_]/i.test(token)) required.add(nameOf(token));
+  const name = nameOf(token);
+  keep(found, name, value === undefined ? null : plain(value));
+  if (!/^loose[-_]/i.test(token)) required.set(name, [...required.get(name) ?? [], location]);
 }
 
 /**
@@ -193,6 +194,8 @@ export interface OptionSources {
 export interface OptionError {
   readonly kind: "unknown" | "value";
   readonly option: string;
+  /** `file:line` of each occurrence. */
+  readonly locations?: readonly string[] | undefined;
 }
 
 const modifier = /^(?:(?:skip|disable|enable|maximum)-)?(?:plugin-)?/;

@@ -60,7 +60,8 @@ export async function findOptionErrors(
 ): Promise<readonly OptionError[]> {
   const help = await runHelp(start);
   const { required } = readOptionFiles({ ...start, series: seriesIn(help.stdoutTail) }, files);
-  return optionErrors({ written: [...required], help, running });
+  return optionErrors({ written: [...required.keys()], help, running })
+    .map((error) => ({ ...error, locations: required.get(error.option) }));
 }
 
 function seriesIn(help: string): string | null {

@@ -202,13 +202,13 @@ export function checkOptionErrors(
   file: string,
   known: readonly string[],
 ): Result[] {
-  return errors.map(({ kind, option }) => {
+  return errors.map(({ kind, option, locations = [file, "an included file"] }) => {
     const about = option.replaceAll("-", "_");
     const nearest = kind === "unknown" && nearestName(about, known);
     const problem = kind === "unknown" ? "is unknown" : "has an invalid value";
     return {
       message: `the option ${about} ${problem}, so MySQL would not start again`,
-      fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${file} or an included file`,
+      fix: `${nearest ? `change it to ${nearest}` : "correct it"} in ${locations.join(" or ")}`,
       about,
     };
   });

@@ -134,7 +134,7 @@ export class ServerCommands {
   }
 
   async #startServer(report: (sentence: string) => void): Promise<string> {
-    const { watch, clock, store } = this.#options;
+    const { watch, clock, store, server } = this.#options;
     await store.remember({ stopped: false, unitStop: null });
     const begunAt = clock.now();
     const ran = watch.identity !== null;
@@ -144,14 +144,15 @@ export class ServerCommands {
     }
     const launchedAt = clock.now();
     let pid = 0;
-    const answers = await this.#until(workMs, () => {
+    const answers = await this.#until(workMs, async () => {
       const { identity } = watch;
       if (identity !== null) {
         pid = identity.pid;
         return watch.answeredAt > (ran ? -Infinity : begunAt);
       }
-      // The process appeared and exited, or exited before it was seen.
-      if (pid > 0 || clock.now() - launchedAt >= appearMs) throw new Error(this.#ended());
+      if (pid === 0 && clock.now() - launchedAt < appearMs) return false;
+      // On a busy host, the monitor's own search may still be running.
+      if (await server.identify() === null) throw new Error(this.#ended());
       return false;
     }, (seconds) => report(`mysqld has not answered for ${seconds} s: ${watch.condition}`));
     if (!answers) throw new Error(`mysqld ${pid} does not answer: ${watch.condition}`);
@@ -316,13 +317,13 @@ export class ServerCommands {
   /** Waits for a condition, calling `onProgress` every five seconds. False on a timeout. */
   async #until(
     limitMs: number,
-    holds: () => boolean,
+    holds: () => boolean | Promise<boolean>,
     onProgress: (seconds: number) => void = () => {},
   ): Promise<boolean> {
     const { clock } = this.#options;
     const begunAt = clock.now();
     let reportedAt = begunAt;
-    while (!holds()) {
+    while (!await holds()) {
       const now = clock.now();
       if (now - begunAt >= limitMs) return false;
       if (now - reportedAt >= reportEveryMs) {

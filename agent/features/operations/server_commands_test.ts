@@ -255,6 +255,21 @@ Deno.test("start clears the stopped flag and waits until the server responds", a
   assert.match((await world.finish(call)).sentences.at(-1) ?? "", /^mysqld was already running/);
 });
 
+Deno.test("start waits for a process that the monitor is slow to find", async () => {
+  const node = new World();
+  const watch = {
+    identity: null,
+    answeredAt: -Infinity,
+    condition: "starting",
+    startNow: () => Promise.resolve(),
+  };
+  const call = await node.commands({ watch });
+  await call("mysql.start");
+  await node.clock.advance(10_000);
+  Object.assign(watch, { identity, answeredAt: node.clock.now() });
+  assert.equal((await node.finish(call)).state, "done");
+});
+
 Deno.test("start reports a crash during startup, and waits for crash recovery", async () => {
   const dying = new World();
   dying.runs = false;

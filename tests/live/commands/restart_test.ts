@@ -43,7 +43,7 @@ async function refusals(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
   const before = await processes(cluster);
   const mistakes = {
-    "max_conections=9": /max_conections is unknown.*change it to max_connections/,
+    "max_conections=9": /max_conections is unknown.*change it to max_connections in \S+my.cnf:\d+/,
     "innodb_buffer_pool_size=1X": /innodb_buffer_pool_size has an invalid value/,
     "[mysqld": /Wrong group definition/,
   };
