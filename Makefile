@@ -22,7 +22,7 @@ SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json \
 	agent/features/dashboard/assets.json package.json $(wildcard packaging/*.*) $(GIT_LOG)
 PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redhat/* prometheus/* grafana/*)) \
-	$(wildcard docs/*.md docs/*/*) config.example.toml README.md CHANGELOG.md
+	$(wildcard docs/*.md docs/*/* packaging/ansible/*/*/*) config.example.toml README.md CHANGELOG.md
 # The packages that this machine can build.
 PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
 NEEDS_PACKAGES = $(if $(PARTS),$(findstring package,$(PARTS))$(findstring /install/,$(PARTS)),$(THOROUGH))
