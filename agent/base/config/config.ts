@@ -15,7 +15,7 @@ import {
   settings,
 } from "./config_schema.ts";
 import { type Config, shapeConfig, type Values } from "./config_shape.ts";
-import { explainSyntax, normalizeToml, readValue, unitWarning } from "./config_typing.ts";
+import { explainSyntax, normalizeToml, readValue, unitHint, unitWarning } from "./config_typing.ts";
 
 const charactersMax = 256 * 1024;
 
@@ -101,7 +101,11 @@ export function readConfigText(typed: string): DetailedResult {
       return values.set(setting.path, value);
     }
     const found = setting.secret ? "another kind of value" : JSON.stringify(written).slice(0, 60);
-    report(problems, setting.path, `Expected ${setting.wanted}, found ${found}`);
+    report(
+      problems,
+      setting.path,
+      `Expected ${setting.wanted}, found ${found}${unitHint(setting, written)}`,
+    );
   };
   for (const [section, keys] of Object.entries(document.sections)) {
     if (!isTable(keys)) {

@@ -6,7 +6,7 @@ import { nearestName, readConfigText } from "./config.ts";
 import { formatValue, type Value } from "./config_key.ts";
 import { findPlaces } from "./config_places.ts";
 import { displayName, findSetting, settings } from "./config_schema.ts";
-import { arrayValue, normalizeToml, readValue, unitWarning } from "./config_typing.ts";
+import { arrayValue, normalizeToml, readValue, unitHint, unitWarning } from "./config_typing.ts";
 
 export interface Wanted {
   readonly section: string;
@@ -38,7 +38,11 @@ export function readWanted(path: string, typed: string): Wanted | Refused {
   // The shell may have removed the quotes of the items.
   const items = setting.split && /^\s*\[(.*)\]\s*$/.exec(typed)?.[1]?.replace(/["']/g, "");
   const value = readValue(setting, items === undefined ? typed : setting.split?.(items));
-  if (value === null) return { refused: `${path} must be ${wanted}, not ${JSON.stringify(typed)}` };
+  if (value === null) {
+    return {
+      refused: `${path} must be ${wanted}, not ${JSON.stringify(typed)}${unitHint(setting, typed)}`,
+    };
+  }
   const hasSuffix = setting.unit !== undefined && Number.isNaN(Number(typed));
   const warning = unitWarning(setting, typed);
   return {

@@ -67,6 +67,13 @@ Deno.test("an implausible bare number keeps its meaning, with a warning", () => 
   }
 });
 
+Deno.test("the error for a bare number names its unit, and suggests seconds", () => {
+  const path = "raft.leader-command-timeout";
+  for (const result of [readConfigText(`${path} = 30`), readWanted(path, "30")]) {
+    assert.match(JSON.stringify(result), /means milliseconds; did you mean ..30s/);
+  }
+});
+
 Deno.test("a value of the wrong kind or precision is an error", () => {
   for (
     const line of [

@@ -73,6 +73,14 @@ export function unitWarning(
     `"${sample}", or write "${formatQuantity(value, unit)}" to keep it`;
 }
 
+/** The end of the error for a rejected bare number; otherwise empty. */
+export function unitHint(key: KeySpec, written: unknown): string {
+  const value = unquoted(written);
+  if (key.unit === undefined || typeof value !== "number") return "";
+  const inSeconds = readValue(key, `${value}s`) === null ? "" : `; did you mean "${value}s"?`;
+  return `: a number without a unit means ${key.unit.name}${inSeconds}`;
+}
+
 function unquoted(value: unknown): unknown {
   if (typeof value !== "string") return value;
   if (/^\d{1,15}$/.test(value)) return Number(value);
