@@ -41,7 +41,9 @@ await testWithSeries("a plain 8.0 server is migrated to an 8.4 cluster from a du
   await expectCommand(site, follow, {
     output: /read-only; rebuild [^]*incomplete.*forgotten.*probes[^]*standby of/,
   });
-  await (await waitForLeader(site)).catchUp(await source.executed());
+  // A dry run does not wait for a lagging standby.
+  await plain.stopWorkloads();
+  assert.ok(await (await waitForLeader(site)).catchUp(await source.executed()));
   await expectCommand(site, ["cluster", "promote", "--dry-run"], {
     code: 1,
     output: /forgotten.*probes/,
@@ -99,7 +101,7 @@ async function serveWrites(plain: Cluster): Promise<ClusterNode> {
     ...workloadSchema(plain.account),
     ...standbyAccountSql,
   );
-  writeEverywhere(plain, [source]);
+  writeEverywhere(plain, [source], 500);
   await waitForWriteOn(plain, plain);
   return source;
 }
@@ -114,7 +116,7 @@ async function runClient({ setup, socket }: ClusterNode, command: string): Promi
 }
 
 async function migrate(plain: Cluster, source: ClusterNode, site: Cluster): Promise<void> {
-  writeEverywhere(plain, site.nodes);
+  writeEverywhere(plain, [source, ...site.nodes]);
   const leader = await waitForLeader(site);
   await leader.signalServer("SIGKILL");
   await waitForLeader(site, leader);
