@@ -18,7 +18,7 @@ export async function findConfig(env: Environment, flag: string | undefined): Pr
   const paths = tried.map((path) => `"${path}"`).join(", ");
   throw new CommandError(
     `Cannot find the config: --config and XENON_CONFIG are not set, and there is no ${paths}`,
-    { next: "create one with xenon init, or specify one with --config FILE" },
+    { next: "create one with xenon init or xenon join, or specify one with --config FILE" },
   );
 }
 

@@ -15,5 +15,6 @@ export {
   newTokenSecret,
   parseToken,
   redeemToken,
+  TokenRefused,
 } from "../features/join/exchange.ts";
 export { inheritedCommands, inheritedFiles, isInherited } from "../features/join/grant.ts";

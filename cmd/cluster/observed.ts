@@ -8,6 +8,8 @@ export const observedTitle = "Existing replication, as this server sees it";
 export const adoptionHint =
   'See what adopting it would change: "xenon cluster add NODES --dry-run"';
 
+const joinHint = 'If hosts were invited, the cluster starts when each has run "xenon join"';
+
 /** The agent has to open a new MySQL connection for this. */
 const deadlineMsMin = 5_000;
 
@@ -39,7 +41,7 @@ export function observedLines(node: NodeReplication): readonly string[] {
 
 /** The same as a block of text. */
 export function observedBlock(node: NodeReplication): readonly string[] {
-  return [observedTitle, ...observedLines(node).map((line) => `  ${line}`), adoptionHint];
+  return [observedTitle, ...observedLines(node).map((line) => `  ${line}`), joinHint, adoptionHint];
 }
 
 /** Adds the replication to the output of `cluster status`. */

@@ -173,12 +173,12 @@ export async function applyFixes(
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
   const lines = fixes.filter((one) => one.kind === "line");
   const statements = fixes.flatMap((one) => one.kind === "statement" ? [one.sql] : []);
-  if (lines.length > 0) env.report(`Write to ${ownFile}, for the next start of MySQL:`);
+  if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
   for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
-  if (statements.length > 0) env.report("Run in MySQL now:");
+  if (statements.length > 0) env.report("Statements for the running MySQL:");
   for (const sql of statements) env.report(`  ${sql}`);
   if (hook !== null) {
-    env.report(`Write to ${stopHookPath(hook.unit)}, then run systemctl daemon-reload:`);
+    env.report(`New in ${stopHookPath(hook.unit)}, followed by systemctl daemon-reload:`);
     env.report("  an ExecStop that runs xenon mysql prestop");
   }
   if (!yes) {

@@ -123,9 +123,9 @@ Deno.test("xenon doctor --fix lists its changes, and applies them only after con
     assert.match(written[ownFile] ?? "", /\[mysqld\]\nrelay_log_recovery = OFF\n$/);
     assert.deepEqual(told, ["SET PERSIST innodb_flush_log_at_trx_commit = 1"]);
     assert.deepEqual(said, [
-      `Write to ${ownFile}, for the next start of MySQL:`,
+      `New in ${ownFile}, for the next start of MySQL:`,
       "  relay_log_recovery = OFF",
-      "Run in MySQL now:",
+      "Statements for the running MySQL:",
       "  SET PERSIST innodb_flush_log_at_trx_commit = 1",
     ]);
   }

@@ -11,6 +11,7 @@ import {
   newPrivateKey,
   parseToken,
   redeemToken,
+  TokenRefused,
 } from "../../agent/exports/host.ts";
 import { quoteAccount, quoteString } from "../../mysql/sql/quote.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
@@ -47,8 +48,9 @@ export async function configure(context: Configuring): Promise<void> {
   const grant = await redeemToken(token, privateKey).catch((cause) => {
     throw new CommandError(`Cannot join through ${token.issuer}`, {
       cause,
-      next: "if that agent was unreachable, repeat the command; otherwise get a new token with " +
-        `xenon invite ${token.node} on a member`,
+      next: cause instanceof TokenRefused
+        ? `get a new token with xenon invite ${token.node} on a member`
+        : `check that its agent runs and no firewall blocks its port, and ${sameToken}`,
     });
   });
   const inherited = Object.entries(grant.settings).filter(([key]) =>

@@ -30,7 +30,15 @@ export function joinOptions(line: CommandLine) {
     .option("--interface <name>", "Interface for the virtual IP; by default that of this address")
     .option("--discard-data", "Replace this server's data with the cluster's")
     .option("--yes", "Confirm the adoption of running servers, and the cluster's hooks");
-  return serverOptions(own).addOption(outputOption());
+  return serverOptions(own).addOption(outputOption()).allowExcessArguments().hook(
+    "preAction",
+    (parsed) => {
+      if (parsed.args.length === 0) return;
+      parsed.error(
+        "other users can see arguments: give the token at the prompt, on standard input or with --token-file",
+      );
+    },
+  );
 }
 
 export type JoinRequest = OptionsOf<typeof joinOptions>;

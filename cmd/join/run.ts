@@ -186,7 +186,8 @@ function result(node: string, changes: readonly boolean[], waitingFor: readonly 
   const changed = changes.includes(true);
   const state = waitingFor.length > 0 ? "waiting" : "member";
   const text = state === "waiting"
-    ? `${node} is ready. The cluster starts when xenon join has run on ${waitingFor.join(", ")}`
+    ? `${node} is ready. The cluster starts when xenon join has run on ${waitingFor.join(", ")}\n` +
+      "To change that list, repeat xenon init --invite on the first host, and then xenon join"
     : `${node} is a member${changed ? "" : " already; nothing was changed"}`;
   return {
     text: `${text}\n`,

@@ -75,17 +75,22 @@ export function sealGrant(grant: Grant, secret: string, { publicKey }: JoinReque
   return { publicKey: keys.getPublicKey("hex"), sealed };
 }
 
+/** The issuer has responded, and repeating the request cannot help. */
+export class TokenRefused extends Error {}
+
 /** Rejects with the issuer's reason, or with why the issuer is not trusted. */
 export async function redeemToken(token: JoinToken, privateKey: string): Promise<Grant> {
   const { issuer, node, secret, caHash } = token;
   const ca = caHash === null ? null : await send(`http://${issuer}${joinPaths.ca}`, null);
-  if (ca !== null && sha256(ca) !== caHash) throw new Error("its CA is not the one in the token");
+  if (ca !== null && sha256(ca) !== caHash) {
+    throw new TokenRefused("its CA is not the one in the token");
+  }
   const keys = createECDH(curve);
   keys.setPrivateKey(Buffer.from(privateKey, "hex"));
   const publicKey = keys.getPublicKey("hex");
   const request = { node, publicKey, signature: signRequest(secret, publicKey) };
   const reply = parseJson(await send(`http://${issuer}${joinPaths.redeem}`, ca, request));
-  if (v.is(refusalSchema, reply)) throw new Error(reply.because);
+  if (v.is(refusalSchema, reply)) throw new TokenRefused(reply.because);
   const text = v.is(replySchema, reply) &&
     unseal(reply.sealed, agree(secret, keys, reply.publicKey));
   const grant = parseJson(text || "");

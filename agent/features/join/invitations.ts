@@ -36,15 +36,19 @@ export class Invitations {
     return new Invitations(options, parseJson(text ?? ""));
   }
 
+  /** Without those whose tokens expired unused, unless the cluster would then be asynchronous. */
   get nodes(): readonly string[] {
-    return [...this.#byNode.keys()];
+    const expected = [...this.#byNode].filter(([, one]) =>
+      one === null || one.usedBy !== null || this.#options.date() < one.expiresAt
+    );
+    return expected.length < 2 ? [...this.#byNode.keys()] : expected.map(([node]) => node);
   }
 
   /** Returns when the tokens expire. */
   async add({ nodes, secrets, exclusive, forMs }: Params<"join.invite">): Promise<number> {
     const sealing = this.#sealing();
     const expiresAt = this.#options.date() + forMs;
-    for (const node of this.nodes) {
+    for (const node of this.#byNode.keys()) {
       if (exclusive && !nodes.includes(node)) this.#byNode.delete(node);
     }
     for (const node of nodes) if (!this.#byNode.has(node)) this.#byNode.set(node, null);

@@ -35,6 +35,7 @@ async function startCluster([first, second, third]: Hosts): Promise<void> {
   const tokens = await first.must(`xenon init --invite ${second.address},${third.address} \\
       --mysql-admin ha --mysql-passwd-file password
     mysql -e "CREATE DATABASE shop; CREATE TABLE shop.t (id SERIAL)"
+    xenon invite ${first.address}:1 --for 1s >&2
     systemctl restart xenon`);
   const [forSecond, forThird] = tokens.split("\n");
   await refused(third, `echo ${forSecond} | xenon join`, /The token is for/);
