@@ -9,7 +9,7 @@ import { applyFixes } from "../doctor/command.ts";
 import { observedFindings } from "../doctor/observed.ts";
 import { CommandError } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
-import type { Cluster, CommandContext, FoundConfig } from "../ports.ts";
+import type { Cluster, CommandContext, CommonOptions, FoundConfig } from "../ports.ts";
 import { readConfig } from "../real/cluster.ts";
 import { doctor } from "../real/doctor.ts";
 import { type Gathered, statusesOf } from "../../agent/exports/cluster.ts";
@@ -21,7 +21,9 @@ export interface Host extends CommandContext {
 }
 
 /** An agent that does not respond within this time counts as down. */
-export const probeMs = 10_000;
+export function probeMs({ timeoutMs }: CommonOptions): number {
+  return timeoutMs ?? 10_000;
+}
 
 const agentUnit = { service: "xenon" };
 
@@ -36,8 +38,9 @@ export function isUnused(server: NodeReplication["server"]): boolean {
   return server !== null && !server.hasData && server.channels.length + server.readers.length === 0;
 }
 
-export async function agentResponds({ cluster }: Host): Promise<boolean> {
-  const call = { method: "node.ping", params: {}, deadlineMs: probeMs } as const;
+export async function agentResponds(host: Host): Promise<boolean> {
+  const { cluster } = host;
+  const call = { method: "node.ping", params: {}, deadlineMs: probeMs(host) } as const;
   return "ok" in await callPeer(cluster, cluster.local, call);
 }
 

@@ -24,7 +24,7 @@ export async function invite(
   const nodes = request.nodes.filter((id) => id !== cluster.local);
   const [issuer, pings] = await Promise.all([
     chooseIssuer(cluster, request, context),
-    callEach(cluster, nodes, { method: "node.ping", params: {}, deadlineMs: probeMs }),
+    callEach(cluster, nodes, { method: "node.ping", params: {}, deadlineMs: probeMs(context) }),
   ]);
   const secrets = pings.flatMap((one) => "ok" in one ? [] : [[one.id, newTokenSecret()] as const]);
   const { expiresAt, caHash } = await callOrThrow(cluster, {
@@ -64,7 +64,7 @@ const noCaKey = "No reachable member has the CA key, so each host needs a certif
 
 /** Prefers a member with the CA key, then this host. A witness may lack the MySQL settings. */
 async function chooseIssuer(cluster: Cluster, { newCa }: InviteRequest, context: CommandContext) {
-  const { nodes, view } = await gather(cluster, probeMs);
+  const { nodes, view } = await gather(cluster, probeMs(context));
   requireUpgraded({ nodes, view });
   const ids = statusesOf(nodes).map(({ id }) => id);
   const call = {

@@ -3,7 +3,7 @@ import { callEach } from "../../agent/exports/client.ts";
 import { type Gathered, lacksServers } from "../../agent/exports/cluster.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
-import { callOrThrow } from "../calls/request.ts";
+import { callOrThrow, failuresIn } from "../calls/request.ts";
 import { applyChange, becomesAsynchronous, type ChangeVerb } from "../cluster/change.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
@@ -24,7 +24,10 @@ export async function readMembers(joining: Joining): Promise<Gathered> {
   const known = [...progress.state.contacts ?? [], ...(await cluster.members?.())?.members ?? []];
   const [local = cluster.local, ...members] = new Set(known.filter((id) => id !== cluster.local));
   const list = { members: [local, ...members], voters: [] };
-  return await gather({ ...cluster, local, members: () => Promise.resolve(list) }, probeMs);
+  return await gather(
+    { ...cluster, local, members: () => Promise.resolve(list) },
+    probeMs(joining),
+  );
 }
 
 /** Refuses a replacement that is a mistake or could not finish, and otherwise records it. */
@@ -53,8 +56,10 @@ export async function planReplacement(joining: Joining, members: Gathered): Prom
     });
   }
   if (lacksServers(members)) {
-    throw new CommandError(`Cannot replace ${dead}: too few servers are left to commit a write`, {
-      next: "follow xenon why on a member to restore writes, and then repeat xenon join",
+    throw new CommandError(`Cannot replace ${dead}: too few of the other servers respond`, {
+      details: failuresIn(nodes),
+      next:
+        "if they are only slow, allow more time with --timeout; otherwise follow xenon why on a member, and then repeat xenon join",
     });
   }
   await progress.update({ replace: dead, idle: view.idle.includes(dead) });
@@ -110,7 +115,7 @@ export async function startCluster(
   nodes: readonly string[],
 ): Promise<readonly string[]> {
   const { cluster, request, env } = joining;
-  const ping = { method: "node.ping", params: {}, deadlineMs: probeMs } as const;
+  const ping = { method: "node.ping", params: {}, deadlineMs: probeMs(joining) } as const;
   const running = (await callEach(cluster, nodes, ping)).filter((one) => "ok" in one);
   const servers = await readServers(joining, running.map(({ id }) => id));
   const hasData = servers.some((one) => one.server !== null && !isEmpty(one));

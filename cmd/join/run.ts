@@ -153,7 +153,7 @@ async function copy(joining: Joining, members: Gathered): Promise<boolean> {
     },
     wanted: "MySQL on this host",
     limitMs: waitMs(joining),
-    deadlineMs: probeMs,
+    deadlineMs: probeMs(joining),
   }, env);
   if (failed !== null) throw failed;
   await copyData(joining, members, { after, force: request.discardData === true });
