@@ -26,7 +26,8 @@ const hasErrors = "the configuration has errors: run xenon config check";
 export function readWanted(path: string, typed: string): Wanted | Refused {
   const setting = findSetting(path);
   if (setting === undefined) {
-    const nearest = nearestName(path, settings.map((one) => displayName(one.path)));
+    const names = settings.map((one) => displayName(one.path));
+    const nearest = names.find((name) => name.endsWith(`.${path}`)) ?? nearestName(path, names);
     const hint = nearest === null ? "xenon config show lists all" : `did you mean ${nearest}?`;
     return { refused: `There is no setting ${JSON.stringify(path)}: ${hint}` };
   }
