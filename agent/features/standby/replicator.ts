@@ -10,6 +10,7 @@ import {
   type Until,
 } from "../../../mysql/plans/plan_upstream.ts";
 import { SourceTls } from "../../../mysql/replication/source_tls.ts";
+import { quoteApplierError } from "../../../mysql/row_values.ts";
 import type { SourceAddress } from "../../../mysql/sql/dialect.ts";
 import { integer, text } from "../../../mysql/sql/rows.ts";
 import { applyLimit, lostUpstream, type Upstream } from "../../../raft/standby.ts";
@@ -108,8 +109,8 @@ export class Replicator implements Disposable {
   applyError(facts: ServerFacts): string | null {
     const { upstream: channel } = facts;
     const failure = channel !== undefined && applierHasFailed(channel)
-      ? `the applier stopped with error ${channel.applierErrorNumber} and is retried: ` +
-        shown(channel.workerError || channel.applierError)
+      ? quoteApplierError(channel.applierErrorNumber, shown(channel.workerError || channel.applierError)) +
+        "; the agent retries it"
       : null;
     return this.#lost(facts) ?? this.#conflict ?? failure;
   }
@@ -217,7 +218,7 @@ export class Replicator implements Disposable {
   }
 }
 
-/** MySQL's errors may quote rows. */
+/** One line of limited length. */
 function shown(message: string): string {
   return message.replaceAll(/[\s\p{Cc}]+/gu, " ").slice(0, shownMax);
 }
