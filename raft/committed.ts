@@ -4,7 +4,7 @@
  * does know, even while its server is down, so a candidate must contain its record.
  */
 import type { PreVoteReply } from "./message.ts";
-import { acceptsWrites, type Candidate, hasMarker, type Leader, type State } from "./state.ts";
+import { type Candidate, hasMarker, isLeading, type Leader, type State } from "./state.ts";
 import {
   type Config,
   type Durable,
@@ -38,7 +38,7 @@ export function withCommitted(state: Leader, view: ServerView): Durable {
 /** What the primary has committed, and no failover rewinds. Null on any other node. */
 export function committedPosition({ positions }: PositionConfig, state: State): Position | null {
   const { membership, term } = state.durable;
-  if (!acceptsWrites(state) || membership === null) return null;
+  if (!isLeading(state) || membership === null) return null;
   // The record does not advance without lossless semi-sync, as with two voters. Clients see those
   // commits anyway, although a failover may lose them.
   const { k } = quorum(membership);

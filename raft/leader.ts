@@ -3,10 +3,10 @@ import type { Effect } from "./effect.ts";
 import type { Event, OperationDone } from "./event.ts";
 import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import {
-  acceptsWrites,
   type Candidate,
   type Fencing,
   hasMarker,
+  isLeading,
   isReadOnly,
   type Leader,
   type State,
@@ -160,7 +160,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     loaded: loadedBy(config, state),
     ...skipField(state.server.errants?.skip),
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
-    writable: acceptsWrites(state),
+    writable: isLeading(state),
     ...state.stage === "interim" ? { interim: true } : {},
     ...firstField(config, state, at),
     ...heldField(config, state, at),
@@ -303,7 +303,7 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
     return { name: "server_restarted" };
   }
   // During a pause, an operator may set read_only or offline_mode.
-  const mustBeWritable = acceptsWrites(state) && state.transfer === null && !state.readOnly &&
+  const mustBeWritable = isLeading(state) && state.transfer === null && !state.readOnly &&
     !state.paused;
   if (mustBeWritable && view.health === "alive" && !view.writable) {
     return { name: "server_closed" };

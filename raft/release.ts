@@ -4,7 +4,7 @@
  */
 import type { Envelope } from "./message.ts";
 import { quorumOf } from "./quorum.ts";
-import { acceptsWrites, type State } from "./state.ts";
+import { isLeading, type State } from "./state.ts";
 
 /** The cluster when the release was planned. */
 export interface PlannedRelease {
@@ -25,7 +25,7 @@ export interface Departure {
 /** Why the member cannot leave now; null if it can. */
 export function memberBlocker(state: State): string | null {
   if (state.role === "follower") return null;
-  if (state.role !== "leader" || !acceptsWrites(state)) {
+  if (state.role !== "leader" || !isLeading(state)) {
     return "an election or a fence is in progress";
   }
   if (state.readOnly) return 'the cluster is read-only: run "xenon cluster read-write" first';

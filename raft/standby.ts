@@ -5,7 +5,7 @@
  * A primary sends a transaction before it is acknowledged, and may rewind it later. A standby of
  * another cluster therefore applies only what that cluster's leader reports as committed.
  */
-import { acceptsWrites, type State } from "./state.ts";
+import { isLeading, type State } from "./state.ts";
 import { type Config, type Durable, EMPTY_POSITION, type Position } from "./types.ts";
 
 type PositionConfig = Pick<Config, "positions">;
@@ -36,7 +36,7 @@ export function upstreamOf({ membership }: Pick<Durable, "membership">): Upstrea
  * and ends before a switchover reads the final GTID set.
  */
 export function activeUpstream(state: State): Upstream | null {
-  const leads = acceptsWrites(state) && state.transfer?.stage !== "demoting";
+  const leads = isLeading(state) && state.transfer?.stage !== "demoting";
   return leads ? upstreamOf(state.durable) : null;
 }
 

@@ -258,13 +258,13 @@ export function isReadOnly({ membership }: Pick<Durable, "membership">): boolean
 }
 
 /** Whether this node is the leader and serves clients, who can write unless the cluster is read-only. */
-export function acceptsWrites(state: State): state is Leader & { readonly stage: "leading" } {
+export function isLeading(state: State): state is Leader & { readonly stage: "leading" } {
   return state.role === "leader" && state.stage === "leading";
 }
 
 /** Whether the primary rejects writes because the cluster is read-only, or an operator set that in a pause. */
 export function isReadOnlyPrimary(state: State): boolean {
-  if (!acceptsWrites(state)) return false;
+  if (!isLeading(state)) return false;
   const { readOnly, paused, server, transfer } = state;
   return readOnly || paused && transfer === null && !server.writable;
 }

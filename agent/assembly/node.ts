@@ -4,7 +4,7 @@
 import { messageOf } from "../../lib/text.ts";
 import type { Finding } from "../base/schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
-import { acceptsWrites, isReadOnlyPrimary, type State } from "../../raft/state.ts";
+import { isLeading, isReadOnlyPrimary, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
 import type { Durable, NodeId, ServerView } from "../../raft/types.ts";
 import type { Traffic } from "../features/clients/traffic.ts";
@@ -44,7 +44,7 @@ export class Node implements RunningNode {
       onPoll: (view, facts) => this.#onPoll(view, facts),
       onState: (state) => this.#onState(state),
       leaderEnd: () => this.#leaderEnd,
-      isWritable: () => acceptsWrites(this.state) && this.state.transfer === null,
+      isWritable: () => isLeading(this.state) && this.state.transfer === null,
       leave: () => this.leave(),
     });
   }
@@ -176,7 +176,7 @@ export class Node implements RunningNode {
   isPrimary(): boolean {
     const { clock, protocol } = this.#services;
     const { state } = this;
-    if (!acceptsWrites(state) || this.traffic.phase === "readOnly") return false;
+    if (!isLeading(state) || this.traffic.phase === "readOnly") return false;
     return state.paused || clock.now() < leaseEnd(protocol, state);
   }
 
@@ -251,7 +251,7 @@ export class Node implements RunningNode {
     if (facts === null) return;
     reconciler.seen(view, facts);
     adoption.seen();
-    if (acceptsWrites(this.state)) misdirectedWriters.wasPrimary();
+    if (isLeading(this.state)) misdirectedWriters.wasPrimary();
     else if (this.state.role === "follower" && facts.readOnly) void misdirectedWriters.seen();
   }
 

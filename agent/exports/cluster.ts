@@ -14,7 +14,7 @@ export {
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
-  primaryIsWritable,
+  primaryServesClients,
   receiverRuns,
   servesClients,
 } from "../features/cluster/conditions.ts";

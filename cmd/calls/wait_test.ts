@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { clusterIsHealthy, primaryIsWritable } from "../../agent/features/cluster/conditions.ts";
+import { clusterIsHealthy, primaryServesClients } from "../../agent/features/cluster/conditions.ts";
 import {
   createFakeCluster,
   type FakeNode,
@@ -14,7 +14,7 @@ import { waitUntil } from "./gather.ts";
 
 const [first = "", , leader = ""] = guideNodes;
 const wait = {
-  condition: primaryIsWritable,
+  condition: primaryServesClients,
   wanted: "an open leader",
   limitMs: 5000,
   deadlineMs: 1500,

@@ -18,7 +18,7 @@ import {
   nextLeader,
   oneLine,
   pauseOf,
-  primaryIsWritable,
+  primaryServesClients,
   seconds,
   type Section,
   type Unanswered,
@@ -316,7 +316,7 @@ async function promote(
     const { view } = seen;
     const awaitsSuccessor = view.reasons[0]?.name === "successor_awaited";
     // A promotion that is still in progress counts as success.
-    if (primaryIsWritable(seen) === null || (view.id === to && !awaitsSuccessor)) return view;
+    if (primaryServesClients(seen) === null || (view.id === to && !awaitsSuccessor)) return view;
     if (awaitsSuccessor) {
       const next =
         "bring back a node that can be the primary; xenon why shows what blocks each one";
@@ -341,7 +341,7 @@ async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Pr
   env.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
   for (; env.now() < endsAt; await env.sleep(pauseMs)) {
     const seen = await gatherAnywhere(cluster, roundDeadlineMs);
-    if (seen.view !== null && primaryIsWritable(seen) === null) return;
+    if (seen.view !== null && primaryServesClients(seen) === null) return;
   }
   throw new CommandError("The lost members are evicted, but no primary is writable yet", { next });
 }
@@ -352,7 +352,7 @@ async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Pr
  */
 function isPending(seen: Gathered | Unanswered | null): boolean {
   if (seen === null || seen.view === null) return false;
-  if (seen.view.role === "LEADER") return primaryIsWritable(seen) !== null;
+  if (seen.view.role === "LEADER") return primaryServesClients(seen) !== null;
   return nextLeader(seen).winner !== null;
 }
 

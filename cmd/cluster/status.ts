@@ -6,7 +6,7 @@ import {
   oneLine,
   pauseOf,
   pendingRestartLines,
-  primaryIsWritable,
+  primaryServesClients,
   sentenceOf,
   standbyLines,
   type StatusResult,
@@ -125,7 +125,7 @@ async function showStatus(
 ): Promise<Outcome> {
   if (!wait && !waitPrimary) return await showView(context, clusterStatus, watch);
   const { gathered, failed } = await waitUntil(await openCluster(context), {
-    condition: wait ? healthyAndCaughtUp() : primaryIsWritable,
+    condition: wait ? healthyAndCaughtUp() : primaryServesClients,
     wanted: wait ? "a healthy cluster" : "a writable primary",
     limitMs: waitMs(context),
     deadlineMs: roundDeadlineMs,

@@ -1,5 +1,5 @@
 /** An operator who runs "cluster read-only" and "read-write", and checks that a confirmed state stays. */
-import { acceptsWrites } from "../../raft/state.ts";
+import { isLeading } from "../../raft/state.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer, Session } from "./fake_mysql.ts";
@@ -10,7 +10,7 @@ import type { ExtendedRun } from "./world.ts";
 /** The running agents that believe that they are the primary. */
 export function primariesOf({ agents, clock }: SimCluster): readonly SimAgent[] {
   return agents.filter(({ state, pausedUntil }) =>
-    state !== null && acceptsWrites(state) && pausedUntil <= clock.now
+    state !== null && isLeading(state) && pausedUntil <= clock.now
   );
 }
 

@@ -13,7 +13,7 @@ import { diskFull } from "./remedies.ts";
 import { ReplicationChecks } from "./replication.ts";
 import { checkForeignChannel, checkServer } from "./server.ts";
 import type { Context } from "../context.ts";
-import { acceptsWrites } from "../../../raft/state.ts";
+import { isLeading } from "../../../raft/state.ts";
 
 export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
   readonly server: Pick<Server, "scarceDataDirectory">;
@@ -77,7 +77,7 @@ export class Health {
     this.found("server", [
       ...this.#replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
       ...checkServer(facts, state.following?.acknowledge ?? false),
-      ...acceptsWrites(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
+      ...isLeading(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
       ...this.#replication.history(facts, now),
     ]);
     const data = [...checkData(protocol, state, facts.purged)];

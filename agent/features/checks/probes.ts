@@ -2,7 +2,7 @@
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { type Certificates, checkCertificates } from "./server.ts";
 import type { Administration } from "../../base/ports.ts";
-import { acceptsWrites } from "../../../raft/state.ts";
+import { isLeading } from "../../../raft/state.ts";
 import { answering } from "../../../raft/describe.ts";
 import type { Context } from "../context.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
@@ -53,9 +53,7 @@ export class HealthProbes {
     const locks = new ReadLockCheck();
     add(2_500, async () => {
       // A server that does not respond is reported elsewhere.
-      const lock = acceptsWrites(state())
-        ? await administration.readLock().catch(() => null)
-        : null;
+      const lock = isLeading(state()) ? await administration.readLock().catch(() => null) : null;
       reportFindings("locks", locks.next(lock));
     }, 0);
     add(500, async () => {

@@ -22,7 +22,7 @@ export function servesClients({ role, mysql, readOnlyPrimary }: NodeStatus): boo
   return role === "LEADER" && (mysql.option === "READWRITE" || readOnlyPrimary === true);
 }
 
-export function primaryIsWritable(gathered: Gathered): string | null {
+export function primaryServesClients(gathered: Gathered): string | null {
   const leader = leaderOf(gathered);
   if (leader === undefined) return noPrimary;
   if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
@@ -50,7 +50,7 @@ export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathe
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
-  return primaryIsWritable(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
+  return primaryServesClients(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
     lagging(gathered) ?? readLockOf(gathered.view);
 }
 

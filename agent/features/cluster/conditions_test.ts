@@ -6,7 +6,7 @@ import {
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
-  primaryIsWritable,
+  primaryServesClients,
 } from "./conditions.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { Gathered, StatusResult } from "./gather.ts";
@@ -27,15 +27,15 @@ function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> 
   return { nodes, view };
 }
 
-Deno.test("primaryIsWritable() needs only a writable primary, even if other members are down", () => {
-  assert.equal(primaryIsWritable(gathered({ [first]: null, [second]: null })), null);
-  assert.equal(primaryIsWritable(gathered({ [leader]: null })), "there is no primary");
+Deno.test("primaryServesClients() needs only a writable primary, even if other members are down", () => {
+  assert.equal(primaryServesClients(gathered({ [first]: null, [second]: null })), null);
+  assert.equal(primaryServesClients(gathered({ [leader]: null })), "there is no primary");
   const { mysql } = statusOf(leader);
   const closed = `${leader} was elected, but its server is not writable yet`;
   const shut = gathered({ [leader]: { mysql: { ...mysql, option: "READONLY" } } });
-  assert.equal(primaryIsWritable(shut), closed);
+  assert.equal(primaryServesClients(shut), closed);
   const promoting = gathered({ [leader]: { promotion: "WaitUntilAfterGTID" } });
-  assert.equal(primaryIsWritable(promoting), closed);
+  assert.equal(primaryServesClients(promoting), closed);
 });
 
 Deno.test("clusterIsHealthy() names the first problem", () => {

@@ -3,7 +3,7 @@
  */
 import { isHeldName } from "../../../raft/held.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
-import { primaryIsWritable } from "./conditions.ts";
+import { primaryServesClients } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 import type { Advice } from "./advice.ts";
 
@@ -17,7 +17,7 @@ export interface Loss {
 }
 
 function hasWritablePrimary(gathered: Gathered): boolean {
-  return gathered.view.role === "LEADER" && primaryIsWritable(gathered) === null;
+  return gathered.view.role === "LEADER" && primaryServesClients(gathered) === null;
 }
 
 /** Empty if writes are down already. */

@@ -5,7 +5,7 @@ import type { JobSummary } from "../../base/schemas/jobs.ts";
 import type { ClusterRestartRequest, RestartInspection } from "../../base/schemas/restart.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { primaryIsWritable, receiverRuns, unhealthy } from "./conditions.ts";
+import { primaryServesClients, receiverRuns, unhealthy } from "./conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "./gather.ts";
 import { listed, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
@@ -44,7 +44,7 @@ export async function planRestart(
   { date, ownJob }: PlanOptions,
 ): Promise<RestartPlan> {
   const seen = await gatherCluster(cluster, restartCallMs);
-  if (seen.view === null || primaryIsWritable(seen) !== null) {
+  if (seen.view === null || primaryServesClients(seen) !== null) {
     const message = `Cannot restart the cluster without a primary. ${assessCluster(seen).sentence}`;
     throw new Refusal(message, { next: "run xenon why, or xenon mysql restart for one server" });
   }

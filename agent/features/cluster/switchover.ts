@@ -5,7 +5,7 @@
 import { seconds } from "../history/changes.ts";
 import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { primaryIsWritable } from "./conditions.ts";
+import { primaryServesClients } from "./conditions.ts";
 import {
   type ClusterView,
   gatherCluster,
@@ -42,7 +42,7 @@ const candidatesMs = 10_000;
 
 /** Only the leader knows how far each replica is. */
 export async function askCandidates(cluster: Cluster, seen: ClusterView): Promise<Candidates> {
-  if (seen.view === null || seen.view.role !== "LEADER" || primaryIsWritable(seen) !== null) {
+  if (seen.view === null || seen.view.role !== "LEADER" || primaryServesClients(seen) !== null) {
     throw new Refusal(
       `Cannot switch over without a writable primary. ${assessCluster(seen).sentence}`,
       {

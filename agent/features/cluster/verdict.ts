@@ -1,7 +1,7 @@
 /** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
 import { isNeverWritable } from "../../../raft/priority.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { hasLostQuorum, lacksServers, primaryIsWritable, readLockOf } from "./conditions.ts";
+import { hasLostQuorum, lacksServers, primaryServesClients, readLockOf } from "./conditions.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { nextLeader } from "./next_leader.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
@@ -86,7 +86,7 @@ function assessWrites(seen: ClusterView): Verdict {
       "and is fenced within seconds unless they return";
     return { name: "majority_silent", sentence };
   }
-  const waiting = primaryIsWritable(seen);
+  const waiting = primaryServesClients(seen);
   if (waiting !== null) {
     const cause = lacksServers(seen) ? "; too few servers are reachable to acknowledge writes" : "";
     return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}${cause}` };

@@ -5,7 +5,7 @@
 import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/text.ts";
-import { acceptsWrites, hasMarker, isManaged, type Leader } from "../../../raft/state.ts";
+import { hasMarker, isLeading, isManaged, type Leader } from "../../../raft/state.ts";
 import { quorum, replicas } from "../../../raft/quorum.ts";
 import { isHeld, relayLogReplacement } from "../../../raft/held.ts";
 import { format } from "../../../mysql/gtid.ts";
@@ -194,7 +194,7 @@ export class Reconciler {
     }
     const { readOnly, paused } = state;
     const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
-    const staysReadOnly = paused && !readOnly && seen.facts.readOnly || !acceptsWrites(state);
+    const staysReadOnly = paused && !readOnly && seen.facts.readOnly || !isLeading(state);
     const all = replicas(membership);
     const request = {
       clusterUuid: membership.cluster,

@@ -10,7 +10,7 @@ import {
   throttleSteps,
 } from "../../../mysql/plans/plan_throttle.ts";
 import { inTransitMax } from "../../../raft/priority.ts";
-import { acceptsWrites, type Leader, type State } from "../../../raft/state.ts";
+import { isLeading, type Leader, type State } from "../../../raft/state.ts";
 import type { Clock, Database } from "../../base/ports.ts";
 import { type Backlog, openingMs } from "../status/downtime.ts";
 import type { Context } from "../context.ts";
@@ -72,7 +72,7 @@ export class Throttle {
     const { clock, config } = this.#options;
     const budgetMs = config.raft.downtimeBudgetMs;
     const now = clock.now();
-    const applies = budgetMs > 0 && acceptsWrites(state) && !state.paused;
+    const applies = budgetMs > 0 && isLeading(state) && !state.paused;
     const backlog = applies ? this.#options.backlog() : null;
     if (backlog === null) {
       this.#step = 0;
@@ -103,7 +103,7 @@ export class Throttle {
     if (switchover) {
       info("Throttling commits for the switchover so that the successor can catch up");
     } else if (micros === 0) {
-      const byBudget = !wasForSwitchover && budgetMs > 0 && acceptsWrites(this.#options.state());
+      const byBudget = !wasForSwitchover && budgetMs > 0 && isLeading(this.#options.state());
       if (!byBudget) info("Commits are no longer throttled");
     } else if (clock.now() - this.#loggedAt >= logEveryMs) {
       this.#loggedAt = clock.now();

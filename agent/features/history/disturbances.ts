@@ -2,7 +2,7 @@
  * Records interruptions that ended without a change of primary. Their lengths show how close the
  * cluster comes to its timeouts. Each node records what it observes.
  */
-import { acceptsWrites, type State } from "../../../raft/state.ts";
+import { isLeading, type State } from "../../../raft/state.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 import type { Config, Millis } from "../../../raft/types.ts";
 import { blockedMs } from "../watch/view.ts";
@@ -41,7 +41,7 @@ export class DisturbanceRecorder {
     if (state.role === "follower" && state.leader?.writable && state.leaderHeardAt !== null) {
       this.#normal("heartbeats", state.leaderHeardAt);
     }
-    if (!acceptsWrites(state)) return;
+    if (!isLeading(state)) return;
     const confirmedAt = leaseEnd(protocol, state) - protocol.leaseMs;
     if (Number.isFinite(confirmedAt)) this.#normal("quorum", confirmedAt);
     else this.#normalAt.delete("quorum");

@@ -16,7 +16,12 @@ import {
 } from "../../base/schemas/restart.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "../cluster/agents.ts";
-import { caughtUp, type Condition, primaryIsWritable, unhealthy } from "../cluster/conditions.ts";
+import {
+  caughtUp,
+  type Condition,
+  primaryServesClients,
+  unhealthy,
+} from "../cluster/conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "../cluster/gather.ts";
 import {
   describeJob,
@@ -146,7 +151,7 @@ class ClusterRestart {
       restarted.includes(status.id) && hasReason(status, "server_unfit", "server_unavailable")
     );
     const [problem] = [
-      primaryIsWritable(seen),
+      primaryServesClients(seen),
       ...nodes.map((node) => unhealthy(node, seen.view)),
       unfit && `${unfit.id} could not be promoted: ${oneLine(unfit.unfit?.sentence ?? "")}`,
     ].filter((one) => typeof one === "string");

@@ -1,5 +1,5 @@
 /** What `cluster follow` and `cluster promote` use of the agent. */
-import { acceptsWrites } from "../../../raft/state.ts";
+import { isLeading } from "../../../raft/state.ts";
 import type { AgentContext, RunningNode } from "../context.ts";
 import type { ClusterAccess } from "../operations/access.ts";
 import type { Standby } from "../standby/standby.ts";
@@ -14,7 +14,7 @@ export interface SiteContext extends AgentContext {
 
 export function isPrimary({ node }: SiteContext): boolean {
   const state = node()?.state;
-  return state !== undefined && acceptsWrites(state);
+  return state !== undefined && isLeading(state);
 }
 
 /** The cluster's state as of now. Throws unless this node is the primary, writable or not. */

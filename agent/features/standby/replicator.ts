@@ -109,7 +109,10 @@ export class Replicator implements Disposable {
   applyError(facts: ServerFacts): string | null {
     const { upstream: channel } = facts;
     const failure = channel !== undefined && applierHasFailed(channel)
-      ? quoteApplierError(channel.applierErrorNumber, shown(channel.workerError || channel.applierError)) +
+      ? quoteApplierError(
+        channel.applierErrorNumber,
+        shown(channel.workerError || channel.applierError),
+      ) +
         "; the agent retries it"
       : null;
     return this.#lost(facts) ?? this.#conflict ?? failure;

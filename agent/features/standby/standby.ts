@@ -8,7 +8,7 @@ import { parse } from "../../../mysql/gtid.ts";
 import type { AppliedTransaction } from "../../../mysql/operations/upstream.ts";
 import { WorkQueue } from "../../../mysql/operations/work_queue.ts";
 import { activeUpstream, type Upstream, upstreamOf } from "../../../raft/standby.ts";
-import { acceptsWrites } from "../../../raft/state.ts";
+import { isLeading } from "../../../raft/state.ts";
 import { formatEndpoint } from "../../base/config/endpoint.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import { minus } from "../../base/schemas/errant_record.ts";
@@ -134,7 +134,7 @@ export class Standby {
     const { state, facts, administration, database, access } = this.#options;
     const { cluster, addresses, user, transport, password, site, skip = "" } = request;
     const { membership } = state().durable;
-    if (membership === null || !acceptsWrites(state())) throw new Error(notPrimary);
+    if (membership === null || !isLeading(state())) throw new Error(notPrimary);
     await database.upstream.createAgentAccount(agentAccount(membership.cluster));
     await administration.errant.commitEmpty(parse(minus(skip, facts()?.executed ?? "")));
     const sealed = this.#credentials.seal({ password, ...site !== undefined && { site } });
@@ -281,7 +281,7 @@ export class Standby {
     const others = standbys.filter((standby) => standby.cluster !== record.upstream?.cluster);
     if (others.length < standbys.length) await store.remember({ standbys: others });
     this.#credentials.open(stored);
-    if (!acceptsWrites(state())) return;
+    if (!isLeading(state())) return;
     const sealed = this.#credentials.renewed(stored);
     const members = this.#running?.key === this.#key() ? this.#running.replicator.members : [];
     const addresses = members.every((id) => stored.addresses.includes(id))

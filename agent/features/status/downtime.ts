@@ -7,7 +7,7 @@
 import { acknowledges, isNeverPrimary, unreplicableSet } from "../../../raft/peer_status.ts";
 import { answering } from "../../../raft/describe.ts";
 import { ackers, quorum, toleratedFailures } from "../../../raft/quorum.ts";
-import { acceptsWrites, type Leader, type State } from "../../../raft/state.ts";
+import { isLeading, type Leader, type State } from "../../../raft/state.ts";
 import { staggerMs } from "../../../raft/timing.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../../../raft/types.ts";
 import { ApplyRate, longestMs, type RateSample } from "./apply_rate.ts";
@@ -92,7 +92,7 @@ export class DowntimeEstimator {
 
   #backlogs(config: Config, state: State): Backlogs | null {
     const { membership } = state.durable;
-    if (!acceptsWrites(state) || membership === null) return null;
+    if (!isLeading(state) || membership === null) return null;
     const reachable = answering(config, state);
     if (toleratedFailures(membership, reachable.length + 1) < 1) return null;
     const replicas = ackers(membership)

@@ -1,7 +1,7 @@
 /** Reminders in every status message of what an operator has disabled, stopped or scheduled. */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { isHeld } from "../../../raft/held.ts";
-import { acceptsWrites, isManaged, type State } from "../../../raft/state.ts";
+import { isLeading, isManaged, type State } from "../../../raft/state.ts";
 import {
   describeDelay,
   describeHolds,
@@ -50,7 +50,7 @@ export function notesOf(
 /** Why a writable primary confirms commits too early; null if semi-sync is set correctly. */
 export function looseSemiSync(state: State, facts: ServerFacts | null): string | null {
   const { membership } = state.durable;
-  if (!acceptsWrites(state)) return null;
+  if (!isLeading(state)) return null;
   if (membership === null || facts === null) return null;
   const { k } = quorum(membership);
   const { enabled, status, waitForCount } = facts.semiSyncSource;
