@@ -385,7 +385,10 @@ export class MysqlDatabase implements AsyncDisposable {
    * Calls `stop` between two operations, then closes the connections that would delay the shutdown.
    */
   stopBetweenOperations(stop: () => Promise<void>): Promise<void> {
-    return this.#executor.queue.run("stop", () => stop().then(() => this.#sessions.closeAll()));
+    return this.#executor.queue.run("stop", async () => {
+      await (this.#sessions.threads?.trackShutdown(stop) ?? stop());
+      await this.#sessions.closeAll();
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

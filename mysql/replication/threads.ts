@@ -81,6 +81,8 @@ export class ReplicationThreads {
   readonly #failures = new Map<ThreadName, { readonly cause: string; readonly count: number }>();
   readonly #killedReceiver = new KilledReceiver();
   #last: ReplicationFacts | null = null;
+  /** Start time of the server run that is shutting down. */
+  #endingRun: number | null = null;
 
   constructor(memory: ThreadMemory) {
     this.#memory = memory;
@@ -103,12 +105,17 @@ export class ReplicationThreads {
 
   /** Updates the record from a poll, and adds the stopped threads, hold and delay to its facts. */
   observe(facts: ServerFacts, mark: number): ServerFacts {
-    if (mark === this.#changes && this.#active === 0) this.#update(facts);
+    const ending = this.#endingRun === facts.startedAt;
+    if (!ending && mark === this.#changes && this.#active === 0) this.#update(facts);
     this.#last = facts.replication;
     const record = this.#memory.read();
+    // A START during a shutdown can hang the server.
+    const isHeld = (name: ThreadName) =>
+      record?.[name] === "operator" ||
+      ending && record?.[name] === "running" && facts.replication?.[name] === "stopped";
     const operator: OperatorHolds = {
-      receiver: record?.receiver === "operator",
-      applier: record?.applier === "operator",
+      receiver: isHeld("receiver"),
+      applier: isHeld("applier"),
       hold: this.#memory.hold(),
       delaySeconds: record?.delaySeconds ?? 0,
     };
@@ -126,6 +133,17 @@ export class ReplicationThreads {
     } finally {
       this.#active--;
       this.#changes++;
+    }
+  }
+
+  /** A shutdown ends the threads before the sessions, so a last poll may look like a STOP REPLICA. */
+  async trackShutdown(stop: () => Promise<void>): Promise<void> {
+    this.#endingRun = this.#memory.read()?.startedAt ?? null;
+    try {
+      await stop();
+    } catch (error) {
+      this.#endingRun = null;
+      throw error;
     }
   }
 

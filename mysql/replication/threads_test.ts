@@ -48,6 +48,16 @@ Deno.test("threads that a server restart or an error stopped are not held", () =
   assert.ok(!isReceiverHeld(running().poll({ receiver: "stopped", receiverErrorNumber: 13114 })));
 });
 
+Deno.test("a thread that a shutdown ended is held only until the restart", async () => {
+  const replica = running();
+  replica.poll({ applier: "stopped" });
+  await replica.threads.trackShutdown(() => Promise.resolve());
+  assert.ok(isReceiverHeld(replica.poll(stopped)));
+  replica.threads = replica.newAgent();
+  const { operator } = replica.poll(stopped, 200);
+  assert.deepEqual([operator?.receiver, operator?.applier], [false, true]);
+});
+
 Deno.test("an applier with an UNTIL stays held after a server restart", () => {
   const replica = running();
   replica.poll({ until: "SQL_BEFORE_GTIDS" });

@@ -36,8 +36,8 @@ Deno.test(
     await using hosts = await DebianHosts.open(3);
     await runJobs(test, hosts, [
       { name: "install", run: install, commandsMax: 8 },
-      { name: "upgrade MySQL", run: upgradeMysql, commandsMax: 1 },
       { name: "upgrade MySQL with apt-get alone", run: upgradePackages },
+      { name: "upgrade MySQL", run: upgradeMysql, commandsMax: 1 },
       { name: "upgrade a stopped MySQL", run: upgradeStopped },
       { name: "upgrade xenon", run: upgradeXenon },
       { name: "reboot every host", run: reboot },
