@@ -15,7 +15,7 @@ const longestMs = 3_000;
 export class OwnStalls {
   readonly #now: () => number;
   #running = 0;
-  #begunAt = -Infinity;
+  #expiresAt = -Infinity;
   #endedAt = -Infinity;
 
   /** `now` returns monotonic milliseconds. */
@@ -24,9 +24,9 @@ export class OwnStalls {
   }
 
   /** Runs a statement that may stall the server. */
-  async during<T>(run: () => Promise<T>): Promise<T> {
+  async during<T>(run: () => Promise<T>, limitMs = longestMs): Promise<T> {
     this.#running++;
-    this.#begunAt = this.#now();
+    this.#expiresAt = this.#now() + limitMs;
     try {
       const result = await run();
       this.#endedAt = this.#now();
@@ -34,7 +34,7 @@ export class OwnStalls {
     } catch (error) {
       // An abandoned statement may keep running on the server.
       const answered = error instanceof DatabaseError && error.kind === "sql";
-      this.#endedAt = answered ? this.#now() : this.#begunAt + longestMs;
+      this.#endedAt = answered ? this.#now() : this.#expiresAt;
       throw error;
     } finally {
       this.#running--;
@@ -42,12 +42,11 @@ export class OwnStalls {
   }
 
   /**
-   * Whether such a statement ran at any time since `at`. One that exceeds `longestMs` does not
+   * Whether such a statement ran at any time since `at`. One that exceeds its limit does not
    * count.
    */
   since(at: number): boolean {
-    const now = this.#now();
-    if (now - this.#begunAt > longestMs) return false;
+    if (this.#now() > this.#expiresAt) return false;
     return this.#running > 0 || this.#endedAt >= at;
   }
 }

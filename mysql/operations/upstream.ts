@@ -8,6 +8,7 @@ import { accountRows, accountsQuery } from "../accounts/replication_account.ts";
 import { Connection } from "../client/client.ts";
 import { DatabaseError, secretReason } from "../client/client_error.ts";
 import type { ServerFacts } from "../facts/facts.ts";
+import { pollServer } from "../facts/read_facts.ts";
 import { deadlinesMs, type Statement } from "../plans/plan.ts";
 import { removeChannel } from "../plans/plan_upstream.ts";
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
@@ -82,7 +83,7 @@ export class UpstreamChannel {
   change(plan: (facts: ServerFacts) => readonly Statement[]): Promise<ServerFacts> {
     return this.#queue.run("change the upstream channel", async () => {
       this.#used = true;
-      const facts = await this.#executor.readFacts("poll");
+      const facts = await this.#readFacts();
       for (const next of plan(facts)) await this.#run(next);
       return facts;
     });
@@ -96,7 +97,7 @@ export class UpstreamChannel {
     const executor = this.#executor;
     if (!this.#used && executor.lastFacts?.upstream === undefined) return;
     await this.#queue.run("remove the upstream channel", async () => {
-      const facts = await executor.readFacts("poll");
+      const facts = await this.#readFacts();
       const deadlineMs = executor.settings.statementMs;
       const how = { version: facts.version, channel: upstreamChannel, deadlineMs };
       const kill = () => executor.sessions.withFresh((other) => killPartialAppliers(other, how));
@@ -120,12 +121,23 @@ export class UpstreamChannel {
     return { gtid: text(row, "gtid"), committedAt };
   }
 
+  async #session(): Promise<Connection> {
+    if (!this.#connection?.usable) this.#connection = await this.#executor.sessions.dedicated();
+    return this.#connection;
+  }
+
+  async #readFacts(): Promise<ServerFacts> {
+    const from = { connection: await this.#session(), log: this.#executor.log };
+    return await pollServer(from, deadlinesMs.thread);
+  }
+
   async #run({ sql, what, deadline, secret }: Statement): Promise<void> {
     const { sessions } = this.#executor;
-    const connection = this.#connection?.usable ? this.#connection : await sessions.dedicated();
-    this.#connection = connection;
+    const connection = await this.#session();
+    const deadlineMs = deadlinesMs[deadline];
     try {
-      await connection.query(sql, { deadlineMs: deadlinesMs[deadline] });
+      // A poll waits for these statements, which must not cause a failover.
+      await sessions.stalls.during(() => connection.query(sql, { deadlineMs }), deadlineMs);
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       if (error.kind !== "sql") sessions.abandon(connection);
