@@ -5,8 +5,12 @@
  */
 import * as http from "node:http";
 import * as https from "node:https";
+import * as net from "node:net";
+import type { Duplex } from "node:stream";
 import {
   checkServerIdentity,
+  connect,
+  type ConnectionOptions,
   createSecureContext,
   type PeerCertificate,
   type TLSSocket,
@@ -122,11 +126,40 @@ function openPlainPool(): Pool {
   return { agent: new http.Agent(poolOptions), request: http.request };
 }
 
+/**
+ * Starts TLS only on an established connection. Deno never frees a TLS socket that closes before it has
+ * connected, so the heartbeats to a member that is down would fill the heap within minutes.
+ */
+class SecureAgent extends https.Agent {
+  override createConnection(
+    options: https.RequestOptions & { readonly connectSignal?: AbortSignal },
+    done?: (error: Error | null, socket: Duplex) => void,
+  ): undefined {
+    const { host, port, connectSignal } = options;
+    const socket = net.connect({
+      host: host ?? "",
+      port: Number(port),
+      noDelay: true,
+      keepAlive: true,
+    });
+    const abort = () => socket.destroy(new Error("the connection attempt was canceled"));
+    connectSignal?.addEventListener("abort", abort);
+    socket.on("error", (error) => {
+      connectSignal?.removeEventListener("abort", abort);
+      done?.(error, socket);
+    });
+    socket.once("connect", () => {
+      connectSignal?.removeEventListener("abort", abort);
+      done?.(null, connect({ ...options as ConnectionOptions, socket }));
+    });
+  }
+}
+
 function openSecurePool({ ca, cert, key }: ClientCredentials): Pool {
   const secureContext = createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
   // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
   const verified = { secureContext, rejectUnauthorized: true, maxCachedSessions: 0 };
-  const agent = new https.Agent({ ...poolOptions, ...verified });
+  const agent = new SecureAgent({ ...poolOptions, ...verified });
   const trusted = new WeakSet<TLSSocket>();
   async function verify(socket: TLSSocket) {
     if (trusted.has(socket)) return null;
@@ -165,6 +198,7 @@ function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.Incomi
   const host = url.hostname.replace(/^\[|\]$/g, "");
   const request = pool.request({
     agent: pool.agent,
+    ...pool.verify && { connectSignal: signal },
     host,
     port: url.port === "" ? defaultPorts[url.protocol] : url.port,
     ...via && {
@@ -189,10 +223,8 @@ function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.Incomi
       reused = request.reusedSocket;
       request.reusedSocket = false;
       if (pool.verify === undefined) return;
-      if (socket.connecting) {
-        socket.once("connect", () => shakingHands = true);
-        socket.once("secureConnect", () => shakingHands = false);
-      }
+      shakingHands = !(socket as TLSSocket).authorized;
+      if (shakingHands) socket.once("secureConnect", () => shakingHands = false);
       const problem = await pool.verify(socket as TLSSocket);
       if (problem === null) return void request.end(body);
       reject(new HandshakeError(problem));

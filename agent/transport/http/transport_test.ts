@@ -67,3 +67,29 @@ function openSockets(): number {
     }
   }).length;
 }
+
+Deno.test("TLS requests to a host that is down leave nothing on the heap", async () => {
+  const script = `
+    import { createHttpTransport } from "${import.meta.resolve("./transport.ts")}";
+    const credentials = { ca: "", required: true };
+    const { send } = createHttpTransport({ tls: () => credentials });
+    const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    const url = new URL("http://127.0.0.1:" + listener.addr.port);
+    listener.close();
+    async function heapAfter(count) {
+      for (let sent = 0; sent < count; sent++) {
+        const { signal } = new AbortController();
+        await send(url, { method: "GET", headers: {}, body: new Uint8Array(), signal })
+          .catch((error) => error.code === "ECONNREFUSED" || Promise.reject(error));
+      }
+      gc();
+      return Deno.memoryUsage().heapUsed;
+    }
+    const before = await heapAfter(100);
+    console.log(String((await heapAfter(200) - before) / 200));`;
+  const args = ["eval", "--v8-flags=--expose-gc", script];
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
+  const bytesEach = parseFloat(new TextDecoder().decode(stdout));
+  // A socket that is never freed takes 16 kB.
+  assert.ok(bytesEach < 4_000, `each request leaves ${bytesEach} bytes`);
+});
