@@ -39,6 +39,7 @@ nsupdate   unpack  bind9-dnsutils
 dig        unpack  bind9-dnsutils
 shellcheck unpack  shellcheck
 socat      unpack  socat
+ansible    install ansible-core
 faketime   install faketime
 fish       install fish
 gdb        install gdb-minimal gdb

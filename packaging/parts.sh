@@ -82,6 +82,9 @@ lay_out_tree() {
   find docs -type f -exec install -D -m 644 {} "$documents/{}" \;
   install -m 644 config.example.toml "$documents/examples/xenon.toml"
   install -m 644 packaging/prometheus/*.yml packaging/grafana/*.json "$documents/examples"
+  for file in packaging/ansible/xenon/*/*.yml; do
+    install -D -m 644 "$file" "$documents/examples/${file#packaging/}"
+  done
 
   install -D -m 644 packaging/publish/common.sh "$1/usr/lib/xenon/publish/common.sh"
   for recipe in dns aws gcp azure hetzner; do

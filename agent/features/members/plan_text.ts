@@ -90,8 +90,8 @@ export function warningLines(plan: StartPlan, nodes: readonly NodeInfo[]): reado
       "it is started again"
     ),
     ...restart.map((problem) =>
-      `Warning: ${primary.id} needs a restart later, because ${problem}. Run "xenon cluster ` +
-      'switchover" first, then "xenon mysql shutdown" and "xenon mysql start" there'
+      `Warning: ${primary.id} needs a restart later, because ${problem}. ` +
+      'Run "xenon mysql restart" there, which switches over first'
     ),
     ...primary.unmanaged.map(({ host, user }) =>
       `Warning: the unmanaged replica or reader at ${host} (account ${user}) is not moved to ` +

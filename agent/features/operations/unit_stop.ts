@@ -1,6 +1,6 @@
 /**
  * Records that systemd stopped the server, so that the agent neither undoes the stop nor lets the
- * server be elected while it stops. Unlike `mysql shutdown`, this ends with the next start or boot.
+ * server be elected while it stops. Unlike `mysql stop`, this ends with the next start or boot.
  * A package upgrade's stop ends with the process, and the monitor starts MySQL after the upgrade.
  */
 import { messageOf } from "../../../lib/text.ts";
