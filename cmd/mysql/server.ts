@@ -16,7 +16,9 @@ import { submitJob } from "../jobs.ts";
 import { findConfig } from "../lookup.ts";
 import type { CommandContext } from "../ports.ts";
 
-const callMs = 3_000;
+const pingMs = 3_000;
+/** A host is busy while its MySQL starts. */
+const callMs = 20_000;
 const pollMs = 200;
 const next = "check xenon cluster status";
 
@@ -202,7 +204,7 @@ async function prepareStop(context: CommandContext, pid: number): Promise<Outcom
   const ping = await callPeer(cluster, cluster.local, {
     method: "node.ping",
     params: {},
-    deadlineMs: callMs,
+    deadlineMs: pingMs,
   });
   if ("failed" in ping && isUnreachable(ping.failed)) return success(`${await fence()}\n`);
   const call = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;

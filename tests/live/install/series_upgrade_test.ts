@@ -11,7 +11,7 @@ import { whyNotNow } from "../support/thorough.ts";
 
 const quick = { deadlineMs: 30_000 };
 /** The first start of a newer server rewrites its dictionary. */
-const long = { deadlineMs: 240_000 };
+const long = { deadlineMs: 900_000 };
 const name = "a cluster of MySQL 8.0 is upgraded to 8.4 with one command, and then node by node";
 
 await testWithSeries(
