@@ -42,7 +42,7 @@ export async function setAccess(
   });
   if ("failed" in answer) {
     throw new Refusal(`${cannot}: ${answer.failed.because}`, {
-      next: "check xenon cluster status, then repeat the command",
+      next: "check xenon cluster status",
     });
   }
   const unreachable = nodes.filter((node) => "failed" in node).map(({ id }) => id);

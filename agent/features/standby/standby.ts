@@ -99,6 +99,7 @@ export class Standby {
     const key = this.#key();
     if (key === this.#activeKey) return;
     this.#activeKey = key;
+    this.#channel = this.#failure = null;
     this.#tasks[0].runNow();
   }
 
@@ -256,7 +257,8 @@ export class Standby {
     const { source = null, last = null } = this.#running?.replicator ?? {};
     const state = failed ? "failed" : error === null ? "replicating" : "connecting";
     this.#channel = { ...seen, source: source && formatEndpoint(source), state, error, last };
-    const message = `replication from the upstream is interrupted: ${error}`;
+    const message = `replication from the upstream is interrupted: ${error}; if its address, ` +
+      'password or token has changed, run "xenon cluster follow" again';
     reportFindings(
       "standby",
       failed ? [{ name: "upstream_failed", message, countsAt: Infinity }] : [],

@@ -84,6 +84,16 @@ Deno.test("a plain server is cloned into an empty cluster, which keeps other dat
   await primary.stopAgent("SIGKILL");
   await primary.startAgent();
   await following;
+
+  // Following again replaces a password that no longer works.
+  const [session] = await source.sql(
+    "SET sql_log_bin = 0",
+    "ALTER USER standby IDENTIFIED BY 'Changed-password-2'",
+    "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'",
+  );
+  await source.sql(`KILL ${session?.["id"]}`);
+  await primary.waitForStatus(({ upstream }) => upstream?.channel?.state === "failed");
+  site.writeSecret("standby.password", "Changed-password-2");
   assert.doesNotMatch(await expectCommand(site, follow, { output: /standby of/ }), /clone|rebuild/);
   const files = [primary.stateDirectory, primary.logPath];
   const search = await run(["grep", "-rl", standbyAccount.password, ...files], {
