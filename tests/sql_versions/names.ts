@@ -37,7 +37,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     trx_id trx_mysql_thread_id trx_query trx_rows_modified variable_name variable_value`),
   ...list(`
     enabled event_id events_statements_history events_transactions_current full localhost log_bin_index
-    message_text mysql_errno setup_consumers setup_instruments sql_text type`),
+    message_text mysql_errno setup_consumers setup_instruments sql_text type xid_gtrid`),
   ...list(`
     automatic filter foreign_key_checks in_use open plugin_type replicate_ignore_table
     replicate_wild_do_table replicate_wild_ignore_table`),
