@@ -8,6 +8,7 @@ import { packageServerOf } from "./choose_process.ts";
 import { argumentsOf } from "./server_process.ts";
 
 const serverPackages = ["mysql*-server*", "percona-server-server*"];
+const packageManager = /(^|\/)(dpkg|apt|apt-get|aptitude|unattended-upgrades?)( |$)/;
 const queryMs = 10_000;
 const greetingMs = 5_000;
 
@@ -20,11 +21,17 @@ export async function isPackageUpgrading(): Promise<boolean> {
   return /^(install|hold) \S+ (half-installed|unpacked|half-configured)$/m.test(stdoutTail);
 }
 
-/** Reads the kernel's list, because taking the lock needs root and could make apt fail. */
+/**
+ * Reads the kernel's list, because taking the lock needs root and could make apt fail. On an overlay file
+ * system the list may have another inode number, so the usual holders are also recognized by name.
+ */
 function isDpkgLocked(): boolean {
   try {
     const { ino } = Deno.statSync("/var/lib/dpkg/lock-frontend");
-    return Deno.readTextFileSync("/proc/locks").includes(`:${ino} `);
+    const locks = Deno.readTextFileSync("/proc/locks");
+    const holders = new Set(locks.matchAll(/ WRITE (\d+) /g).map(([, pid]) => Number(pid)));
+    return locks.includes(`:${ino} `) ||
+      holders.values().some((pid) => packageManager.test(argumentsOf(pid).slice(0, 2).join(" ")));
   } catch {
     // This system has no dpkg.
     return false;
