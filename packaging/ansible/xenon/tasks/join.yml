@@ -1,7 +1,14 @@
 ---
-# This prints nothing on a host that has no configuration yet.
+- name: Look for a configuration
+  ansible.builtin.stat:
+    path: /etc/xenon/xenon.toml
+    get_checksum: false
+  register: xenon_config
+
+# This prints nothing if no agent responds.
 - name: Read the status
-  ansible.builtin.command: xenon cluster status --output json
+  ansible.builtin.command: xenon cluster status --output json --timeout 30
+  when: xenon_config.stat.exists
   register: xenon_status
   changed_when: false
   failed_when: false
@@ -12,6 +19,7 @@
       host: "{{ inventory_hostname }}"
       address: "{{ xenon_address }}"
       id: "{{ '[%s]' % xenon_address if ':' in xenon_address else xenon_address }}:8801"
+      configured: "{{ xenon_config.stat.exists }}"
       member: "{{ (xenon_status.stdout | default('{}', true) | from_json).get('cluster') is string }}"
 
 - name: Invite and join the hosts
@@ -26,6 +34,14 @@
       ansible.builtin.assert:
         that: xenon_issuer.member or xenon_nodes | length == xenon_hosts | length
         fail_msg: Run the play without "serial", on all of xenon_hosts or with a running member
+        quiet: true
+
+    - name: Refuse to start a second cluster
+      ansible.builtin.assert:
+        that: xenon_issuer.configured or xenon_nodes | selectattr('configured') | list == []
+        fail_msg: >-
+          Other hosts are configured, but report no cluster. Start their agents, or list the host
+          that ran xenon init first
         quiet: true
 
     - name: Issue the tokens
