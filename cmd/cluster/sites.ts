@@ -130,9 +130,22 @@ export const promoteCommand = command({
       false,
     )
       .option("--dry-run", "Run the checks and show the plan; change nothing", false)
+      .addOption(
+        new Option("--forget-old-site", "After --force: stop calling a permanently lost site")
+          .conflicts(["force", "dryRun"]),
+      )
       .addOption(outputOption()),
-  async run(context, { force, dryRun }) {
+  async run(context, { force, dryRun, forgetOldSite }) {
     const primary = await openPrimary(context);
+    if (forgetOldSite) {
+      await callOrThrow(primary, {
+        method: "site.forget",
+        params: {},
+        deadlineMs: callMs,
+        next: "check xenon cluster status",
+      });
+      return outputOf({ messages: ["If the old site returns, nothing stops its writes"] });
+    }
     if (force && !dryRun && (await context.services.openSetup()).interactive) {
       for (const line of (await promote(context, primary, { force, dryRun: true })).messages) {
         context.env.report(line);
@@ -145,13 +158,18 @@ export const promoteCommand = command({
       });
     }
     const { messages, last = null } = await promote(context, primary, { force, dryRun });
-    return {
-      text: printReport({ sentences: messages }).stdout,
-      table: { header: ["Message"], rows: messages.map((message) => [message]) },
-      value: { primary: primary.local, dryRun, forced: force, last, messages },
-    };
+    return outputOf({ primary: primary.local, dryRun, forced: force, last, messages });
   },
 });
+
+function outputOf<Value extends { readonly messages: readonly string[] }>(value: Value) {
+  const { messages } = value;
+  return {
+    text: printReport({ sentences: messages }).stdout,
+    table: { header: ["Message"], rows: messages.map((message) => [message]) },
+    value,
+  };
+}
 
 /** Repeats the call while transactions remain to be applied. */
 async function promote(

@@ -70,6 +70,7 @@ export const checks = {
   memory_table_emptied: ["warning", "A restart emptied a MEMORY table on this replica"],
   foreign_channel: ["warning", "The primary has a replication channel that xenon did not create"],
   upstream_failed: ["error", "A standby does not replicate from its upstream"],
+  old_site_writable: ["warning", "After a forced promotion, the old site has not been reached"],
   // Between members.
   server_id_twice: ["error", "Two members have the same server_id"],
   server_uuid_twice: ["error", "Two members have the same server_uuid"],

@@ -136,6 +136,7 @@ export const methods = {
 
   "site.follow": { ...admin(sites.sourceParams, jobs.jobNumberSchema), confidential: true },
   "site.promote": admin(sites.promoteParams, sites.promotedSchema),
+  "site.forget": admin(none, none),
   "site.demote": {
     ...site(sites.demoteParams, v.object({ executed: v.string() })),
     confidential: true,

@@ -3,6 +3,13 @@ import { randomBytes } from "node:crypto";
 import { wait } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
+import {
+  eventsQuery,
+  newestNote,
+  notesQuery,
+  readEvents,
+  restoreEvents,
+} from "../../../mysql/plans/events.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
 import { flag, type Query, text } from "../../../mysql/sql/rows.ts";
@@ -38,8 +45,13 @@ export async function promote(
   { force, dryRun }: Params<"site.promote">,
 ): Promise<Promoted> {
   const state = primaryState(context);
-  const { upstream, readOnly } = state.record ?? {};
+  const { upstream, readOnly, replacedBy } = state.record ?? {};
   if (upstream === undefined) {
+    if (replacedBy !== undefined) {
+      throw new Error(
+        `cluster ${replacedBy} has taken over the writes: run "xenon cluster follow" first`,
+      );
+    }
     if (readOnly) {
       throw new Error(
         'this cluster is not a standby; "xenon cluster read-write" makes it writable',
@@ -48,12 +60,26 @@ export async function promote(
     return { done: true, messages: ["This cluster is writable already; nothing was changed"] };
   }
   const promotion = { ...state, context, upstream, dryRun };
-  if (force) return await promoteByForce(promotion);
   const channel = state.standby.status().upstream?.channel;
-  if (channel?.state === "failed") {
+  if (channel?.state === "failed" && !force) {
     throw new Error(`replication from the upstream is interrupted: ${channel.error}`);
   }
-  return await (upstream.cluster === null ? promoteFromServer(promotion) : switchSites(promotion));
+  const lossless = upstream.cluster === null ? promoteFromServer : switchSites;
+  const result = await (force ? promoteByForce : lossless)(promotion);
+  if (!result.done) return result;
+  const warnings = await eventWarnings(context.query).catch((
+    error,
+  ) => [`warning: cannot check the scheduled events: ${messageOf(error)}`]);
+  return { ...result, messages: [...result.messages, ...warnings] };
+}
+
+/** MySQL disables replicated events, and a plain server does not record which ones were enabled. */
+async function eventWarnings(query: Query): Promise<readonly string[]> {
+  const notes = notesQuery(await readVersion(query));
+  const note = notes === null ? null : newestNote(await query(notes));
+  return restoreEvents(readEvents(await query(eventsQuery)), note).unknown.map((name) =>
+    `warning: replication disabled the scheduled event ${name}: enable it with ALTER EVENT if it should run`
+  );
 }
 
 async function promoteFromServer(promotion: Promotion): Promise<Promoted> {
@@ -241,10 +267,10 @@ async function promoteByForce(
       ? `The time of the upstream's last transaction is unknown; this cluster has ${
         formatLine(parse(executed))
       }`
-      : `Last transaction from the upstream: ${last.gtid}, committed at ${
+      : `Last transaction applied from the upstream: ${last.gtid}, committed at ${
         timeOf(last.committedAt)
       } (${age(last.committedAt)} ago)`,
-    "Later transactions of the upstream are missing here",
+    "Transactions that were not received are missing here",
     `Keep all clients away from the old site (${upstream.addresses.join(", ")}): ${stops}`,
   ];
   return { done, messages, last };

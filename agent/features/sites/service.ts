@@ -4,11 +4,12 @@ import * as v from "valibot";
 import { Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { WorkQueue } from "../../../mysql/operations/work_queue.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
 import { sourceParams } from "../../base/schemas/sites.ts";
 import { seal, SEAL_NONCE_BYTES, unseal } from "../../transport/rpc/sealing.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { JobKind, Jobs } from "../jobs/jobs.ts";
-import type { SiteContext } from "./context.ts";
+import { primaryState, type SiteContext } from "./context.ts";
 import { FollowJob } from "./follow.ts";
 import { demote, demoteFormer, promote } from "./promote.ts";
 
@@ -17,7 +18,7 @@ const journaledSchema = v.object({ dryRun: v.boolean(), sealed: v.string() });
 const formerEveryMs = 500;
 
 export function openSites(context: SiteContext, jobs: () => Jobs, resources: AsyncDisposableStack) {
-  const { clock, log, secrets } = context;
+  const { clock, node, secrets } = context;
   const sealing = () => ({
     secret: secrets.rpcSecret ?? secrets.replicationPassword,
     method: "the follow job",
@@ -32,13 +33,19 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
       return await new FollowJob(context, task, v.parse(sourceParams, JSON.parse(text))).run();
     },
   };
-  let logged = "";
-  const onError = (error: unknown) => {
-    const message = `The old site may still accept writes: ${messageOf(error)}`;
-    if (message !== logged) log.write("warning", logged = message, {});
-  };
+  const report = (findings: readonly Finding[]) => node()?.reportFindings("sites", findings);
   resources.use(
-    new Periodic({ clock, intervalMs: formerEveryMs, run: () => demoteFormer(context), onError }),
+    new Periodic({
+      clock,
+      intervalMs: formerEveryMs,
+      run: () => demoteFormer(context).then(() => report([])),
+      onError(error) {
+        const message = `the old site may still accept writes, so keep clients away from it: ${
+          messageOf(error)
+        }`;
+        report([{ name: "old_site_writable", message, countsAt: Infinity }]);
+      },
+    }),
   ).start();
   const promotions = new WorkQueue();
   const methods = serve({
@@ -49,6 +56,11 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
       }),
     "site.promote": (params) =>
       refusing(() => promotions.run("promote", () => promote(context, params))),
+    "site.forget": () =>
+      refusing(async () => {
+        await primaryState(context).standby.forgetFormer();
+        return {};
+      }),
     "site.demote": (params) => refusing(() => demote(context, params)),
   });
   return { kind, methods };

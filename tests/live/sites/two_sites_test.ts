@@ -199,6 +199,9 @@ async function forceWithLoss(sites: Sites): Promise<Cluster> {
   const old = await west.waitForPrimary();
   await old.sql("CREATE TABLE xenon_demo.only_west (id INT PRIMARY KEY)");
   await expectCommand(east, [...promote, "--force"], { output: /Promoted by force/ });
+  await (await waitForLeader(east)).waitForStatus(({ troubles }) =>
+    troubles.some(({ name }) => name === "old_site_writable")
+  );
   // The new site stays idle, so that the old one has all of its transactions.
   await network.heal();
   await old.waitForStatus(({ readOnly }) => readOnly);
