@@ -130,36 +130,36 @@ function openPlainPool(): Pool {
  * Starts TLS only on an established connection. Deno never frees a TLS socket that closes before it has
  * connected, so the heartbeats to a member that is down would fill the heap within minutes.
  */
-class SecureAgent extends https.Agent {
-  override createConnection(
-    options: https.RequestOptions & { readonly connectSignal?: AbortSignal },
-    done?: (error: Error | null, socket: Duplex) => void,
-  ): undefined {
-    const { host, port, connectSignal } = options;
-    const socket = net.connect({
-      host: host ?? "",
-      port: Number(port),
-      noDelay: true,
-      keepAlive: true,
-    });
-    const abort = () => socket.destroy(new Error("the connection attempt was canceled"));
-    connectSignal?.addEventListener("abort", abort);
-    socket.on("error", (error) => {
-      connectSignal?.removeEventListener("abort", abort);
-      done?.(error, socket);
-    });
-    socket.once("connect", () => {
-      connectSignal?.removeEventListener("abort", abort);
-      done?.(null, connect({ ...options as ConnectionOptions, socket }));
-    });
-  }
+function connectSecurely(
+  options: https.RequestOptions & { readonly connectSignal?: AbortSignal },
+  done: (error: Error | null, socket: Duplex) => void,
+): void {
+  const { host, port, connectSignal } = options;
+  const socket = net.connect({
+    host: host ?? "",
+    port: Number(port),
+    noDelay: true,
+    keepAlive: true,
+  });
+  const abort = () => socket.destroy(new Error("the connection attempt was canceled"));
+  connectSignal?.addEventListener("abort", abort);
+  socket.on("error", (error) => {
+    connectSignal?.removeEventListener("abort", abort);
+    done(error, socket);
+  });
+  socket.once("connect", () => {
+    connectSignal?.removeEventListener("abort", abort);
+    done(null, connect({ ...options as ConnectionOptions, socket }));
+  });
 }
 
 function openSecurePool({ ca, cert, key }: ClientCredentials): Pool {
   const secureContext = createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
   // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
   const verified = { secureContext, rejectUnauthorized: true, maxCachedSessions: 0 };
-  const agent = new SecureAgent({ ...poolOptions, ...verified });
+  const agent = new https.Agent({ ...poolOptions, ...verified });
+  // The runtime's types lack the form of this method that returns its socket through the callback.
+  Object.assign(agent, { createConnection: connectSecurely });
   const trusted = new WeakSet<TLSSocket>();
   async function verify(socket: TLSSocket) {
     if (trusted.has(socket)) return null;
