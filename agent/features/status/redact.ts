@@ -50,6 +50,8 @@ export function redactStatus(status: NodeStatus): NodeStatus {
     reasons.map((reason) => redactReason(reason, members));
   return {
     ...pick(status, openKeys),
+    ...status.names &&
+      { names: { cluster: hide(status.names.cluster), host: hide(status.names.host) } },
     ...pause !== undefined && { pause: pause && { ...pause, reason: hide(pause.reason) } },
     ...status.readOnly !== undefined &&
       { readOnly: status.readOnly && { reason: hide(status.readOnly.reason) } },
