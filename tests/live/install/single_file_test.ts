@@ -64,9 +64,9 @@ Deno.test("the single file prints its version on a host without Deno or Node", a
 
 Deno.test("the single file passes arguments and exit codes through", async () => {
   await withDirectory(async (directory) => {
-    const ended = await start(built, ["cluster", "add", "a b"], { XENON_HOME: directory });
+    const ended = await start(built, ["cluster", "add", "a, b:c"], { XENON_HOME: directory });
     assert.equal(ended.code, 2);
-    assert.match(ended.stderr, /^xenon: .*Node "a b" is not host:port; next: .*\n$/);
+    assert.match(ended.stderr, /^xenon: .*Node "b:c" is not host:port; next: .*\n$/);
   });
 });
 
