@@ -52,7 +52,11 @@ export async function join(context: CommandContext, request: JoinRequest): Promi
   let members = await readMembers(joining);
   await planReplacement(joining, members);
   const isNew = await needsPreparation(joining, members);
-  if (isNew) await prepare(joining, members);
+  if (isNew) {
+    await prepare(joining, members);
+    // That may have removed a dead member with this host's address.
+    members = await readMembers(joining);
+  }
   const changes = [isNew, await enableAgent(joining), await copy(joining, members)];
   // The cluster may have changed during those steps.
   if (changes.includes(true)) members = await readMembers(joining);
