@@ -33,7 +33,7 @@ BENCH ?=
 FAULT ?=
 RUNS ?= 5
 SECONDS ?= 20
-MINUTES ?= 20
+MINUTES ?= 60
 # DISK=shared puts all servers of `make proof` on this machine's disk, with its real fsync cost.
 DISK ?= own
 CALM ?= 0.5
@@ -110,9 +110,9 @@ proof: $(DENO) ## Inject every fault and measure the results; FAULT=NAME RUNS=5 
 		--runs $(RUNS) --seconds $(SECONDS) $(if $(RESULTS),--results $(RESULTS)) \
 		--writers $(WRITERS) --disk $(DISK) --calm $(CALM) --timing $(TIMING) $(if $(MIXED),--mixed)
 
-soak: $(DENO) ## Inject faults into three hosts and track the agents' memory and CPU; MINUTES=20.
-	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A tests/proof/soak.ts --minutes $(MINUTES)
+soak: dist/xenon.deb ## Run faults and routine jobs on Debian hosts with all features; needs root; MINUTES=60.
+	@packaging/fetch_tools.sh
+	$(DENO) run -A tests/soak/main.ts --minutes $(MINUTES)
 
 bench-settings: $(DENO) ## Compare replica settings; BENCH='--writers 8 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describeUse, type Sample, usesOf } from "./soak_use.ts";
+import { describeUse, type Sample, usesOf } from "./resource_use.ts";
 
 function sample(minute: number, kb: number): Sample {
   const ticks = 60 * minute;

@@ -1,0 +1,135 @@
+/**
+ * The system under the soak test: three Debian hosts that are set up as in the manual, with TLS, a
+ * virtual IP and an encrypted S3 repository, HAProxy on a client host, and one spare host.
+ */
+import assert from "node:assert/strict";
+import type { Target } from "../../bench/clients/loads.ts";
+import { AgentClient } from "../../lab/agent_client.ts";
+import { newSecret } from "../../lab/cluster.ts";
+import { findS3Server, S3Server } from "../../lab/s3_server.ts";
+import { waitFor } from "../../lab/wait.ts";
+import { workloadSchema } from "../../lab/workload.ts";
+import { type Haproxy, haproxyUserFlags, startHaproxy } from "../live/clients/client_steps.ts";
+import { type DebianHost, DebianHosts } from "../live/install/debian_hosts.ts";
+
+export class Deployment {
+  members: readonly DebianHost[];
+  /** HAProxy's write port, and the application's account. */
+  readonly target: Target;
+  #proxy: Haproxy | null = null;
+
+  private constructor(readonly hosts: DebianHosts, readonly s3: S3Server) {
+    this.members = hosts.all.slice(0, 3);
+    const host = hosts.network.client.address;
+    this.target = { host, port: 3306, user: "writer", password: newSecret() };
+  }
+
+  /** Everything is removed when `stack` is disposed of. */
+  static async start(stack: AsyncDisposableStack): Promise<Deployment> {
+    const { program, missing } = await findS3Server("seaweedfs");
+    assert.ok(missing === null, `${missing}`);
+    const hosts = stack.use(await DebianHosts.open(4));
+    const s3 = stack.use(await S3Server.start(program, "seaweedfs", hosts.network.ownAddress));
+    const deployment = new Deployment(hosts, s3);
+    await deployment.#install();
+    await deployment.#addRepository();
+    deployment.#proxy = stack.use(
+      startHaproxy(await deployment.#proxyConfig(), hosts.network.client),
+    );
+    return deployment;
+  }
+
+  /** No event restarts the agent of this member, so that a memory leak can show. */
+  get longLived(): DebianHost {
+    return this.hosts.host(3);
+  }
+
+  xenon(command: string): Promise<string> {
+    return this.longLived.must(`xenon ${command}`);
+  }
+
+  /** Waits for a writable primary. */
+  primary(): Promise<{ readonly host: DebianHost; readonly term: number }> {
+    return waitFor(async () => {
+      for (const host of this.members.filter(({ powered }) => powered)) {
+        const agent = agentOf(host);
+        const status = await agent.isWritable() ? await agent.status() : null;
+        if (status !== null) return { host, term: status.term };
+      }
+      return null;
+    }, "there is no primary");
+  }
+
+  /** The spare takes the place of the host that created the cluster and its CA. */
+  async replaceFirstHost(): Promise<void> {
+    const [dead, spare] = [this.hosts.host(1), this.hosts.host(4)];
+    await dead.powerOff();
+    await this.primary();
+    await join(
+      spare,
+      await this.xenon(`invite ${spare.address} -o json`),
+      `--replace ${dead.address}`,
+    );
+    this.members = this.hosts.all.slice(1);
+    this.#proxy?.reload(await this.#proxyConfig());
+  }
+
+  async #install(): Promise<void> {
+    for (const host of this.hosts.all) {
+      await host.must("apt-get install ./xenon_*.deb");
+      // The hosts have no access to a package mirror.
+      for (const path of ["/usr/bin/age", "/usr/bin/age-keygen"]) {
+        Deno.copyFileSync(path, host.systemd.path(path));
+      }
+    }
+    const [first, others] = [this.hosts.host(1), this.members.slice(1)];
+    const invited = others.map(({ address }) => address).join(",");
+    const vip = this.hosts.network.virtual.four;
+    const invitation = await first.must(
+      `xenon init --address ${first.address} --invite ${invited} --vip ${vip}/24 -o json`,
+    );
+    for (const host of others) await join(host, invitation);
+    const { host } = await this.primary();
+    writePrivate(host, "/root/schema.sql", workloadSchema(this.target).join(";\n"));
+    await host.must("mysql <schema.sql");
+  }
+
+  async #addRepository(): Promise<void> {
+    const key = await this.longLived.must("age-keygen");
+    const { url, s3Endpoint, s3CredentialsFile } = this.s3.options("soak");
+    for (const host of this.members) {
+      writePrivate(host, "/etc/xenon/backup.key", key);
+      writePrivate(host, "/etc/xenon/s3.credentials", Deno.readTextFileSync(s3CredentialsFile));
+      await host.must(`cat >>/etc/xenon/xenon.toml <<END
+[repository]
+url = "${url}"
+s3-endpoint = "${s3Endpoint}"
+s3-credentials-file = "/etc/xenon/s3.credentials"
+key-file = "/etc/xenon/backup.key"
+END
+sync --file-system /etc/xenon`);
+    }
+    await this.xenon("config reload --all");
+  }
+
+  async #proxyConfig(): Promise<string> {
+    return `${await this.xenon(["config", "haproxy", ...haproxyUserFlags()].join(" "))}\n`;
+  }
+}
+
+export function agentOf({ address }: DebianHost): AgentClient {
+  return new AgentClient(`${address}:8801`);
+}
+
+/** `invitation` is the JSON output of the command that issued the tokens. */
+async function join(host: DebianHost, invitation: string, flags = ""): Promise<void> {
+  const tokens: readonly { node: string; token: string }[] = JSON.parse(invitation).tokens;
+  const own = tokens.find(({ node }) => node === agentOf(host).id);
+  assert.ok(own !== undefined, `${host.name} has no token`);
+  writePrivate(host, "/root/token", own.token);
+  await host.must(`xenon join --token-file token ${flags}`);
+}
+
+function writePrivate(host: DebianHost, path: string, text: string): void {
+  Deno.writeTextFileSync(host.systemd.path(path), `${text}\n`, { mode: 0o600 });
+}

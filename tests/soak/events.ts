@@ -1,0 +1,90 @@
+/** The faults, short disturbances and routine jobs of the soak test. */
+import { kinds } from "../../bench/disturbances/list.ts";
+import { pause } from "../../lib/real_clock.ts";
+import type { DebianHost } from "../live/install/debian_hosts.ts";
+import type { Deployment } from "./deployment.ts";
+
+export interface SoakEvent {
+  readonly name: string;
+  /** When it may change the primary. Any other change is a needless failover. */
+  readonly changesPrimary: "never" | "if it is the target" | "always";
+  readonly restartsAgent?: true;
+  run(target: DebianHost, deployment: Deployment): Promise<unknown>;
+}
+
+/** The standard timing tolerates this. */
+const shortMs = 2_000;
+const longMs = 15_000;
+
+const networkKinds = ["isolate", "partition", "packet-loss", "unplug", "suspend"] as const;
+
+function disturb(kind: typeof networkKinds[number], ms: number): SoakEvent["run"] {
+  return async ({ link }, { hosts }) => {
+    const end = await kinds[kind](hosts.network, [{ host: link, serverPid: null }]);
+    await pause(ms);
+    await end();
+  };
+}
+
+function command(line: string, changesPrimary: SoakEvent["changesPrimary"]): SoakEvent {
+  return { name: line, changesPrimary, run: (target) => target.must(line) };
+}
+
+export const events: readonly SoakEvent[] = [
+  ...networkKinds.flatMap((kind): SoakEvent[] => [
+    { name: `short ${kind}`, changesPrimary: "never", run: disturb(kind, shortMs) },
+    { name: `long ${kind}`, changesPrimary: "if it is the target", run: disturb(kind, longMs) },
+  ]),
+  { ...command("systemctl restart xenon", "never"), restartsAgent: true },
+  {
+    ...command("systemctl kill --kill-whom=main --signal=KILL xenon", "never"),
+    restartsAgent: true,
+  },
+  command("systemctl kill --kill-whom=main --signal=KILL mysql", "if it is the target"),
+  command("apt-get install --reinstall mysql-server", "if it is the target"),
+  command("xenon switchover --yes", "always"),
+  command("xenon cluster restart --yes", "always"),
+  command("xenon cluster verify", "never"),
+  command("xenon backup now", "never"),
+  command("xenon backup drill", "never"),
+  {
+    name: "reboot",
+    changesPrimary: "if it is the target",
+    restartsAgent: true,
+    run: (target) => target.reboot(),
+  },
+  {
+    name: "power loss",
+    changesPrimary: "if it is the target",
+    restartsAgent: true,
+    async run(target) {
+      await target.powerOff();
+      await pause(longMs);
+      await target.powerOn();
+    },
+  },
+  {
+    name: "S3 outage",
+    changesPrimary: "never",
+    async run(_, { s3 }) {
+      s3.signal("SIGSTOP");
+      await pause(longMs);
+      s3.signal("SIGCONT");
+    },
+  },
+];
+
+/** It runs once, with the first host as its target. */
+export const replacement: SoakEvent = {
+  name: "host replacement",
+  changesPrimary: "if it is the target",
+  run: (_, deployment) => deployment.replaceFirstHost(),
+};
+
+/** Every event once in random order, and then again. */
+export function* shuffledEvents(): Generator<SoakEvent> {
+  while (true) {
+    const left = [...events];
+    while (left.length > 0) yield* left.splice(Math.floor(Math.random() * left.length), 1);
+  }
+}

@@ -1,0 +1,237 @@
+/**
+ * Runs random events under sysbench against a cluster with all features, then checks the data and a
+ * restore. It fails on a lost write, a needless failover, a failed command, a manual intervention, or an
+ * agent whose memory grows.
+ *
+ *     deno run -A tests/soak/main.ts [--minutes 60]
+ */
+import assert from "node:assert/strict";
+import { parseArgs } from "node:util";
+import { type Results, sysbenchLoad } from "../../bench/clients/loads.ts";
+import { print } from "../../bench/measure.ts";
+import { residentMbIn } from "../../bench/process_use.ts";
+import { assertSafe } from "../../lab/safety.ts";
+import { waitFor } from "../../lab/wait.ts";
+import { probesName, tableName } from "../../lab/workload.ts";
+import { succeeded } from "../../lib/process.ts";
+import { messageOf } from "../../lib/text.ts";
+import { Connection } from "../../mysql/client/client.ts";
+import { type DebianHost, whyNoDebianHosts } from "../live/install/debian_hosts.ts";
+import { clientFileIn } from "../live/recovery/repository_steps.ts";
+import { whyMissing } from "../programs.ts";
+import { agentOf, Deployment } from "./deployment.ts";
+import { replacement, shuffledEvents, type SoakEvent } from "./events.ts";
+import { describeUse, type Sample, usesOf } from "./resource_use.ts";
+
+const recoveryMs = 180_000;
+const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
+/** Five seconds of the load, so that a late failover is counted for the event that caused it. */
+const writesBetweenEvents = 1_000;
+
+interface Run {
+  readonly deployment: Deployment;
+  readonly results: Results;
+  readonly samples: Sample[];
+  readonly counts: {
+    events: number;
+    needless: number;
+    failedCommands: number;
+    interventions: number;
+  };
+}
+
+if (import.meta.main) Deno.exit(await main());
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: { minutes: { type: "string", default: "60" } },
+  });
+  const minutes = Number(values.minutes);
+  assert.ok(minutes > 0, "--minutes takes a positive number");
+  const missing = whyNoDebianHosts() ?? whyMissing("sysbench") ?? whyMissing("haproxy") ??
+    whyMissing("age");
+  assert.ok(missing === null, `${missing}`);
+
+  await using stack = new AsyncDisposableStack();
+  const deployment = await Deployment.start(stack);
+  try {
+    print(await deployment.xenon("version"));
+    await waitUntilArchived(deployment);
+    const { results, samples, counts } = await runEvents(deployment, minutes);
+    print(
+      `${counts.events} events, ${counts.needless} needless failovers, ` +
+        `${counts.failedCommands} failed commands, ${counts.interventions} manual interventions`,
+    );
+    const memoryGrows = reportMemory(samples);
+    await checkWrites(deployment, results);
+    await checkRestore(deployment);
+    return memoryGrows || counts.needless + counts.failedCommands + counts.interventions > 0
+      ? 1
+      : 0;
+  } finally {
+    await saveLogs(deployment);
+  }
+}
+
+async function runEvents(deployment: Deployment, minutes: number): Promise<Run> {
+  await using load = sysbenchLoad(deployment.target);
+  const counts = { events: 0, needless: 0, failedCommands: 0, interventions: 0 };
+  const run: Run = { deployment, results: load.results, samples: [], counts };
+  await recover(run);
+  const startedAt = performance.now();
+  const progress = () => (performance.now() - startedAt) / (60_000 * minutes);
+  const first = deployment.hosts.host(1);
+  for (const event of shuffledEvents()) {
+    await runEvent(run, event, await chooseTarget(deployment, event));
+    if (progress() >= 0.5 && first.powered) await runEvent(run, replacement, first);
+    if (progress() >= 1) break;
+  }
+  return run;
+}
+
+/** The primary is twice as likely as a replica. */
+async function chooseTarget(
+  deployment: Deployment,
+  { restartsAgent }: SoakEvent,
+): Promise<DebianHost> {
+  const hosts = [(await deployment.primary()).host, ...deployment.members]
+    .filter((host) => !restartsAgent || host !== deployment.longLived);
+  const target = hosts[Math.floor(Math.random() * hosts.length)];
+  assert.ok(target !== undefined);
+  return target;
+}
+
+async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise<void> {
+  const { deployment, results, counts } = run;
+  const before = await deployment.primary();
+  const onPrimary = target === before.host;
+  const [startedAt, errorsBefore] = [performance.now(), results.failed.length];
+  print(
+    `${new Date().toISOString()} ${target.name} (${
+      onPrimary ? "primary" : "replica"
+    }): ${event.name}`,
+  );
+  counts.events++;
+  try {
+    await event.run(target, deployment);
+  } catch (error) {
+    counts.failedCommands++;
+    print(`  FAILED: ${messageOf(error)}`);
+  }
+  await recover(run);
+  const after = await deployment.primary();
+  const mayChange =
+    { never: false, "if it is the target": onPrimary, always: true }[event.changesPrimary];
+  if (after.term !== before.term && !mayChange) {
+    counts.needless++;
+    print(`  NEEDLESS FAILOVER from term ${before.term} to ${after.term}`);
+  }
+  print(
+    `  primary ${after.host.name}, longest stall ${
+      Math.round(results.longestStallMs(startedAt))
+    } ms, ` +
+      `${results.failed.length - errorsBefore} client errors`,
+  );
+}
+
+/** Waits for writes and a healthy cluster. It rebuilds a diverged member, as an operator would. */
+async function recover({ deployment, results, samples, counts }: Run): Promise<void> {
+  const wanted = results.succeeded.length + writesBetweenEvents;
+  await waitFor(() => results.succeeded.length >= wanted, "writes have stopped", recoveryMs);
+  const status = await deployment.longLived.run(waitUntilHealthy);
+  if (!succeeded(status)) {
+    counts.interventions++;
+    print(`  MANUAL INTERVENTION:\n${status.stdoutTail}${status.stderrTail}`);
+    for (const host of deployment.members) {
+      const diverged = (await agentOf(host).status())?.role === "INVALID";
+      if (diverged) await host.must("xenon mysql rebuildme --force");
+    }
+    await deployment.longLived.must(waitUntilHealthy);
+  }
+  for (const host of deployment.members) samples.push(await sampleAgent(host));
+}
+
+async function sampleAgent(host: DebianHost): Promise<Sample> {
+  const pid = Number(await host.must("systemctl show --property=MainPID --value xenon"));
+  const read = (name: string) => Deno.readTextFileSync(host.systemd.path(`/proc/${pid}/${name}`));
+  return {
+    id: host.name,
+    pid,
+    at: performance.now(),
+    statusText: read("status"),
+    statText: read("stat"),
+  };
+}
+
+/** Returns true if the memory of an agent grows. */
+function reportMemory(samples: readonly Sample[]): boolean {
+  for (
+    const [when, some] of [["start", samples.slice(0, 3)], ["end", samples.slice(-3)]] as const
+  ) {
+    const sizes = some.map(({ id, statusText }) =>
+      `${id} ${residentMbIn(statusText).toFixed(0)} MB`
+    );
+    print(`Agent memory at the ${when}: ${sizes.join(", ")}`);
+  }
+  const uses = usesOf(samples);
+  for (const use of uses) print(describeUse(use));
+  return uses.some(({ grows }) => grows);
+}
+
+async function checkWrites({ target }: Deployment, results: Results): Promise<void> {
+  await using connection = await Connection.connect({ ...target, connectMs: recoveryMs });
+  const rows = await connection.query(`SELECT number FROM ${tableName}`, {
+    deadlineMs: recoveryMs,
+  });
+  const present = new Set(rows.map((row) => Number(row["number"])));
+  const lost = results.succeeded.filter(({ number }) => !present.has(number)).length;
+  print(
+    `${results.succeeded.length} acknowledged writes, ${lost} lost, ${results.failed.length} client errors`,
+  );
+  assertSafe(lost === 0, `${lost} acknowledged writes are lost`);
+}
+
+async function checkRestore(deployment: Deployment): Promise<void> {
+  await waitUntilArchived(deployment);
+  const { host: primary } = await deployment.primary();
+  const executed = await primary.must("mysql --raw -Ne 'SELECT @@gtid_executed'");
+  const login = clientFileIn(await deployment.xenon("restore --latest"));
+  const checksum = `CHECKSUM TABLE ${tableName}`;
+  const restored = await deployment.longLived.must(
+    `mysql --defaults-file=${login} -Ne '${checksum}'`,
+  );
+  for (const host of deployment.members) {
+    const own = await host.must(
+      `mysql -Ne "DO WAIT_FOR_EXECUTED_GTID_SET('${executed}'); ${checksum}"`,
+    );
+    assertSafe(own === restored, `${host.name} has ${own}, and the restore has ${restored}`);
+  }
+  print(`All members and the restore have the same checksum: ${restored}`);
+}
+
+/** Waits until this moment can be restored. Only a later transaction extends the listed range past it. */
+async function waitUntilArchived(deployment: Deployment): Promise<void> {
+  const { host } = await deployment.primary();
+  const now = Date.now();
+  await waitFor(
+    async () => {
+      await host.must(`mysql -e 'INSERT INTO ${probesName} VALUES ()'`);
+      if (!succeeded(await host.run("xenon backup list -o json >backups.json"))) return false;
+      const { ranges } = JSON.parse(Deno.readTextFileSync(host.systemd.path("/root/backups.json")));
+      return Date.parse(ranges.at(-1)?.to) > now;
+    },
+    "the repository lacks the last transactions",
+    recoveryMs,
+  );
+}
+
+async function saveLogs({ hosts }: Deployment): Promise<void> {
+  const directory = new URL("../../.cache/soak", import.meta.url).pathname;
+  Deno.mkdirSync(directory, { recursive: true });
+  for (const host of hosts.all.filter(({ powered }) => powered)) {
+    await host.run("journalctl -o short-precise | cat - /var/log/mysql/error.log >all.log");
+    Deno.copyFileSync(host.systemd.path("/root/all.log"), `${directory}/${host.name}.log`);
+  }
+  print(`The logs are in ${directory}`);
+}
