@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { portsVariable } from "../../lab/sandbox.ts";
 import { thorough } from "../live/support/thorough.ts";
 import { readResult, type Result } from "./result.ts";
-import { exclusive, type Job, rootless } from "./suite.ts";
+import { heavy, type Job, rootless } from "./suite.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 /** A hung test must not hang the machine that runs it. */
@@ -101,7 +101,7 @@ async function succeeds(command: readonly string[]): Promise<boolean> {
  * because xenon refuses to replace a data directory below /dev/shm. Where that fails, the disk serves.
  */
 function wantsMemory({ name }: Job): boolean {
-  return !exclusive.includes(name) && Deno.systemMemoryInfo().available >= memoryBytesMin;
+  return !heavy.includes(name) && Deno.systemMemoryInfo().available >= memoryBytesMin;
 }
 
 /** Servers and agents are detached and outlive a test that was stopped. They inherited its TMPDIR. */

@@ -74,8 +74,14 @@ export const rootless: readonly string[] = [
   "failover/proof",
 ].map(livePath);
 
-/** Files that saturate the CPU and write gigabytes: they run last, alone, and on the disk. */
-export const exclusive: readonly string[] = ["failover/load"].map(livePath);
+/** Files that saturate the CPU and write gigabytes, too much for a tmpfs. */
+export const heavy: readonly string[] = ["failover/load"].map(livePath);
+
+/**
+ * Files that run last and alone. The upgrade test forbids a failover, but released agents fail over
+ * when other clusters delay them for a second or two.
+ */
+export const exclusive: readonly string[] = [...heavy, livePath("install/upgrade")];
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],

@@ -36,7 +36,7 @@ for (const version of releasedVersions) {
 async function upgrade(test: Deno.TestContext, version: ReleasedVersion): Promise<void> {
   using directory = new TemporaryDirectory();
   const old = await unpackRelease(version, directory.path);
-  // Version 0.1.0 does not raise its CPU priority, so beside other tests it misses short timeouts.
+  // Version 0.1.0 does not raise its CPU priority, so it misses short timeouts while an agent starts.
   await using cluster = await startCluster({
     program: old,
     timing: "guide",
@@ -131,10 +131,12 @@ async function corrected(cluster: Cluster, former: ClusterNode): Promise<void> {
 
 async function assertStillLeads(cluster: Cluster, leader: ClusterNode): Promise<void> {
   const current = await cluster.waitForPrimary();
-  const log = leader.log().split("\n").slice(-25).join("\n");
+  // The summary of the suite shows only the start of an error.
+  const log = leader.log().trim().split("\n").slice(-25).reverse()
+    .map((line) => JSON.parse(line).sentence).join("\n");
   assert.ok(
     current === leader,
-    `${current.id} replaced ${leader.id}, whose log ends with:\n${log}`,
+    `${current.id} replaced ${leader.id}, which logged, newest first:\n${log}`,
   );
 }
 
