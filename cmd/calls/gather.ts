@@ -14,16 +14,31 @@ import { CommandError } from "../exit.ts";
 import type { Cluster, Environment } from "../ports.ts";
 import { callError } from "./request.ts";
 
+const overloadedMs = 5_000;
+
+/**
+ * If no member responds within the default deadline, not even the local one, this host may be
+ * overloaded. The members then get a second, longer one.
+ */
+async function gatherOnBusyHost(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
+  const seen = await gatherCluster(cluster, deadlineMs);
+  const late = seen.view === null && seen.nodes[0]?.failed.kind === "timeout";
+  return late && deadlineMs === roundDeadlineMs ? await gatherCluster(cluster, overloadedMs) : seen;
+}
+
 /** Throws if no member responds. */
 export async function gather(cluster: Cluster, deadlineMs: number): Promise<Gathered> {
-  const seen = await gatherCluster(cluster, deadlineMs);
+  return requireResponse(cluster, await gatherOnBusyHost(cluster, deadlineMs));
+}
+
+function requireResponse(cluster: Cluster, seen: ClusterView): Gathered {
   if (seen.view !== null) return seen;
   throw missingLocal(cluster.local, seen.nodes[0]);
 }
 
 /** Throws only if no member responds and this host knows of no other member. */
 export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const seen = await gatherCluster(cluster, deadlineMs);
+  const seen = await gatherOnBusyHost(cluster, deadlineMs);
   if (seen.view !== null) return seen;
   const [local] = seen.nodes;
   // With the wrong secret every member refuses, and that is the error to report.
@@ -106,7 +121,9 @@ export async function waitUntil(
   while (true) {
     const leftMs = limitMs - (env.now() - startedAt);
     const roundMs = Math.max(deadlineMsMin, Math.min(deadlineMs, leftMs));
-    const round = await gather(cluster, roundMs).catch((error: unknown) => reasonOf(error));
+    const round = await gatherCluster(cluster, roundMs).then((seen) =>
+      requireResponse(cluster, seen)
+    ).catch(reasonOf);
     gathered = typeof round === "string" ? gathered : round;
     const missing = typeof round === "string" ? round : condition(round);
     const tookMs = env.now() - startedAt;

@@ -68,7 +68,7 @@ Deno.test("clusterStatus() reports an unreachable local agent with a remedy", as
   assert.deepEqual(explain(error), {
     code: exitCodes.failed,
     stdout: "",
-    stderr: `xenon: Cannot reach the agent at "${first}": no answer within 1.5 s; next: ` +
+    stderr: `xenon: Cannot reach the agent at "${first}": no answer within 5 s; next: ` +
       "check that its host is reachable and its agent is not frozen or overloaded, " +
       "allow more time with --timeout, or run the command on another member\n",
   });

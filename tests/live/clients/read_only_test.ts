@@ -112,7 +112,7 @@ async function keepsManual(cluster: NamespaceCluster, primary: ClusterNode): Pro
     (await primary.sql("SELECT 1 FROM DUAL WHERE @@read_only AND @@offline_mode")).length,
     1,
   );
-  assert.match((await primary.xenon(["status", "--timeout", "60s"])).stdoutTail, /REJECTS WRITES/);
+  assert.match((await primary.xenon(["status"])).stdoutTail, /REJECTS WRITES/);
   await primary.xenonOk("cluster", "read-write");
   assert.equal(await cluster.waitHealthy(), primary);
   await primary.xenonOk("cluster", "resume");
@@ -142,7 +142,7 @@ async function stopsWrites(cluster: NamespaceCluster, primary: ClusterNode): Pro
   await assert.rejects(xa.query("XA PREPARE 'b'", limits));
   await assert.rejects(primary.sql(insert), /read-only/);
   await reader.query("SELECT 1", limits);
-  assert.match(await primary.xenonOk("status", "--timeout", "60s"), /READ-ONLY \(cutover\)/);
+  assert.match(await primary.xenonOk("status"), /READ-ONLY \(cutover\)/);
   assert.equal(await primary.isWritable(), false);
   assert.equal(result.executed, format(parse(await primary.executed())));
 }
