@@ -39,7 +39,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
   };
   const date = () => new Date().toISOString();
   const recordEvent = (kind: string, message: string) =>
-    history.addEvent({ at: date(), node: self, kind, message: truncateMessage(message) });
+    history.addEvents([{ at: date(), node: self, kind, message: truncateMessage(message) }]);
   const disturbanceLengths = new DisturbanceLengths();
   const disturbances = new DisturbanceRecorder({
     protocol,
@@ -51,7 +51,7 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
     },
   });
   const recorder = new Recorder({ protocol, date, known: parts, record: (part) => add([part]) });
-  const sync = new HistorySync({ ...context, add });
+  const sync = new HistorySync({ ...context, add, addEvents: (all) => history.addEvents(all) });
   return {
     historyRecorder: guardHistory({
       changed(state, at) {

@@ -226,3 +226,9 @@ const eventSchema = v.object({
 export type HistoryEvent = Readonly<v.InferOutput<typeof eventSchema>>;
 
 export const eventsSchema = v.fallback(v.pipe(v.array(eventSchema), v.readonly()), []);
+
+/** Newest first, and each event once, because members keep copies of each other's events. */
+export function mergeEvents(events: readonly HistoryEvent[]): readonly HistoryEvent[] {
+  const unique = new Map(events.map((one) => [`${one.at} ${one.node} ${one.message}`, one]));
+  return [...unique.values()].sort((left, right) => right.at.localeCompare(left.at));
+}

@@ -4,6 +4,7 @@ import {
   type Disturbance,
   type HistoryEvent,
   joinParts,
+  mergeEvents,
   type Part,
 } from "../../base/schemas/history.ts";
 import type { Cluster } from "./agents.ts";
@@ -42,8 +43,7 @@ export async function askHistory(
     changes: changesOf(parts, view?.cluster ?? parts[0]?.cluster ?? ""),
     disturbances: replies.flatMap((one) => one.history?.disturbances ?? [])
       .sort((left, right) => right.at.localeCompare(left.at)),
-    events: replies.flatMap((one) => one.history?.events ?? [])
-      .sort((left, right) => right.at.localeCompare(left.at)),
+    events: mergeEvents(replies.flatMap((one) => one.history?.events ?? [])),
     silent: replies.filter((one) => one.history === null).map(({ id }) => id),
   };
 }

@@ -1,7 +1,7 @@
 /**
- * The file of leadership changes that this node took part in or learned from others, and of the
- * disturbances and events that it observed. No vote depends on it, so a damaged file is set aside and a new
- * one is started.
+ * The file of leadership changes and events that this node took part in or learned from others, and
+ * of the disturbances that it observed. No vote depends on it, so a damaged file is set aside and a
+ * new one is started.
  */
 import * as v from "valibot";
 import { isRecord, parseJson } from "../../../lib/json.ts";
@@ -14,6 +14,7 @@ import {
   eventsSchema,
   type HistoryEvent,
   joinParts,
+  mergeEvents,
   type Part,
   readParts,
 } from "../../base/schemas/history.ts";
@@ -100,8 +101,10 @@ export class History {
     this.#scheduleSave();
   }
 
-  addEvent(event: HistoryEvent): void {
-    this.#events = [event, ...this.#events].slice(0, eventsMax);
+  addEvents(events: readonly HistoryEvent[]): void {
+    const merged = mergeEvents([...events, ...this.#events]).slice(0, eventsMax);
+    if (merged.every((event) => this.#events.includes(event))) return;
+    this.#events = merged;
     this.#scheduleSave();
   }
 

@@ -1,12 +1,12 @@
 /**
- * Fetches the other members' history after each leadership change, so that any member can report
- * it.
+ * Fetches the other members' history after each change of the leader or of the read-only state, so
+ * that any member can report it.
  */
 import type { State } from "../../../raft/state.ts";
 import type { Membership } from "../../../raft/types.ts";
 import type { Clock } from "../../base/ports.ts";
 import { callPeer, type Peers } from "../../base/schemas/calls.ts";
-import type { Part } from "../../base/schemas/history.ts";
+import type { HistoryEvent, Part } from "../../base/schemas/history.ts";
 
 /**
  * The first round comes before the new primary can count as hung, so that its cooldown is known. By
@@ -21,13 +21,14 @@ export interface HistorySyncOptions {
   readonly clock: Pick<Clock, "after">;
   readonly peers: Peers;
   readonly add: (parts: readonly Part[]) => void;
+  readonly addEvents: (events: readonly HistoryEvent[]) => void;
 }
 
 /** Idle until the first writable leader is known. */
 export class HistorySync {
   readonly #options: HistorySyncOptions;
   #membership: Membership | null = null;
-  #led = "";
+  #lastChange = "";
   #rounds = 0;
   #cancel = () => {};
   #stopped = false;
@@ -39,9 +40,10 @@ export class HistorySync {
   /** Called after every Raft event. */
   changed(state: State): void {
     this.#membership = state.durable.membership;
-    const led = writableLeader(state, this.#options.self);
-    if (led === null || led === this.#led) return;
-    this.#led = led;
+    const leader = writableLeader(state, this.#options.self);
+    const change = `${leader} ${this.#membership?.access?.version}`;
+    if (leader === null || change === this.#lastChange) return;
+    this.#lastChange = change;
     this.#rounds = 0;
     this.#next();
   }
@@ -62,7 +64,7 @@ export class HistorySync {
 
   /** Ignores members that are unreachable or too old to have a history. */
   async #ask(): Promise<void> {
-    const { peers, add, self } = this.#options;
+    const { peers, add, addEvents, self } = this.#options;
     const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];
 
     await Promise.all(others.map(async ({ id }) => {
@@ -71,7 +73,9 @@ export class HistorySync {
         params: {},
         deadlineMs: answerMs,
       });
-      if ("ok" in answer) add(answer.ok.parts);
+      if ("failed" in answer) return;
+      add(answer.ok.parts);
+      addEvents(answer.ok.events);
     }));
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { State } from "../../../raft/state.ts";
 import { HistorySync } from "./history_sync.ts";
-import type { Part } from "../../base/schemas/history.ts";
+import type { HistoryEvent, Part } from "../../base/schemas/history.ts";
 import type { CallResult } from "../../base/schemas/calls.ts";
 
 const won = {
@@ -21,18 +21,23 @@ const won = {
 };
 
 /** A follower of "b" in this term. */
-function following(term: number, writable: boolean): State {
+function following(term: number, writable: boolean, access?: { version: string }): State {
   const members = ["a", "b", "old"].map((id) => ({ id }));
   const leader = { id: "b", term, writable };
-  return { role: "follower", leader, durable: { membership: { members } } } as unknown as State;
+  return {
+    role: "follower",
+    leader,
+    durable: { membership: { members, access } },
+  } as unknown as State;
 }
 
 Deno.test("the other members' history is fetched after each change, and then periodically", async () => {
   const clock = new FakeClock();
   const asked: string[] = [];
-  const taken: Part[] = [];
+  const taken: (Part | HistoryEvent)[] = [];
+  const event = { at: won.at, node: "b", kind: "read_only", message: "cutover" };
   const answers: Record<string, CallResult> = {
-    b: { ok: { parts: [won, { kind: "of a later version" }] } },
+    b: { ok: { parts: [won, { kind: "of a later version" }], events: [event] } },
     // An agent of an earlier version.
     old: { failed: { kind: "rpc", name: "refused", because: "Node old knows no method" } },
   };
@@ -46,6 +51,7 @@ Deno.test("the other members' history is fetched after each change, and then per
       },
     },
     add: (parts) => void taken.push(...parts),
+    addEvents: (events) => void taken.push(...events),
   });
   rounds.changed(following(5, false));
   await clock.advance(60_000);
@@ -54,7 +60,7 @@ Deno.test("the other members' history is fetched after each change, and then per
   rounds.changed(following(5, true));
   await clock.advance(500);
   assert.deepEqual(asked, ["b", "old"]);
-  assert.deepEqual(taken, [won]);
+  assert.deepEqual(taken, [won, event]);
   await clock.advance(30_000);
   assert.equal(asked.length, 6);
   await clock.advance(600_000);
@@ -62,8 +68,11 @@ Deno.test("the other members' history is fetched after each change, and then per
   rounds.changed(following(6, true));
   await clock.advance(500);
   assert.equal(asked.length, 10);
+  rounds.changed(following(6, true, { version: "6.2" }));
+  await clock.advance(500);
+  assert.equal(asked.length, 12);
   rounds.stop();
   await clock.advance(1_200_000);
   await settle();
-  assert.equal(asked.length, 10);
+  assert.equal(asked.length, 12);
 });

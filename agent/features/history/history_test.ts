@@ -154,3 +154,18 @@ Deno.test("write downtime lasts until the successor of an interim leader is writ
     [3, false, 900],
   ]);
 });
+
+Deno.test("another member's events are stored once, in order of time", async () => {
+  const { open, texts } = disk(null);
+  const event = (node: string, at: string) => ({ at, node, kind: "read_only", message: "cutover" });
+  const [own, other] = [event("a", "2026-08-02T00:00:00Z"), event("b", "2026-08-01T00:00:00Z")];
+  const history = await open();
+  history.addEvents([own]);
+  history.addEvents([other, { ...own }]);
+  await history.save();
+  assert.deepEqual((await open()).encode().events, [own, other]);
+  texts.clear();
+  history.addEvents([{ ...other }]);
+  await history.save();
+  assert.equal(texts.size, 0, "known events cause no write");
+});
