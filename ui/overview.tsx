@@ -31,7 +31,7 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
 }
 
 function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
-  const { primary, term, tolerance, predictedDowntime, pause } = cluster;
+  const { primary, term, tolerance, predictedDowntime } = cluster;
   const failures = tolerance?.failures ?? 0;
   return (
     <dl class="facts">
@@ -54,16 +54,29 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
         value={predictedDowntime === null ? "Unknown" : duration(predictedDowntime.ms)}
         note="If the primary's host fails now"
       />
-      <Fact
-        label="Automatic failover"
-        value={pause === null ? "On" : <State tone="warn">Paused</State>}
-        note={pause === null
-          ? undefined
-          : `Until ${dateTime(pause.until)}${pause.reason && `: ${pause.reason}`}`}
-      />
+      <AutomaticFailover cluster={cluster} />
       <Verification last={cluster.verification} />
     </dl>
   );
+}
+
+function AutomaticFailover({ cluster }: { readonly cluster: ClusterDocument }) {
+  const { pause, members, primary } = cluster;
+  const label = "Automatic failover";
+  const warning = (state: string, note: string) => (
+    <Fact label={label} value={<State tone="warn">{state}</State>} note={note} />
+  );
+  if (cluster.cluster === null) return warning("Off", "Not in a cluster");
+  if (pause !== null) {
+    return warning(
+      "Paused",
+      `Until ${dateTime(pause.until)}${pause.reason && `: ${pause.reason}`}`,
+    );
+  }
+  const isOnlyVoter = members.find(({ id }) => id === primary)?.status?.voters.length === 1;
+  return isOnlyVoter
+    ? warning("Not possible", "No other server votes")
+    : <Fact label={label} value="On" />;
 }
 
 function PendingRestarts({ cluster }: { readonly cluster: ClusterDocument }) {
