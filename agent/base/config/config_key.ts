@@ -149,7 +149,7 @@ export function password(name: string): Key<string> {
 /** A shell command. The field is null for "nop" or an empty string. */
 export function hook(name: string): Key<string | null> {
   return text(name, "nop", 'a command, or "nop" for none').reload("next_change")
-    .map((command) => ["", "nop"].includes(command.trim()) ? null : command);
+    .map((command) => ["", "nop"].includes(command.trim().toLowerCase()) ? null : command);
 }
 
 /** A hook's command line may contain a password, so logs and the API do not show it. */

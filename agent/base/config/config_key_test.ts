@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readConfigText } from "./config.ts";
 import { downgradeValues, editSetting, readWanted } from "./config_edit.ts";
+import { hook } from "./config_key.ts";
 
 const withUnits = `[raft]
 election-timeout = 3s   # standard
@@ -116,3 +117,11 @@ function read(text: string) {
   assert.ok(result.kind === "config", JSON.stringify(result));
   return result;
 }
+
+Deno.test("nop is no command in any letter case", () => {
+  assert.deepEqual(["nop", "NOP", "/bin/Nop"].map(hook("command").convert), [
+    null,
+    null,
+    "/bin/Nop",
+  ]);
+});
