@@ -66,12 +66,11 @@ export function chooseDonor(
   const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);
   if (best !== undefined) {
-    const why = from === null ? preferenceOf(best) : "as requested";
-    return { kind: "donor", donor: best, why: why + caveat };
+    return { kind: "donor", donor: best, why: preferenceOf(best) + caveat };
   }
   const leader = fit.find(({ seen }) => seen?.role === "LEADER");
   if (leader !== undefined) {
-    const why = from === null ? "the primary, because no replica qualifies" : "as requested";
+    const why = from === null ? "the primary, because no replica qualifies" : "the primary";
     return { kind: "donor", donor: leader, why: why + caveat };
   }
   return none(judged.map(({ problem }) => problem ?? ""));

@@ -205,7 +205,7 @@ function jobsTable(jobs: readonly JobSummary[]): Table {
 
 /** For example "1.2 GB of 2.3 GB (52%), 180 MB/s, 6 s left". Null if no data is being copied. */
 export function progressLine({ progress }: Pick<JobSummary, "progress">): string | null {
-  if (progress === null) return null;
+  if (progress === null || progress.bytesDone === 0) return null;
   const { bytesDone, bytesTotal, bytesPerSecond, etaSeconds } = progress;
   const share = bytesTotal === null || bytesTotal === 0
     ? ""

@@ -91,6 +91,7 @@ Deno.test("progressLine() omits unknown values", () => {
   const progress = { bytesDone: 1_500, bytesTotal: null, bytesPerSecond: 0, etaSeconds: null };
   assert.equal(progressLine({ ...running, progress }), "1.5 kB");
   assert.equal(progressLine({ ...running, progress: null }), null);
+  assert.equal(progressLine({ progress: { ...progress, bytesDone: 0 } }), null);
 });
 
 Deno.test("progressLine() shows that the remaining time is still being estimated", () => {

@@ -30,6 +30,11 @@ export function newConfigPath({ config, env }: CommandContext): string {
   );
 }
 
+/** Exists while `xenon join` is unfinished. */
+export function joinProgressPath(configPath: string): string {
+  return resolvePath(directoryOf(configPath), "join.json");
+}
+
 export interface Lookup {
   /** Null if there is no config yet. An explicitly specified file that is missing throws. */
   readonly found: FoundConfig | null;

@@ -131,7 +131,7 @@ Deno.test("xenon why recommends more hosts for one or two voters", async () => {
     const status = { members: voters, voters, quorum };
     const nodes = Object.fromEntries(voters.map((id) => [id, up(id, status)]));
     const { stdout } = await why(nodes, "", { members: voters, voters });
-    assert.match(stdout, new RegExp(`${leader}  add hosts until there are 3 voters.*cluster add`));
+    assert.match(stdout, new RegExp(`${leader}  add hosts until there are 3 voters.*xenon invite`));
     assert.match(stdout, new RegExp(`${leader}  writes are down until it is back\n`));
   }
 });

@@ -307,12 +307,12 @@ async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> 
   return completed;
 }
 
-/** "2.1 GB in 12 s, 180 MB/s". */
+/** "2.1 GB in 12.0 s, 179.2 MB/s". */
 function sizeOf(bytes: number, ms: number): string {
   const seconds = Math.max(0.001, ms / 1_000);
   const megabytes = bytes / 1_048_576;
   const amount = megabytes >= 1_024
     ? `${(megabytes / 1_024).toFixed(1)} GB`
     : `${Math.round(megabytes)} MB`;
-  return `${amount} in ${seconds.toFixed(1)} s, ${Math.round(megabytes / seconds)} MB/s`;
+  return `${amount} in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`;
 }

@@ -19,6 +19,7 @@ import { gatherForChange, waitUntil } from "../calls/gather.ts";
 import { callError, callOrThrow, printReport } from "../calls/request.ts";
 import { command, type Declaration } from "../command.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
+import { joinProgressPath, newConfigPath } from "../lookup.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { enableGtid } from "./enable_gtid.ts";
 import { quorumOf } from "../../raft/quorum.ts";
@@ -137,7 +138,25 @@ async function runChange(
     if (dryRun) return plan;
   }
   if (kind === "remove" && !options.yes) await confirmRemoval(cluster, nodes, context);
-  return await applyChange(cluster, { ...options, verb: kind, limitMs: waitMs(context) }, context);
+  const change = { ...options, verb: kind, limitMs: waitMs(context) };
+  const outcome = await applyChange(cluster, change, context);
+  if (kind === "add") await remindOfJoin(cluster, nodes, context);
+  return outcome;
+}
+
+/** Until `xenon join` has finished, systemd may start MySQL before the agent can rewind it. */
+async function remindOfJoin(
+  cluster: Cluster,
+  nodes: readonly string[],
+  context: CommandContext,
+): Promise<void> {
+  const { env } = context;
+  const call = { method: "join.status", params: {}, deadlineMs: roundDeadlineMs } as const;
+  const answer = await callPeer(cluster, cluster.local, call);
+  const hosts = nodes.filter((id) => "ok" in answer && answer.ok.invited.includes(id));
+  const progress = await env.readText(joinProgressPath(newConfigPath(context))).catch(() => "");
+  if (progress) hosts.push(cluster.local);
+  if (hosts.length > 0) env.report(`To finish the setup, repeat xenon join on ${hosts.join(", ")}`);
 }
 
 /** Whether commits would stop waiting for a replica if these members were removed. */

@@ -126,3 +126,19 @@ Deno.test("on a terminal, cluster remove asks before commits become asynchronous
     assert.equal(cluster.calls.some(({ method }) => method === "cluster.remove"), removes, words);
   }
 });
+
+Deno.test("cluster add names the hosts on which xenon join must be repeated", async () => {
+  const cases = [[[], undefined, []], [[second, leader], undefined, [second]], [[], "{}", [
+    first,
+  ]]] as const;
+  for (const [invited, progress, hosts] of cases) {
+    const result = { sentences: [], invited, hasCaKey: true };
+    const lines: string[] = [];
+    const context = contextOf(createFakeCluster({ [first]: { kind: "garbled", result } }), {
+      readText: (path) => Promise.resolve(path === "/etc/xenon/join.json" ? progress : "[server]"),
+      report: (line) => void lines.push(line),
+    });
+    assert.equal((await runLine(`cluster add ${second}`, context)).code, exitCodes.ok);
+    assert.deepEqual(lines, hosts.map((id) => `To finish the setup, repeat xenon join on ${id}`));
+  }
+});

@@ -54,7 +54,7 @@ export async function configure(context: Configuring): Promise<void> {
     });
   });
   const inherited = Object.entries(grant.settings).filter(([key]) =>
-    isInherited(key) && !(request.witness && /^(vip|repository)\./.test(key))
+    isInherited(key) && isNeeded(key, request)
   );
   const shared = { ...Object.fromEntries(inherited), ...await writeFiles(grant, context) };
   const vip = shared["vip.address"];
@@ -68,6 +68,14 @@ export async function configure(context: Configuring): Promise<void> {
   await services.writePrivate(path, text, { replace: false });
   await progress.update({ privateKey: undefined });
   env.report(`Wrote ${path} for ${token.node}, with the settings and secrets of ${token.issuer}`);
+  if (!request.witness) {
+    env.report("my.cnf is not copied: xenon doctor lists the variables that differ");
+  }
+}
+
+/** A witness has no virtual IP and takes no backups, so it stores no key to the repository. */
+function isNeeded(key: string, { witness }: JoinRequest): boolean {
+  return !(witness && /^(vip|repository)\./.test(key));
 }
 
 async function readToken({ request: { tokenFile }, setup, env }: Configuring): Promise<JoinToken> {
@@ -97,7 +105,9 @@ async function interfaceOf(host: string, { setup }: Configuring): Promise<string
 async function writeFiles({ files }: Grant, context: Configuring): Promise<Settings> {
   const settings: Settings = {};
   for (const [key, name] of inheritedFiles) {
-    if (files[key]) settings[key] = await writeBeside(name, files[key], context);
+    if (files[key] && isNeeded(key, context.request)) {
+      settings[key] = await writeBeside(name, files[key], context);
+    }
   }
   return settings;
 }

@@ -34,7 +34,7 @@ export async function openHost(context: CommandContext): Promise<Host> {
 }
 
 /** A server without schemas, a source or replicas can be restarted without harm. */
-export function isUnused(server: NodeReplication["server"]): boolean {
+function isUnused(server: NodeReplication["server"]): boolean {
   return server !== null && !server.hasData && server.channels.length + server.readers.length === 0;
 }
 

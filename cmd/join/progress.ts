@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { unlessMissing } from "../../lib/files.ts";
 import { parseJson } from "../../lib/json.ts";
 import { CommandError } from "../exit.ts";
+import { joinProgressPath } from "../lookup.ts";
 import { writePrivate } from "../real/environment.ts";
 
 const stateSchema = v.partial(v.object({
@@ -32,7 +33,7 @@ export class Progress {
   private constructor(readonly path: string, public state: State) {}
 
   static async open(configPath: string): Promise<Progress> {
-    const path = `${dirname(configPath)}/join.json`;
+    const path = joinProgressPath(configPath);
     const state = parseJson(await unlessMissing(Deno.readTextFile(path)) ?? "{}");
     if (v.is(stateSchema, state)) return new Progress(path, state);
     throw new CommandError(`${path} is damaged`, { next: startOver(configPath) });

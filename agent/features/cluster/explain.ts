@@ -110,7 +110,7 @@ function lostQuorum(seen: ClusterView, { name }: Verdict): readonly Advice[] {
 function tooFewVoters({ view }: ClusterView): readonly Advice[] {
   if (view?.role !== "LEADER" || view.voters.length >= recommendedVoters) return [];
   const what = `add hosts until there are ${recommendedVoters} voters, to tolerate a failure`;
-  return [{ node: view.id, name: "voters_few", ...remedy(what, "xenon cluster add HOST") }];
+  return [{ node: view.id, name: "voters_few", ...remedy(what, "xenon invite HOST") }];
 }
 
 function failedSwitchover({ view }: ClusterView): readonly Advice[] {

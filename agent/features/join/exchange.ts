@@ -34,7 +34,7 @@ const tokenPattern = /^xenon-join-([\w-]+)\.([0-9a-f]{32})\.([0-9a-f]{64}|plain)
 
 const publicKey = v.pipe(v.string(), v.regex(/^04[0-9a-f]{128}$/));
 export const requestSchema = v.object({ node: v.string(), publicKey, signature: v.string() });
-export type JoinRequest = v.InferOutput<typeof requestSchema>;
+export type RedeemRequest = v.InferOutput<typeof requestSchema>;
 const replySchema = v.object({ publicKey, sealed: v.string() });
 const refusalSchema = v.object({ because: v.string() });
 
@@ -67,7 +67,7 @@ export function signRequest(secret: string, publicKey: string): string {
   return hmacSha256(secret, `join request ${publicKey}`);
 }
 
-export function sealGrant(grant: Grant, secret: string, { publicKey }: JoinRequest) {
+export function sealGrant(grant: Grant, secret: string, { publicKey }: RedeemRequest) {
   const keys = createECDH(curve);
   keys.generateKeys();
   const sealing = agree(secret, keys, publicKey);
@@ -104,7 +104,7 @@ function agree(secret: string, own: ECDH, publicKey: string): Sealing {
 }
 
 /** With a CA, the connection uses TLS and is verified before anything is sent. */
-async function send(url: string, ca: string | null, request?: JoinRequest): Promise<string> {
+async function send(url: string, ca: string | null, request?: RedeemRequest): Promise<string> {
   const transport = createHttpTransport({ tls: () => ca === null ? null : { ca, required: true } });
   const signal = AbortSignal.timeout(requestMs);
   try {

@@ -6,7 +6,7 @@ import { sameSignature } from "../../base/credentials/hashes.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { seal, SEAL_NONCE_BYTES, type Sealing, unseal } from "../../transport/rpc/sealing.ts";
 import type { AgentContext } from "../context.ts";
-import { type JoinRequest, signRequest } from "./exchange.ts";
+import { type RedeemRequest, signRequest } from "./exchange.ts";
 
 export type InvitationOptions = Pick<AgentContext, "config" | "secrets" | "files" | "date">;
 
@@ -62,7 +62,7 @@ export class Invitations {
 
   /** Marks the token as used before the first wait, so only one of several requests succeeds. */
   async redeem(
-    { node, publicKey, signature }: JoinRequest,
+    { node, publicKey, signature }: RedeemRequest,
   ): Promise<{ readonly secret: string } | { readonly refused: string }> {
     const invitation = this.#byNode.get(node);
     const secret = invitation && unseal(invitation.sealed, this.#sealing());
