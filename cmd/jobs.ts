@@ -10,7 +10,7 @@ import {
   type Result,
 } from "../agent/exports/client.ts";
 import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
-import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
 import { callError, callLocal, callOrThrow } from "./calls/request.ts";
 import { command, group } from "./command.ts";
 import { exitCodes, failure, type Outcome, success } from "./exit.ts";
@@ -39,7 +39,7 @@ export const jobsCommand = group({
       examples: ["xenon jobs list", "xenon jobs list -o json"],
       options: withOutput,
       async run(context) {
-        const deadlineMs = readDeadlineMs(context);
+        const deadlineMs = queryDeadlineMs(context);
         const { jobs } = await callLocal(context, {
           method: "jobs.list",
           params: {},
@@ -63,7 +63,7 @@ export const jobsCommand = group({
       examples: ["xenon jobs cancel", "xenon jobs cancel 3"],
       options: withNumber,
       run: async (context, _options, [number = null]) =>
-        await cancelJob(await openCluster(context), number, readDeadlineMs(context)),
+        await cancelJob(await openCluster(context), number, queryDeadlineMs(context)),
     }),
   ],
 });
@@ -117,7 +117,7 @@ export interface FollowOptions {
 
 /** Streams a job's output and progress. The exit code reflects the job's result. */
 export async function followJob(cluster: Cluster, following: FollowOptions): Promise<Outcome> {
-  const { context, deadlineMs = readDeadlineMs(context), quiet = false } = following;
+  const { context, deadlineMs = queryDeadlineMs(context), quiet = false } = following;
   const { env, services } = context;
   using screen = await services.openScreen();
   let { number } = following;

@@ -159,7 +159,7 @@ Deno.test("run() uses a short timeout for queries, a long one for changes, and o
   await run(["mysql", "status"], { env, services });
   await run(["raft", "trytoleader"], { env, services });
   await run(["raft", "status", "--timeout", "0.2"], { env, services });
-  assert.deepEqual(cluster.calls.map((call) => call.deadlineMs), [1500, 1500, 30_000, 200]);
+  assert.deepEqual(cluster.calls.map((call) => call.deadlineMs), [5000, 5000, 30_000, 200]);
   assert.deepEqual(new Set(started), new Set(["cluster /etc/xenon/xenon.toml [server]"]));
 });
 

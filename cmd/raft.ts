@@ -1,6 +1,6 @@
 /** `xenon raft`: shows and changes the local agent's role. */
 import { parseSpan, withOutput } from "./arguments.ts";
-import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
 import { askLocal } from "./calls/gather.ts";
 import { requestChange, setSwitch } from "./calls/request.ts";
 import { membershipCommand } from "./cluster/change.ts";
@@ -29,14 +29,15 @@ export const raftCommand = group({
       examples: ["xenon raft status"],
       options: withOutput,
       defaultFormat: "compatible",
-      run: async (context) => await raftStatus(await openCluster(context), readDeadlineMs(context)),
+      run: async (context) =>
+        await raftStatus(await openCluster(context), queryDeadlineMs(context)),
     }),
     command({
       name: "nodes",
       description: "List the members that this agent knows",
       examples: ["xenon raft nodes"],
       options: withOutput,
-      run: async (context) => await raftNodes(await openCluster(context), readDeadlineMs(context)),
+      run: async (context) => await raftNodes(await openCluster(context), queryDeadlineMs(context)),
     }),
     command({
       name: "trytoleader",

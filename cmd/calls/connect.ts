@@ -18,6 +18,9 @@ const defaultChangeMs = 30_000;
 /** Crash recovery, or a clean stop of a busy server. */
 const defaultWorkMs = 600_000;
 
+/** On an overloaded host, the command itself can need seconds for its TLS handshake. */
+export const busyHostMs = 5_000;
+
 /** A server may have to recover before the cluster is healthy again. */
 const defaultWaitMs = 60_000;
 
@@ -37,6 +40,11 @@ export async function openLocalCluster(
 /** The deadline of one round of status calls. */
 export function readDeadlineMs({ timeoutMs }: CommonOptions): number {
   return timeoutMs ?? roundDeadlineMs;
+}
+
+/** The deadline of a query to one agent, whose delay holds up no other response. */
+export function queryDeadlineMs({ timeoutMs }: CommonOptions): number {
+  return timeoutMs ?? busyHostMs;
 }
 
 /** The deadline of a change. */

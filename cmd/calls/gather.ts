@@ -12,9 +12,8 @@ import {
 } from "../../agent/exports/cluster.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, Environment } from "../ports.ts";
+import { busyHostMs } from "./connect.ts";
 import { callError } from "./request.ts";
-
-const overloadedMs = 5_000;
 
 /**
  * If no member responds within the default deadline, not even the local one, this host may be
@@ -23,7 +22,7 @@ const overloadedMs = 5_000;
 async function gatherOnBusyHost(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
   const seen = await gatherCluster(cluster, deadlineMs);
   const late = seen.view === null && seen.nodes[0]?.failed.kind === "timeout";
-  return late && deadlineMs === roundDeadlineMs ? await gatherCluster(cluster, overloadedMs) : seen;
+  return late && deadlineMs === roundDeadlineMs ? await gatherCluster(cluster, busyHostMs) : seen;
 }
 
 /** Throws if no member responds. */

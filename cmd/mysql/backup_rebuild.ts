@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { copyChoices } from "../../backup/copy_method.ts";
 import { parseNode } from "../arguments.ts";
-import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { askLocal } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
@@ -37,7 +37,7 @@ export const copyCommands = [
     examples: ["xenon mysql cancelbackup"],
     async run(context) {
       const cluster = await openCluster(context);
-      const deadlineMs = readDeadlineMs(context);
+      const deadlineMs = queryDeadlineMs(context);
       const { jobs } = await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs });
       const running = jobs.find(({ state }) => state === "running");
       if (running?.kind === "backup") return await cancelJob(cluster, running.number, deadlineMs);
@@ -111,7 +111,7 @@ function absolutePath(path: string, workingDirectory: string): string {
 /** Guards against running the command on the wrong host. Scripts are not asked. */
 async function confirmHealthy(cluster: Cluster, context: CommandContext): Promise<void> {
   if (!(await context.services.openSetup()).interactive) return;
-  const { id, role, leader, mysql, troubles } = await askLocal(cluster, readDeadlineMs(context));
+  const { id, role, leader, mysql, troubles } = await askLocal(cluster, queryDeadlineMs(context));
   const replicates = mysql.state === "ALIVE" && mysql.receiverRunning && mysql.applierRunning;
   if (role !== "FOLLOWER" || !replicates || troubles.length > 0) return;
   await requireConfirmation(context, {

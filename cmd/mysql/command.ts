@@ -1,7 +1,7 @@
 /** `xenon mysql`, and its read-only commands. */
 import { readersWarning } from "../../agent/exports/client.ts";
 import { withOutput } from "../arguments.ts";
-import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { askLocal } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
 import { mysqlStatusJson } from "../cluster/node_tables.ts";
@@ -33,7 +33,7 @@ export const mysqlCommand = group({
         options: withOutput,
         defaultFormat: "table",
         run: async (context) =>
-          await showRewound(await openCluster(context), readDeadlineMs(context)),
+          await showRewound(await openCluster(context), queryDeadlineMs(context)),
       }),
     ]),
     section("Accounts", userCommands),
@@ -45,7 +45,7 @@ export const mysqlCommand = group({
         options: withOutput,
         defaultFormat: "compatible",
         run: async (context) =>
-          await mysqlStatus(await openCluster(context), readDeadlineMs(context)),
+          await mysqlStatus(await openCluster(context), queryDeadlineMs(context)),
       }),
     ]),
   ],

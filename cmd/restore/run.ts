@@ -28,7 +28,7 @@ import { emptySet, formatLine, parse } from "../../mysql/gtid.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
 import { optionalConfig } from "../lookup.ts";
 import { settingsFor } from "../backup/repository_options.ts";
-import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { formatBytes, progressLine } from "../jobs.ts";
@@ -114,7 +114,7 @@ async function timeTarget(
   const cluster = ageMs < 0 ? null : await openCluster(context).catch(() => null);
   if (cluster === null) return { target };
   await context.env.sleep(Math.max(0, commitKnownMs - ageMs));
-  const call = { params: {}, deadlineMs: readDeadlineMs(context) };
+  const call = { params: {}, deadlineMs: queryDeadlineMs(context) };
   const local = await callPeer(cluster, cluster.local, { ...call, method: "node.status" });
   if ("failed" in local || local.ok.leader === "") return { target };
   const leader = await callPeer(cluster, local.ok.leader, {
