@@ -7,14 +7,13 @@
 import { parseArgs } from "node:util";
 import { loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { probeMs } from "../lab/agent_client.ts";
 import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { type ClusterDocument, createApiClient } from "../mod.ts";
 import { readMeter, useOf } from "./process_use.ts";
-import { print } from "./measure.ts";
+import { conditions, print } from "./measure.ts";
 
 const { values: options } = parseArgs({
   args: Deno.args,
@@ -26,10 +25,9 @@ const { values: options } = parseArgs({
 });
 const healthyMs = 120_000;
 
-const world = createEnvironment("bench");
 await using cluster = loopbackCluster({
-  mysqld: await findMysqld(undefined, world),
-  cacheDirectory: templateDirectory(world),
+  mysqld: await findMysqld(),
+  cacheDirectory,
   program: options.program.split(" "),
 });
 await cluster.start();
@@ -56,6 +54,7 @@ const results = {
   "failover with 10 subscribers": watched,
   "delay of the stream, the last one with a frozen agent": delays,
 };
+print(await conditions(await findMysqld(), `${options.failovers} failovers`));
 for (const [name, ms] of Object.entries(results)) {
   print(`${name}: median ${median(ms)} ms (${ms.join(" ")})`);
 }

@@ -24,6 +24,7 @@ import {
   type Store,
   type StoredObject,
 } from "../backup/repository/store.ts";
+import { checkoutCommit } from "../lab/checkout.ts";
 import { logHeader, SyntheticPrimary, transaction, uuid } from "../lab/synthetic_primary.ts";
 import { pause, stopwatch } from "../lib/real_clock.ts";
 import { parse } from "../mysql/gtid.ts";
@@ -184,6 +185,7 @@ async function measure(days: number) {
   assert.deepEqual(read.digest(), written.digest());
   const during = { ...await merge, addedMegabytes, uploads, slowestUploadMs };
   return {
+    commit: await checkoutCommit(),
     days,
     objectsBefore,
     firstUpload,

@@ -14,6 +14,7 @@ import { planRestore } from "../backup/recovery/plan.ts";
 import { findDamage, readCatalog } from "../backup/repository/catalog_reader.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { settingsOf } from "../backup/repository/settings.ts";
+import { checkoutCommit } from "../lab/checkout.ts";
 import { S3Mock } from "../lab/s3_mock.ts";
 import { SyntheticPrimary } from "../lab/synthetic_primary.ts";
 
@@ -50,6 +51,7 @@ for (const days of options.days.split(",").map(Number)) {
   await primary.addPieces(repository, piecesPerHalfHour);
   const target = { kind: "before", gtid } as const;
   const result = {
+    commit: await checkoutCommit(),
     days,
     objects: s3.objects.size,
     overwrittenMegabytesPerDay,

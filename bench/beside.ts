@@ -1,186 +1,135 @@
 /**
- * Compares the write downtime of xenon and of a tuned Group Replication, with the same faults and
- * load, one after the other in one run. Both use the machine's disk, with its real fsync cost.
+ * Compares the write downtime of xenon and of a tuned Group Replication, one after the other, with
+ * the same hosts, disk, writers and faults. xenon's writers use the virtual IP. Those of the group
+ * poll its members, which is faster than a router. Needs root.
  *
- *     deno run -A bench/beside.ts [--fault NAME]... [--runs 3] [--writers 8] [--mixed] [--freeze-ms 10000]
- *
- * `--mixed` adds 1 MB rows and long transactions.
+ *     deno run -A bench/beside.ts [--fault switchover|mysqld-kill|power]... [--runs 3] [--writers 8]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
+import type { NamespaceNode } from "../lab/hosts/namespace_node.ts";
+import { type Host, HostNetwork } from "../lab/hosts/network.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
+import { assertSafe } from "../lab/safety.ts";
+import { connectAsRoot, runStatements } from "../lab/sandbox.ts";
+import { startCluster } from "../lab/start_cluster.ts";
+import { requireTls } from "../lab/tls.ts";
 import { tableName, Workload } from "../lab/workload.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
-import { connectAsRoot } from "../lab/sandbox.ts";
-import { pause } from "../lib/real_clock.ts";
-import { faultNamed } from "./fault_list.ts";
 import { GroupLab, GroupLocator } from "./group_replication.ts";
-import { HeavyLoad } from "./heavy_load.ts";
-import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
-import { LabRunner } from "./runner.ts";
+import { conditions, medianAndMax, print, table } from "./measure.ts";
 
-const calmMs = 1_500;
-const settleMs = 3_000;
-const statementMs = 10_000;
-
-interface Load {
-  readonly writers: number;
-  readonly mixed: boolean;
-  readonly freezeMs: number;
+/** How to apply a fault to the primary of each system. */
+interface Fault {
+  readonly name: string;
+  xenon(primary: NamespaceNode): Promise<unknown>;
+  group(group: GroupLab, primary: Host): Promise<unknown>;
 }
 
-interface Found {
-  readonly fault: string;
-  readonly outageMs: number;
-  readonly lost: number;
-}
+const faults: readonly Fault[] = [
+  {
+    name: "switchover",
+    xenon: (primary) => primary.xenonOk("cluster", "switchover", "--yes"),
+    group: (group) => group.switchOver(),
+  },
+  {
+    name: "mysqld-kill",
+    xenon: (primary) => primary.signalServer("SIGKILL"),
+    group: (_, primary) => primary.signalAll("SIGKILL"),
+  },
+  {
+    name: "power",
+    xenon: (primary) => primary.losePower(),
+    group: (_, primary) => primary.powerOff(),
+  },
+];
 
-/** How to inject a fault of `fault_list.ts` into a replication group. */
-const onGroup: Readonly<Record<string, (lab: GroupLab, load: Load) => Promise<void>>> = {
-  "mysqld-kill": async (lab) => {
-    const process = await (await lab.primary()).server.identify();
-    if (process !== null) Deno.kill(process.pid, "SIGKILL");
-    await pause(settleMs);
-  },
-  "mysqld-freeze": async (lab, { freezeMs }) => {
-    const process = await (await lab.primary()).server.identify();
-    if (process === null) return;
-    Deno.kill(process.pid, "SIGSTOP");
-    try {
-      await pause(freezeMs);
-    } finally {
-      // Kill it, as an agent would. After SIGCONT it would still claim to be the primary.
-      Deno.kill(process.pid, "SIGKILL");
-    }
-    await pause(settleMs);
-  },
-  "trytoleader": (lab) => lab.handOver(),
-};
+const writesBefore = 500;
+const writesAfter = 100;
 
 if (import.meta.main) await main(Deno.args);
 
-async function main(words: readonly string[]): Promise<void> {
+async function main(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
-    args: [...words],
+    args: [...args],
     options: {
-      fault: { type: "string", multiple: true, default: Object.keys(onGroup) },
+      fault: { type: "string", multiple: true, default: faults.map(({ name }) => name) },
       runs: { type: "string", default: "3" },
       writers: { type: "string", default: "8" },
-      "freeze-ms": { type: "string", default: "10000" },
-      mixed: { type: "boolean", default: false },
     },
   });
-  const unknown = values.fault.find((name) => !(name in onGroup));
-  if (unknown !== undefined) {
-    throw new RangeError(
-      `Unsupported fault "${unknown}": expected one of ${Object.keys(onGroup).join(", ")}`,
+  const [runs, writers] = [Number(values.runs), Number(values.writers)];
+  const order = values.fault.flatMap((name) => Array<Fault>(runs).fill(faultNamed(name)));
+  const results = [await measureXenon(order, writers), await measureGroup(order, writers)];
+  const rows = values.fault.map((name) => {
+    const [xenon = [], group = []] = results.map((downtimes) =>
+      downtimes.filter((_, index) => order[index]?.name === name)
     );
-  }
-  const load: Load = {
-    writers: Number(values.writers),
-    mixed: values.mixed,
-    freezeMs: Number(values["freeze-ms"]),
-  };
-  const world = createEnvironment("bench");
-  const mysqld = await findMysqld(undefined, world);
-  const order = values.fault.flatMap((name) =>
-    Array.from({ length: Number(values.runs) }, () => name)
-  );
-  const ours = await withXenon(order, { mysqld, load });
-  const theirs = await withGroup(order, { mysqld, load, cacheDirectory: templateDirectory(world) });
-  const large = load.mixed ? " and large rows" : "";
-  print(await conditions(mysqld, `${load.writers} writers${large}, ${values.runs} runs`));
-  print(tableOf(values.fault, ours, theirs));
-}
-
-async function withXenon(
-  order: readonly string[],
-  { mysqld, load }: { readonly mysqld: string; readonly load: Load },
-): Promise<readonly Found[]> {
-  await using runner = new LabRunner({
-    ...load,
-    mysqld,
-    timing: "standard",
-    program: undefined,
-    keepLogsOfTrouble: false,
-    watched: false,
-    report: print,
+    const ratio = (median(xenon) / median(group)).toFixed(2);
+    return [name, medianAndMax(xenon), medianAndMax(group), ratio];
   });
-  const found: Found[] = [];
-  for (const name of order) {
-    const { outageMs, lost, failed } = await runner.run(faultNamed(name));
-    if (failed !== null) throw new Error(`${name}: ${failed}`);
-    found.push(told("xenon", { fault: name, outageMs, lost }));
-  }
-  return found;
+  print(await conditions(await findMysqld(), `${writers} writers, ${runs} runs`));
+  print(table(["Downtime, ms", "xenon", "Group Replication", "Ratio"], rows));
 }
 
-async function withGroup(
-  order: readonly string[],
-  options: { readonly mysqld: string; readonly cacheDirectory: string; readonly load: Load },
-): Promise<readonly Found[]> {
-  await using lab = await GroupLab.open(options);
+function faultNamed(name: string): Fault {
+  const fault = faults.find((fault) => fault.name === name);
+  if (fault !== undefined) return fault;
+  const names = faults.map((fault) => fault.name).join(", ");
+  throw new RangeError(`Unknown fault "${name}": use one of ${names}`);
+}
+
+async function measureXenon(order: readonly Fault[], writers: number): Promise<number[]> {
+  await using cluster = await startCluster({ hosts: "namespace", prepare: requireTls() });
+  const downtimes: number[] = [];
+  for (const fault of order) {
+    await cluster.warmLogins();
+    const primary = await cluster.waitForPrimary();
+    const workload = cluster.startWorkload({ endpoint: cluster.vipEndpoint, writers });
+    downtimes.push(await downtimeMs(workload, cluster.ledger, () => fault.xenon(primary)));
+    print(`xenon, ${fault.name}: ${downtimes.at(-1)} ms`);
+    if (!primary.host.powered) await primary.returnPower();
+    await cluster.waitHealthy();
+  }
+  await cluster.assertNothingLost();
+  return downtimes;
+}
+
+async function measureGroup(order: readonly Fault[], writers: number): Promise<number[]> {
+  await using network = await HostNetwork.open(3);
+  await network.join();
+  const { hosts } = network;
+  await using group = await GroupLab.open({ mysqld: await findMysqld(), cacheDirectory, hosts });
+  const { account, members } = group;
   const ledger = new Ledger();
-  const found: Found[] = [];
-  for (const name of order) {
-    const outageMs = await outageOf(lab, ledger, { name, load: options.load });
-    await lab.heal();
-    found.push(told("group", { fault: name, outageMs, lost: await countLost(lab, ledger) }));
+  const downtimes: number[] = [];
+  for (const fault of order) {
+    const primary = network.host(members.indexOf(await group.primary()) + 1);
+    const locator = new GroupLocator(members);
+    const workload = new Workload({ locator, ownsLocator: true, ledger, account, writers });
+    workload.start();
+    downtimes.push(await downtimeMs(workload, ledger, () => fault.group(group, primary)));
+    print(`Group Replication, ${fault.name}: ${downtimes.at(-1)} ms`);
+    if (!primary.powered) await primary.powerOn();
+    await group.heal();
   }
-  return found;
-}
-
-async function outageOf(
-  lab: GroupLab,
-  ledger: Ledger,
-  { name, load }: { readonly name: string; readonly load: Load },
-): Promise<number> {
-  const { account } = lab;
-  await using locator = new GroupLocator(lab.members);
-  locator.start();
-  await using workload = new Workload({ locator, ledger, account, writers: load.writers });
-  await using heavy = new HeavyLoad({ locator, account });
-  workload.start();
-  if (load.mixed) heavy.start();
-  await nextWrite(ledger);
-  await pause(calmMs);
-  const fromAt = performance.now();
-  await onGroup[name]?.(lab, load);
-  await nextWrite(ledger);
-  const untilAt = performance.now();
-  await workload.stop();
-  return longestGap(ledger.acknowledged, { fromAt, untilAt }).ms;
-}
-
-async function countLost(lab: GroupLab, { acknowledged }: Ledger): Promise<number> {
-  await using connection = await connectAsRoot(await lab.primary(), statementMs);
-  const rows = await connection.query(`SELECT number FROM ${tableName}`, {
-    deadlineMs: statementMs,
-  });
+  const root = connectAsRoot(await group.primary());
+  const rows = await runStatements(root, `SELECT number FROM ${tableName}`);
   const present = new Set(rows.map((row) => Number(row["number"])));
-  return acknowledged.filter(({ integer }) => !present.has(integer)).length;
+  const lost = ledger.acknowledged.filter(({ integer }) => !present.has(integer));
+  assertSafe(lost.length === 0, `The group lost ${lost.length} acknowledged writes`);
+  return downtimes;
 }
 
-function told(who: string, found: Found): Found {
-  print(
-    `${who}: ${found.fault}: ${Math.round(found.outageMs)} ms without writes, ${found.lost} lost`,
-  );
-  return found;
-}
-
-function tableOf(
-  faults: readonly string[],
-  ours: readonly Found[],
-  theirs: readonly Found[],
-): string {
-  const of = (all: readonly Found[], name: string) =>
-    all.filter(({ fault }) => fault === name).map(({ outageMs }) => outageMs);
-  return table(
-    ["fault", "xenon, ms: median (max)", "Group Replication", "times as long"],
-    faults.map((name) => {
-      const [here, there] = [of(ours, name), of(theirs, name)];
-      const ratio = (median(there) / median(here)).toFixed(1);
-      return [name, medianAndMax(here), medianAndMax(there), ratio];
-    }),
-  );
+/** Stops the writers afterwards: a restarted member of the group is writable until it rejoins. */
+async function downtimeMs(
+  started: Workload,
+  ledger: Ledger,
+  inject: () => Promise<unknown>,
+): Promise<number> {
+  await using workload = started;
+  await workload.waitForWrites(writesBefore);
+  const fromAt = performance.now();
+  await inject();
+  await workload.waitForWrites(writesAfter);
+  return Math.round(longestGap(ledger.acknowledged, { fromAt, untilAt: performance.now() }).ms);
 }

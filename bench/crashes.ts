@@ -9,8 +9,7 @@
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import { waitFor } from "../lab/wait.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { failOver } from "../lab/failover.ts";
 import { median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -39,11 +38,10 @@ async function main(args: readonly string[]): Promise<void> {
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
-  const world = createEnvironment("bench");
-  const mysqld = await findMysqld(undefined, world);
+  const mysqld = await findMysqld();
   await using cluster = loopbackCluster({
     mysqld,
-    cacheDirectory: templateDirectory(world),
+    cacheDirectory,
     serverLines: values["mysqld-option"],
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     edit: (config) => config.replace("[raft]\n", `$&downtime-budget = ${values.budget}\n`),

@@ -12,8 +12,7 @@
  */
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { failOver, waitForRejoin } from "../lab/failover.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { withDefaultApplier } from "../lab/sandbox_options.ts";
@@ -21,7 +20,7 @@ import { readLogs } from "../lab/timeline.ts";
 import { tableName } from "../lab/workload.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
-import { print } from "./measure.ts";
+import { conditions, print } from "./measure.ts";
 
 const cases = ["idle", "loaded", "budget", "unsized"];
 const idle = { writers: 1, seconds: 2 };
@@ -62,10 +61,9 @@ async function main(args: readonly string[]): Promise<void> {
   if (unknown !== undefined) throw new Error(`Unknown case "${unknown}": use ${cases.join(", ")}`);
   const [writers, seconds] = [Number(values.writers), Number(values.seconds)];
   const plan = { writers, seconds, budgetMs: Number(values.budget), timeline: values.timeline };
-  const world = createEnvironment("bench");
   await using cluster = loopbackCluster({
-    mysqld: await findMysqld(undefined, world),
-    cacheDirectory: templateDirectory(world),
+    mysqld: await findMysqld(),
+    cacheDirectory,
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     editServer: withDefaultApplier,
     report: print,
@@ -84,6 +82,7 @@ async function main(args: readonly string[]): Promise<void> {
     }
   }
   await requireAllWrites(cluster, ledger);
+  print(await conditions(await findMysqld(), `${writers} writers for ${seconds} s`));
   print(report(results, plan));
 }
 
@@ -179,8 +178,7 @@ function report(results: ReadonlyMap<string, readonly Result[]>, plan: Plan): st
     ratio(name, "loaded", "rate"),
   ]);
   return [
-    `${plan.writers} writers for ${plan.seconds} s, budget ${plan.budgetMs} ms, load average ` +
-    `${Deno.loadavg()[1]?.toFixed(1)}. Targets: loaded 2.5 and budget 1.5 times idle.`,
+    `Budget: ${plan.budgetMs} ms. Targets: loaded 2.5 and budget 1.5 times idle.`,
     "| Case | Runs | Downtime, ms (max) | To idle | Applying, ms | Writes/s | To loaded |",
     "| --- | --- | --- | --- | --- | --- | --- |",
     ...rows.map((row) => `| ${row.join(" | ")} |`),

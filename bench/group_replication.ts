@@ -69,7 +69,7 @@ export class GroupLab implements AsyncDisposable {
   }
 
   /** Switches over to another member. */
-  async handOver(): Promise<void> {
+  async switchOver(): Promise<void> {
     const primary = await this.primary();
     const next = this.#members.find((member) => member !== primary);
     if (next === undefined) return;
@@ -169,7 +169,7 @@ export class GroupLocator extends Locator {
    * Prefers the member that became writable last, because a former primary may still claim to be.
    */
   async #watch(member: Sandbox): Promise<void> {
-    const name = `127.0.0.1:${member.port}`;
+    const { bindAddress: host, port } = member;
     let [connection, wasOpen]: [Connection | null, boolean] = [null, false];
     while (!this.#stopped) {
       let open = false;
@@ -181,7 +181,7 @@ export class GroupLocator extends Locator {
         connection?.destroy();
         connection = null;
       }
-      if (open && !wasOpen) this.#target = { host: "127.0.0.1", port: member.port, name };
+      if (open && !wasOpen) this.#target = { host, port, name: `${host}:${port}` };
       wasOpen = open;
       await pause(askEveryMs);
     }
@@ -192,6 +192,7 @@ export class GroupLocator extends Locator {
 function groupLines(group: string, address: string, seeds: readonly string[]): readonly string[] {
   const hostOf = (endpoint: string) => endpoint.replace(/:\d+$/, "");
   return [
+    "skip_name_resolve=ON",
     "plugin_load_add=group_replication.so",
     `report_host=${hostOf(address)}`,
     `group_replication_group_name=${group}`,

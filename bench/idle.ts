@@ -1,19 +1,19 @@
 /**
  * Measures the CPU use, wake-ups and memory of agents in an idle, healthy cluster of three and of
- * nine voters. `--commit` also builds and measures an earlier commit.
+ * nine voters. `--commit` also builds and measures an earlier commit, and turns TLS off for both.
  *
  *     deno run -A bench/idle.ts [--commit 4012f69] [--program dist/xenon] [--voters 3,9] [--seconds 60]
  */
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { median } from "../lab/ledger.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { requireTls } from "../lab/tls.ts";
 import { pause } from "../lib/real_clock.ts";
 import { buildCommit, type Program } from "./build_commit.ts";
 import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
-import { print } from "./measure.ts";
+import { conditions, print } from "./measure.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 /** Time for one-off startup work, such as login checks, to finish. */
@@ -40,26 +40,28 @@ async function main(words: readonly string[]): Promise<void> {
   print("program  voters  agent     % of a core  wake-ups/s   MB");
   for (const voters of values.voters.split(",").map(Number)) {
     for (const program of programs) {
-      const options = { voters, settleMs: 1_000 * Number(values.settle) };
+      const options = { voters, tls: earlier === null, settleMs: 1_000 * Number(values.settle) };
       await measure(program, { ...options, seconds: Number(values.seconds) });
     }
   }
+  print(await conditions(await findMysqld(), `${values.seconds} s`));
 }
 
 async function measure(
   program: Program,
-  { voters, seconds, settleMs }: {
+  { voters, tls, seconds, settleMs }: {
     readonly voters: number;
+    readonly tls: boolean;
     readonly seconds: number;
     readonly settleMs: number;
   },
 ): Promise<void> {
-  const world = createEnvironment("bench");
   await using cluster = loopbackCluster({
-    mysqld: await findMysqld(undefined, world),
-    cacheDirectory: templateDirectory(world),
+    mysqld: await findMysqld(),
+    cacheDirectory,
     program: [program.path],
     size: voters,
+    ...tls && { prepare: requireTls() },
   });
   await cluster.start();
   await pause(settleMs);

@@ -7,12 +7,11 @@
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { Ledger, median } from "../lab/ledger.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
-import { print } from "./measure.ts";
+import { conditions, print } from "./measure.ts";
 
 /** Warm-up time for sessions and caches. */
 const warmMs = 1_000;
@@ -42,10 +41,9 @@ async function main(words: readonly string[]): Promise<void> {
     seconds: Number(values.seconds),
     ledger: new Ledger(),
   };
-  const world = createEnvironment("bench");
   await using cluster = loopbackCluster({
-    mysqld: await findMysqld(undefined, world),
-    cacheDirectory: templateDirectory(world),
+    mysqld: await findMysqld(),
+    cacheDirectory,
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     report: print,
   });
@@ -69,6 +67,7 @@ async function main(words: readonly string[]): Promise<void> {
         (withAgents / byHand).toFixed(3),
     );
   }
+  print(await conditions(await findMysqld(), `${load.writers} writers`));
   print(`median of the ratios: ${median(ratios).toFixed(3)}`);
 }
 

@@ -12,8 +12,7 @@ import { parseArgs } from "node:util";
 import { withNameResolution } from "../lab/sandbox_options.ts";
 import { loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld, program } from "../lab/checkout.ts";
 import { Ledger } from "../lab/ledger.ts";
 import { describeResult, type ProcessResult, succeeded } from "../lib/process.ts";
 import {
@@ -27,8 +26,8 @@ import {
 } from "./copy_bench.ts";
 import { executedOver } from "./manual_replica.ts";
 import { rebuildManually } from "./manual_rebuild.ts";
+import { conditions, print } from "./measure.ts";
 
-const root = new URL("../", import.meta.url).pathname;
 const patienceMs = 300_000;
 const statementMs = 600_000;
 
@@ -41,14 +40,13 @@ const { values } = parseArgs({
   },
 });
 
-const world = createEnvironment("bench");
 const cluster = loopbackCluster({
-  mysqld: await findMysqld(undefined, world),
-  cacheDirectory: templateDirectory(world),
-  program: [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`],
+  mysqld: await findMysqld(),
+  cacheDirectory,
+  program,
   // The manual clone logs in as root.
   editServer: withNameResolution,
-  report: tell,
+  report: print,
 });
 const ledger = new Ledger();
 try {
@@ -65,14 +63,14 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
   );
   const [joiner, donor] = cluster.nodes.filter((node) => node !== leader);
   if (joiner === undefined || donor === undefined) throw new Error("Two replicas are required");
-  tell(`Filling ${gigabytes} GB`);
+  print(`Filling ${gigabytes} GB`);
   await fillFrom(leader, gigabytes);
   await cluster.waitHealthy();
   await using _workload = cluster.startWorkload({ ledger, writers: 4 });
   const bench = new CopyBench({
     ledger,
     donorExecuted: () => executedOver(donor.root()),
-    tell,
+    tell: print,
   });
   await bench.calm();
   for (let run = 0; run < runs; run++) {
@@ -85,7 +83,8 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
     await bench.measure("rebuildme", () => rebuild(joiner, donor));
     await cluster.waitHealthy();
   }
-  bench.report().forEach(tell);
+  print(await conditions(await findMysqld(), `${gigabytes} GB, ${runs} runs`));
+  bench.report().forEach(print);
 }
 
 async function fillFrom(leader: ClusterNode, gigabytes: number): Promise<void> {
@@ -108,7 +107,7 @@ async function rebuild(joiner: ClusterNode, donor: ClusterNode): Promise<Timed> 
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, `--method=${values.method}`];
   const result = await command(joiner, [...words, "--force"]);
   const lines = timeline(joiner.logPath);
-  formatTimeline(lines).forEach(tell);
+  formatTimeline(lines).forEach(print);
   return { seconds: caughtUpAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
 }
 
@@ -120,8 +119,4 @@ async function command(node: ClusterNode, words: readonly string[]): Promise<Pro
 
 function need<T>(value: T | null, why: string): Promise<T> {
   return value === null ? Promise.reject(new Error(why)) : Promise.resolve(value);
-}
-
-function tell(sentence: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${sentence}\n`));
 }

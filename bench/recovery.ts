@@ -10,11 +10,10 @@ import { waitFor } from "../lab/wait.ts";
 import { compareReplay } from "./recovery_replay.ts";
 import { compareTransfer } from "./recovery_transfer.ts";
 import { withRepository } from "../cmd/demo/recovery_act.ts";
-import { findMysqld, programOf, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld, program } from "../lab/checkout.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
-import { print } from "./measure.ts";
+import { conditions, print } from "./measure.ts";
 
 const { values: options } = parseArgs({
   args: Deno.args,
@@ -26,15 +25,14 @@ const { values: options } = parseArgs({
     runs: { type: "string", default: "3" },
   },
 });
-const world = createEnvironment("bench");
 const parts = options.parts.split(",");
 const runs = Number(options.runs);
 const patienceMs = 180_000;
 
 if (parts.includes("replay")) {
   const server = {
-    mysqld: await findMysqld(undefined, world),
-    cacheDirectory: templateDirectory(world),
+    mysqld: await findMysqld(),
+    cacheDirectory,
   };
   const pairs = await compareReplay(server, Number(options.transactions), runs);
   report(
@@ -51,6 +49,7 @@ for (const gigabytes of parts.includes("transfer") ? options.gigabytes.split(","
   );
 }
 if (parts.includes("rate")) await compareRate();
+print(await conditions(await findMysqld(), `${runs} runs`));
 
 /** Each pair holds the seconds of xenon and of the alternative. */
 function report(what: string, pairs: readonly (readonly [number, number])[]): void {
@@ -62,10 +61,9 @@ function report(what: string, pairs: readonly (readonly [number, number])[]): vo
 /** Alternates between archiving and not archiving on one cluster. */
 async function compareRate(): Promise<void> {
   await using cluster = loopbackCluster({
-    mysqld: await findMysqld(undefined, world),
-    cacheDirectory: templateDirectory(world),
-    program: programOf(world),
-    timing: "guide",
+    mysqld: await findMysqld(),
+    cacheDirectory,
+    program,
   });
   await cluster.start();
   await cluster.warmLogins();

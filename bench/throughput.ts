@@ -11,10 +11,10 @@
 import { parseArgs } from "node:util";
 import { FixedLocator } from "../lab/locator.ts";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
+import { requireTls } from "../lab/tls.ts";
 import { type Account, Workload } from "../lab/workload.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import type { Connection } from "../mysql/client/client.ts";
@@ -51,14 +51,14 @@ async function main(args: readonly string[]): Promise<void> {
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
-  const world = createEnvironment("bench");
-  const mysqld = await findMysqld(undefined, world);
-  const servers = { mysqld, cacheDirectory: templateDirectory(world), serverLines: memoryLines };
+  const mysqld = await findMysqld();
+  const servers = { mysqld, cacheDirectory, serverLines: memoryLines };
   await using group = await GroupLab.open(servers);
   await using cluster = loopbackCluster({
     ...servers,
     serverLines: [...memoryLines, ...values["mysqld-option"]],
     program: [new URL("../dist/xenon", import.meta.url).pathname],
+    prepare: requireTls(),
     report: print,
   });
   await cluster.start();

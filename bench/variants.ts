@@ -8,8 +8,7 @@
 import { parseArgs } from "node:util";
 import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { cacheDirectory, findMysqld } from "../lab/checkout.ts";
 import { failOver, waitForRejoin } from "../lab/failover.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { Locator } from "../lab/locator.ts";
@@ -17,7 +16,7 @@ import { requireTls } from "../lab/tls.ts";
 import { Workload } from "../lab/workload.ts";
 import { pause } from "../lib/real_clock.ts";
 import { readMeter, useOf } from "./process_use.ts";
-import { print } from "./measure.ts";
+import { conditions, print } from "./measure.ts";
 
 const { values: options } = parseArgs({
   args: Deno.args,
@@ -47,12 +46,12 @@ for (const variant of options.variants.split(",")) {
   );
   print(`${variant.padEnd(9)}${cells.join("")}       ${downtimes.map(Math.round).join(" ")}`);
 }
+print(await conditions(await findMysqld(), `${options.failovers} failovers`));
 
 async function createLab(variant: string): Promise<Cluster> {
-  const world = createEnvironment("bench");
   return loopbackCluster({
-    mysqld: await findMysqld(undefined, world),
-    cacheDirectory: templateDirectory(world),
+    mysqld: await findMysqld(),
+    cacheDirectory,
     program: [Deno.realPathSync(options.program)],
     report,
     prepare: variant === "tls" ? requireTls() : (node) => addHistory(node, Number(variant)),

@@ -10,12 +10,13 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import type { VerifyReport } from "../agent/base/schemas/verify.ts";
+import { findMysqld } from "../lab/checkout.ts";
 import type { Cluster, Roles } from "../lab/cluster.ts";
 import { median } from "../lab/ledger.ts";
 import { changeStatements, createStatements, planted } from "../lab/planted_differences.ts";
 import { startCluster } from "../lab/start_cluster.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../lib/process.ts";
-import { print, table } from "./measure.ts";
+import { conditions, print, table } from "./measure.ts";
 import { readMeter } from "./process_use.ts";
 
 interface Setup extends Roles {
@@ -64,6 +65,7 @@ async function main(args: readonly string[]): Promise<void> {
     const timing = compareTimes(setup, Number(values.runs)).finally(() => stop.abort());
     printRow([`${tables * rows}`, values.rate, ...(await Promise.all([timing, writing]))[0]]);
   }
+  print(await conditions(await findMysqld(), `${values.runs} runs`));
 }
 
 async function compareFindings(setup: Setup): Promise<void> {

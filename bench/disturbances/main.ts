@@ -15,8 +15,10 @@ import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
 import { HostNetwork } from "../../lab/hosts/network.ts";
 import { assertSameData } from "../../lab/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { requireTls } from "../../lab/tls.ts";
 import { ambiguousCommits, connectingLoad, sysbenchLoad, type Target } from "../clients/loads.ts";
 import { GroupLab } from "../group_replication.ts";
+import { conditions, print } from "../measure.ts";
 import { type Disturbance, disturbancesMatching } from "./list.ts";
 import {
   isHarmless,
@@ -65,7 +67,7 @@ function* randomSchedule(chosen: readonly Disturbance[], msMax: number, minutes:
 }
 
 async function runXenon(schedule: Schedule, losses: typeof primaryLosses | []): Promise<void> {
-  await using cluster = await startCluster({ hosts: "namespace" });
+  await using cluster = await startCluster({ hosts: "namespace", prepare: requireTls() });
   const target = { ...cluster.account, host: cluster.vip, port: mysqlPort };
   try {
     print("xenon");
@@ -141,10 +143,6 @@ async function runSchedule(subject: Subject, target: Target, schedule: Schedule)
     print(`| ${time} | ${disturbance.name} | ${cells.join(" | ")} |`);
     harmless &&= isHarmless(impact);
   }
-  print(`\n${navigator.hardwareConcurrency} cores, load average ${Deno.loadavg()[1]?.toFixed(1)}`);
+  print(`\n${await conditions(await findMysqld(), "sysbench")}`);
   return { harmless, results: sysbench.results };
-}
-
-function print(line: string): void {
-  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }

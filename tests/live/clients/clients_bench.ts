@@ -7,7 +7,7 @@
  *       --ways vip,haproxy --versions 16c213c,now --verbose'
  */
 import { parseArgs } from "node:util";
-import { fromSource } from "../../../lab/checkout.ts";
+import { findMysqld, fromSource } from "../../../lab/checkout.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
 import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
 import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
@@ -19,6 +19,7 @@ import {
   sysbenchLoad,
   type Target,
 } from "../../../bench/clients/loads.ts";
+import { conditions } from "../../../bench/measure.ts";
 import { print } from "../../../cmd/real/terminal.ts";
 import { median } from "../../../lab/ledger.ts";
 import { run, succeeded } from "../../../lib/process.ts";
@@ -62,6 +63,9 @@ printLine(
   "version  way      client    event       errors: median total  ambiguous  stall: median longest",
 );
 for (const version of values.versions.split(",")) await measureVersion(version);
+printLine(
+  await conditions(await findMysqld(), `${runs.switchover} switchovers, ${runs.crash} crashes`),
+);
 for (const row of rows.filter(({ version }) => version === "now")) judge(row);
 const unsafe = rows.filter((row) => row.version === "now" && row.event === "switchover");
 assertSafe(unsafe.every(({ ambiguous }) => ambiguous === 0), "A committed write got an error");
