@@ -106,8 +106,7 @@ async function upgradeStopped({ members }: Site, operator: Operator): Promise<vo
   assert.ok(replica);
   await operator.type(replica, "systemctl stop mysql");
   await operator.type(replica, "apt-get install --reinstall mysql-server");
-  const status = await replica.must("xenon mysql status -o json --timeout 60");
-  assert.match(status, /an operator stopped MySQL/);
+  assert.match(await replica.must("xenon mysql status -o json"), /an operator stopped MySQL/);
   assert.deepEqual(await mysqlPids([replica]), ["0"]);
   await operator.type(replica, "systemctl start mysql");
   assertSafe(!await isWritable(replica), "a restarted server is writable");
