@@ -139,6 +139,8 @@ export function directoryOf(path: string): string {
 
 export interface CopyKind {
   readonly method: CopyMethodName;
+  /** For `cluster follow`, which can only clone. */
+  readonly seeds?: boolean | undefined;
   readonly purpose: "rebuild" | "backup";
   /** True for a backup that includes its keyring. */
   readonly storesKeys?: boolean;
@@ -150,7 +152,7 @@ const shownMax = 8;
 export function inventoryProblems(inventory: Inventory, kind: CopyKind): readonly string[] {
   return [
     grantProblem(inventory),
-    engineProblem(inventory, kind.method),
+    engineProblem(inventory, kind),
     encryptionProblem(inventory, kind),
     externalProblem(inventory, kind),
   ].filter((problem) => problem !== null);
@@ -178,7 +180,7 @@ function grantProblem({ missingGrant }: Inventory): string | null {
     `storage engines cannot be checked: run "${missingGrant}" on the primary`;
 }
 
-function engineProblem(inventory: Inventory, method: CopyMethodName): string | null {
+function engineProblem(inventory: Inventory, { method, seeds }: CopyKind): string | null {
   const tables = uncopiedTables(inventory, method);
   const [first] = tables;
   if (first === undefined) return null;
@@ -186,8 +188,10 @@ function engineProblem(inventory: Inventory, method: CopyMethodName): string | n
     ? `on the donor, which cannot commit replicated statements yet, with "SET sql_log_bin = 0; ${
       toInnodb(first)
     }"`
-    : `on the primary with "${toInnodb(first)}"`;
-  const other = uncopiedTables(inventory, "xtrabackup").length === 0
+    : `on the ${seeds ? "source" : "primary"} with "${toInnodb(first)}"`;
+  const other = seeds
+    ? ", or load a dump into this cluster first"
+    : uncopiedTables(inventory, "xtrabackup").length === 0
     ? ", or use --method=xtrabackup"
     : "";
   return `the rows of ${listed(tables.map(describeTable))} are not copied: ` +

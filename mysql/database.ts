@@ -323,6 +323,11 @@ export class MysqlDatabase implements AsyncDisposable {
     return { ...round, reason: round.reason ?? reason };
   }
 
+  /** Names the scheduled events that the last reconciliation left disabled; null if none. */
+  get eventWarning(): string | null {
+    return this.#events.round.reason;
+  }
+
   /**
    * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */

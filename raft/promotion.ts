@@ -17,13 +17,16 @@ export interface Demotion {
 }
 
 /**
- * What a demoted cluster does. If it follows a third source, that one has the writes and is not
- * stopped by this demotion. After a forced promotion it must not follow: its data may differ.
+ * What a demoted cluster does. If it follows a third source or was `replacedBy` one, that one has the
+ * writes and is not stopped by this demotion. After a forced promotion it must not follow: its data
+ * may differ.
  */
 export function demotionOf(
   upstream: { readonly cluster: string | null } | undefined,
   { cluster, forced }: Demotion,
+  replacedBy?: string,
 ): "follow" | "readOnly" | "refuse" {
   if (upstream !== undefined && upstream.cluster !== cluster) return "refuse";
+  if (!forced && replacedBy !== undefined && replacedBy !== cluster) return "refuse";
   return forced ? "readOnly" : "follow";
 }

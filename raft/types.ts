@@ -111,7 +111,7 @@ export interface Access {
   readonly upstream?: Upstream;
   /** The upstream before a forced promotion, until it is known to be read-only. */
   readonly former?: Upstream;
-  /** The cluster that took over the writes in a forced promotion. */
+  /** The cluster that has the writes: after its forced promotion, or while it is cloned again. */
   readonly replacedBy?: string;
 }
 

@@ -143,9 +143,11 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     methods,
     request.method,
     async (one) => [
-      ...inventory === null
-        ? []
-        : inventoryProblems(inventory, { method: one.name, purpose: "rebuild" }),
+      ...inventory === null ? [] : inventoryProblems(inventory, {
+        method: one.name,
+        purpose: "rebuild",
+        seeds: options.seeds,
+      }),
       ...await one.check(copyRequestOf(draft, limits), control),
     ],
   );

@@ -11,8 +11,8 @@ import { gatherWithLeader } from "../calls/gather.ts";
 import { callOrThrow, printReport } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
-import { CommandError } from "../exit.ts";
-import { followJob } from "../jobs.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import { askJobs, followJob } from "../jobs.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
 
 /** An agent ends every call after 30 s. */
@@ -27,6 +27,7 @@ export const followCommand = command({
     "xenon cluster follow 10.0.0.1 --user standby --token-file east.token --ca-file east-ca.pem",
   ],
   options: followOptions,
+  defaultFormat: "table",
   async run(context, options, [source]) {
     const { user, passwordFile: path, tokenFile, replace, dryRun } = options;
     const address = tokenFile === undefined ? serverAddress(source) : parseNode(source);
@@ -47,7 +48,16 @@ export const followCommand = command({
       next: `on ${primary.local}, check xenon jobs`,
     });
     if (!dryRun) context.env.report(`Job ${number} runs on ${primary.local}`);
-    return await followJob(primary, { number, context });
+    const quiet = ["json", "yaml", "tsv"].some((format) => format === context.format);
+    const outcome = await followJob(primary, { number, context, quiet });
+    if (!quiet || outcome.code !== exitCodes.ok) return outcome;
+    const { job, lines: messages } = await askJobs(primary, {
+      method: "jobs.read",
+      params: { number, from: 0 },
+      deadlineMs: callMs,
+    });
+    const done = job.state === "done";
+    return outputOf({ primary: primary.local, job: number, dryRun, done, messages });
   },
 });
 
@@ -69,7 +79,8 @@ function followOptions(line: CommandLine) {
       "Replace this cluster's data with a clone if it does not match the source",
       false,
     )
-    .option("--dry-run", "Run the checks and show the plan; change nothing", false);
+    .option("--dry-run", "Run the checks and show the plan; change nothing", false)
+    .addOption(outputOption());
 }
 
 type FollowOptions = OptionsOf<typeof followOptions>;

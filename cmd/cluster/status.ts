@@ -262,7 +262,7 @@ function summary({ nodes, view }: Gathered): string {
     `n=${n} q=${q} k=${k}${seen}${margin}`,
     ...standbyLines(view),
     ...zoneLines({ nodes, view }),
-    ...(view.away === null
+    ...(view.away === null || view.upstream
       ? []
       : [`Expected write downtime if ${view.id} fails now: ${oneLine(view.away.sentence)}`]),
     ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],

@@ -38,6 +38,7 @@ const checkEveryMs = 5_000;
 const waitMs = 500;
 /** A backup lock can block ALTER EVENT for hours, and each attempt leaves a waiting session. */
 const retryMsMax = 600_000;
+const namesMax = 5;
 
 /** One for each server. */
 export class EventScheduler {
@@ -97,6 +98,8 @@ export class EventScheduler {
 
 function unknownEventsMessage(names: readonly string[]): string {
   const off = plural(names.length, "scheduled event is", "scheduled events are");
+  const [first, ...others] = names.slice(0, namesMax).map((name) => name.replace(/\p{Cc}/gu, "?"));
+  const rest = others.length > 0 ? `, and likewise for ${others.join(", ")}` : "";
   return `${off} disabled on the new primary because the previous state was not recorded: run ` +
-    `ALTER EVENT ${names[0]} ENABLE or DISABLE${names.length > 1 ? ", and so on" : ""}`;
+    `ALTER EVENT ${first} ENABLE or DISABLE${rest}${names.length > namesMax ? " and others" : ""}`;
 }

@@ -69,6 +69,7 @@ export const checks = {
   data_suspect: ["warning", "The data differs, or the replica may have skipped changes"],
   memory_table_emptied: ["warning", "A restart emptied a MEMORY table on this replica"],
   foreign_channel: ["warning", "The primary has a replication channel that xenon did not create"],
+  events_disabled: ["warning", "Replication left scheduled events disabled on the primary"],
   upstream_failed: ["error", "A standby does not replicate from its upstream"],
   old_site_writable: ["warning", "After a forced promotion, the old site has not been reached"],
   // Between members.

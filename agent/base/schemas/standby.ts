@@ -32,6 +32,8 @@ export const positionParams = v.object({
   cluster: id,
   /** Binary logs with other transactions are kept for the standby. Null ends that. */
   executed: v.nullable(gtids),
+  /** Of its primary, which is then not reported as an unmanaged replica. */
+  serverUuid: v.exactOptional(id),
 });
 
 export const positionSchema = v.object({

@@ -151,8 +151,10 @@ export const nodeStatusSchema = v.object({
   zone: v.optional(name, ""),
   /** See `features.ts`. */
   features: v.exactOptional(v.pipe(v.array(name), v.readonly())),
-  /** Null unless the cluster is read-only. */
-  readOnly: v.exactOptional(v.nullable(v.object({ reason: text }))),
+  /** Null unless the cluster is read-only. `replacedBy` is the cluster that has its writes. */
+  readOnly: v.exactOptional(
+    v.nullable(v.object({ reason: text, replacedBy: v.exactOptional(name) })),
+  ),
   /** This node is the primary, and rejects writes on purpose: see `readOnly`, or by hand during a pause. */
   readOnlyPrimary: v.exactOptional(v.boolean()),
   /** The last pause of failovers; null before the first. */

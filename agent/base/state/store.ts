@@ -62,7 +62,14 @@ const memorySchema = v.object({
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
   /** The standby clusters of this one: what each has executed, and when it said so by the wall clock. */
   standbys: v.exactOptional(v.pipe(
-    v.array(v.object({ cluster: v.string(), executed: v.string(), seenAt: v.number() })),
+    v.array(
+      v.object({
+        cluster: v.string(),
+        serverUuid: v.exactOptional(v.string()),
+        executed: v.string(),
+        seenAt: v.number(),
+      }),
+    ),
     v.readonly(),
   )),
   /** The MySQL account that the agent prefers since its cluster became a standby. */

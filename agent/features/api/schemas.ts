@@ -72,7 +72,9 @@ export const clusterSchema = v.object({
     "If the primary's host failed now",
     v.nullable(v.object({ ms: v.number(), message: text })),
   ),
-  readOnly: v.exactOptional(v.nullable(v.object({ reason: text }))),
+  readOnly: v.exactOptional(
+    v.nullable(v.object({ reason: text, replacedBy: v.exactOptional(text) })),
+  ),
   upstream: v.exactOptional(
     about(
       "Present if the cluster is a standby",

@@ -238,8 +238,9 @@ export class MemberProbes {
     const sessions = await administration.readers().catch(() => null);
     if (sessions === null) return;
     this.#readersAt = at;
-    const { readers: before = [] } = store.current.memory;
-    const readers = this.#readers.next(before, sessions, { members, at });
+    const { readers: before = [], standbys = [] } = store.current.memory;
+    const managed = [...members, ...standbys.flatMap(({ serverUuid }) => serverUuid ?? [])];
+    const readers = this.#readers.next(before, sessions, { members: managed, at });
     if (JSON.stringify(readers) !== JSON.stringify(before)) await store.remember({ readers });
   }
 }

@@ -10,6 +10,7 @@ import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
 import {
   type Loss,
+  lossImpacts,
   nextLosses,
   unavailableVoters,
   zoneAdvice,
@@ -54,7 +55,10 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
     lines: shown.map((node) => ({ node: node.id, sentence: sentenceOf(node) })),
   };
   const remedies = { title: "What to do", lines: remedyLines(advice, verdict) };
-  const changed = { title: "Last change of primary", lines: lastChangeLines(last) };
+  const changed = {
+    title: "Last change of primary",
+    lines: lastChangeLines(last && view?.upstream ? { ...last, writesAway: null } : last),
+  };
   const zones = zoneLosses(seen);
   const common = {
     verdict,
@@ -73,7 +77,6 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
   const leads = view.role === "LEADER";
   const next = nextLeader(seen, leads ? [view.id] : []);
   const losses = nextLosses(seen);
-  const unavailable = unavailableVoters(seen);
   const title = leads ? `Candidates to replace ${view.id}` : "Candidates in an election now";
   return {
     verdict,
@@ -81,7 +84,7 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
       statuses,
       changed,
       { title, lines: outlookLines(next) },
-      { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, unavailable)) },
+      { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, seen)) },
       { title: "Zones", lines: zoneLines(seen).map((sentence) => ({ node: "", sentence })) },
       remedies,
     ],
@@ -161,18 +164,16 @@ function candidateLine(
   return { node: id, sentence: `${rank}${describePolicy(policy)}` };
 }
 
-/** `unavailable` is the number of voters that are down already. */
-function lossLine({ node, then, successor, doubt }: Loss, unavailable: number): Line {
-  const until = unavailable === 0 ? "until it is back" : "until it or another voter is back";
-  const impact = {
-    writes_go_on: "writes continue",
-    another_leads: doubt === undefined
+function lossLine({ node, then, successor, doubt }: Loss, seen: ClusterView): Line {
+  if (then === "another_leads") {
+    const sentence = doubt === undefined
       ? `${successor} takes over within seconds`
-      : `${successor} may take over, but has a health warning: ${doubt}`,
-    writes_wait: `writes are blocked ${until}`,
-    writes_down: `writes are down ${until}`,
-  };
-  return { node, sentence: impact[then] };
+      : `${successor} may take over, but has a health warning: ${doubt}`;
+    return { node, sentence };
+  }
+  const voter = seen.view !== null && unavailableVoters(seen) !== 0 ? "it or another voter" : "it";
+  const until = then === "writes_go_on" ? "" : ` until ${voter} is back`;
+  return { node, sentence: lossImpacts(seen)[then] + until };
 }
 
 /** One element of `nodes` in the JSON output. */
@@ -196,7 +197,6 @@ export function explainNode(seen: ClusterView, node: StatusResult): Explained<No
   const verdict = assessNode(seen, node);
   const advice = adviceFor(node);
   const losses = seen.view === null ? [] : nextLosses(seen);
-  const unavailable = seen.view === null ? 0 : unavailableVoters(seen);
   const own = losses.filter((loss) => loss.node === node.id);
   const whole = assessCluster(seen);
   const remedies = advice.length === 0
@@ -208,7 +208,7 @@ export function explainNode(seen: ClusterView, node: StatusResult): Explained<No
       { title: "Status", lines: [{ node: "", sentence: sentenceOf(node) }] },
       {
         title: "If it fails",
-        lines: own.map((loss) => ({ ...lossLine(loss, unavailable), node: "" })),
+        lines: own.map((loss) => ({ ...lossLine(loss, seen), node: "" })),
       },
       { title: "Cluster", lines: [{ node: "", sentence: whole.sentence }] },
       { title: "What to do", lines: remedies.map(({ sentence }) => ({ node: "", sentence })) },

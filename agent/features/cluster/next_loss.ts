@@ -99,16 +99,29 @@ function isLossless({ view, nodes }: Gathered, lost: readonly string[]): boolean
   return inside.length < view.quorum.k;
 }
 
+/** A standby has no writes of clients; a failure affects its replication instead. */
+export function lossImpacts({ view }: ClusterView) {
+  return view?.upstream
+    ? {
+      writes_go_on: "replication continues",
+      writes_wait: "replication is blocked",
+      writes_down: "replication is down",
+    }
+    : {
+      writes_go_on: "writes continue",
+      writes_wait: "writes are blocked",
+      writes_down: "writes are down",
+    };
+}
+
 /** One line for each zone. */
 export function zoneLines(seen: ClusterView): readonly string[] {
   return zoneLosses(seen).map(({ zone, then, successor, doubt, lossless }) => {
     const writes = {
-      writes_go_on: "writes continue",
+      ...lossImpacts(seen),
       another_leads: `${successor} ${
         doubt === undefined ? "takes over" : `may take over (${doubt})`
       }`,
-      writes_wait: "writes are blocked",
-      writes_down: "writes are down",
     };
     const data = lossless ? "no data is lost" : "ACKNOWLEDGED WRITES MAY BE LOST";
     return `If zone ${zone} is lost: ${writes[then]}, and ${data}`;

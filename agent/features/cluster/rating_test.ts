@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import { explainCluster } from "./explain.ts";
 import { rateMember, rateReplication, rateUpstream } from "./rating.ts";
 import { assessCluster } from "./verdict.ts";
 
@@ -56,4 +57,20 @@ Deno.test("the verdict and rating of a standby show its upstream, lag and state"
     assert.equal(rateUpstream(upstream).level, level);
     assert.match(assessCluster({ nodes: [{ id: primary, ok: view }], view }).sentence, message);
   }
+});
+
+Deno.test("a site that was replaced is told to follow, not to accept writes", () => {
+  const readOnly = { reason: "", replacedBy: "west" };
+  const view = statusOf(primary, { readOnly, readOnlyPrimary: true });
+  const { sentence } = assessCluster({ nodes: [{ id: primary, ok: view }], view });
+  assert.match(sentence, /READ-ONLY; "xenon cluster follow"/);
+});
+
+Deno.test("failures on a standby are explained by their effect on replication", () => {
+  const upstream = { cluster: null, addresses: ["old:3306"], channel: null };
+  const view = statusOf(primary, { upstream, readOnlyPrimary: true });
+  const nodes = guideNodes.map((id) => ({ id, ok: id === primary ? view : statusOf(id) }));
+  const text = JSON.stringify(explainCluster({ nodes, view }, null).sections);
+  assert.match(text, /replication continues/);
+  assert.doesNotMatch(text, /writes/);
 });

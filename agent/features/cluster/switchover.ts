@@ -26,6 +26,8 @@ export interface Candidates extends Readonly<SuccessorsAnswer> {
 
 export interface SwitchoverPlan extends Candidates {
   readonly to: string;
+  /** The cluster accepts no writes, so none are interrupted. */
+  readonly readOnly?: true;
   readonly doubts: readonly SuccessorWarning[];
 }
 
@@ -71,7 +73,7 @@ export async function planSwitchover(
   const to = choose(candidates, target);
   const behind = candidates.successors.some(({ id, unapplied }) => id === to && unapplied > 0);
   const doubts = await successorWarnings(cluster, { id: to, behind }, seen.nodes);
-  return { ...candidates, to, doubts };
+  return { ...candidates, to, doubts, ...seen.view?.readOnly && { readOnly: true } };
 }
 
 function choose({ leader, successors, busy }: Candidates, to: string | undefined): string {
@@ -145,7 +147,9 @@ export async function runSwitchover(
     );
   }
   const downtimeMs = await measuredDowntime(cluster, plan, timing);
-  const downtime = downtimeMs === null ? "" : ` Write downtime: ${seconds(downtimeMs)}.`;
+  const downtime = downtimeMs === null || plan.readOnly
+    ? ""
+    : ` Write downtime: ${seconds(downtimeMs)}.`;
   return { sentence: `Switchover complete: ${to} is the primary.${downtime}`, downtimeMs };
 }
 

@@ -124,7 +124,10 @@ function describeReadOnly({ id, readOnly, pause, upstream }: NodeStatus): string
       'To avoid a failover when the pause ends, undo that or run "xenon cluster read-only"';
   }
   const reason = readOnly?.reason ? ` (${oneLine(readOnly.reason)})` : "";
-  return `${id} is the primary, and THE CLUSTER IS READ-ONLY${reason} until "xenon cluster read-write"`;
+  const next = readOnly?.replacedBy === undefined
+    ? ' until "xenon cluster read-write"'
+    : '; "xenon cluster follow" makes it a standby';
+  return `${id} is the primary, and THE CLUSTER IS READ-ONLY${reason}${next}`;
 }
 
 /** Distinguishes a lost quorum from an election in progress, which no single node can do. */

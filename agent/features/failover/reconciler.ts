@@ -39,6 +39,7 @@ export interface ReconcilerOptions extends
     | "database"
     | "state"
     | "recordEvent"
+    | "reportFindings"
   > {
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
@@ -81,6 +82,7 @@ export class Reconciler {
 
   /** Called after a successful poll. A failure is logged once and retried. */
   seen(view: ServerView, facts: ServerFacts): void {
+    this.#reportEvents();
     const managed = isManaged(this.#options.state().durable);
     if (!managed) this.#prepared = "";
     // Outside a cluster, only a throttle that an earlier agent process left behind is removed.
@@ -255,6 +257,16 @@ export class Reconciler {
       "All connections were in use, which locked out the replicas that commits wait for: " +
       `max_connections is ${connectionsMax} until the next restart; raise it in my.cnf`;
     log.write("warning", message, {});
+  }
+
+  #reportEvents(): void {
+    const { database, reportFindings } = this.#options;
+    const state = this.#options.state();
+    const message = isLeading(state) && !state.readOnly && database.eventWarning;
+    reportFindings(
+      "events",
+      message ? [{ name: "events_disabled", message, countsAt: Infinity }] : [],
+    );
   }
 
   #reportRepair(message = ""): void {

@@ -26,9 +26,12 @@ class Stage {
   stage = "leading";
   transfer: { readonly candidate: string } | null = null;
   readonly requests: unknown[] = [];
+  findings: readonly { readonly name: string }[] = [];
   readonly upkeep = new Reconciler({
     clock: this.clock,
+    reportFindings: (_: string, findings: Stage["findings"]) => this.findings = findings,
     database: {
+      eventWarning: "1 scheduled event is disabled",
       commitNoop: () => {
         this.waiting++;
         return Promise.reject(new Error("Cannot release commits: no answer"));
@@ -169,6 +172,7 @@ Deno.test("a voter does not reconnect to an unreachable primary while its term i
       },
     },
     log: { write: () => {} },
+    reportFindings: () => {},
     throttle: { adjust: () => null },
     applier: { seen: () => Promise.resolve(false) },
     // The effect that stops the receiver reaches the interpreter only after the write.
@@ -180,4 +184,13 @@ Deno.test("a voter does not reconnect to an unreachable primary while its term i
     await settle();
   }
   assert.deepEqual(sources, [following.source, null, null]);
+});
+
+Deno.test("disabled events are a health warning only on a writable primary", async () => {
+  const stage = new Stage();
+  await stage.pass(1);
+  assert.deepEqual(stage.findings.map(({ name }) => name), ["events_disabled"]);
+  stage.stage = "interim";
+  await stage.pass(1);
+  assert.deepEqual(stage.findings, []);
 });

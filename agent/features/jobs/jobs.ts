@@ -81,9 +81,10 @@ export class Jobs {
   /** How the jobs affect the node. */
   get view(): JobView {
     const running = this.#records.findLast(({ state }) => state === "running");
-    // Status shows this error in the Backup column, so only jobs that copy data count.
+    // Status shows this error in the Backup column, so only backups, restores and rebuilds count.
     const ended = this.#records.findLast((one) =>
-      one.state !== "running" && !isDryRun(one) && one.kind !== "verify" && !isRestart(one)
+      one.state !== "running" && !isDryRun(one) && !["verify", "follow"].includes(one.kind) &&
+      !isRestart(one)
     );
     return {
       backupState: running?.backupState ?? "NONE",

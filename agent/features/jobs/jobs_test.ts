@@ -34,7 +34,7 @@ function openJobs({ files = memoryFiles(), run }: Stage): Promise<Jobs> {
     clock: { now: () => 0, after: () => () => {} },
     log: { write: () => {} },
     date: () => "2026-01-01T00:00:00",
-    kinds: { copy: kind, rebuild: kind },
+    kinds: { copy: kind, rebuild: kind, follow: kind },
   });
 }
 
@@ -218,9 +218,11 @@ Deno.test("a rebuild controls the server from its first check, and a dry run nev
   assert.equal(jobs.view.lockReason, null);
 });
 
-Deno.test("a failed dry run is not the node's last error", async () => {
+Deno.test("a failed dry run or follow is not the node's last error", async () => {
   const jobs = await openJobs({ run: () => Promise.reject(new Error("Cannot copy as it rains")) });
   await jobs.submit("copy", { dryRun: true });
+  assert.equal((await ended(jobs)).job.state, "failed");
+  await jobs.submit("follow", {});
   assert.equal((await ended(jobs)).job.state, "failed");
   assert.equal(jobs.view.lastError, "");
 });

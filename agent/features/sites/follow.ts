@@ -59,10 +59,10 @@ export class FollowJob {
       await this.#retry(() => this.#rebuildReplicas());
       await this.#retry(() => this.#follow());
     } catch (error) {
+      const { upstream, replacedBy } = this.#context.node()?.state.durable.membership?.access ?? {};
+      const undo = upstream || replacedBy ? "" : ', or run "xenon cluster read-write"';
       throw new Error(
-        `${
-          messageOf(error)
-        }. The cluster stays read-only: repeat the command, or run "xenon cluster read-write"`,
+        `${messageOf(error)}. The cluster stays read-only: repeat the command${undo}`,
       );
     } finally {
       if (!task.agentIsStopping()) {
@@ -155,15 +155,17 @@ export class FollowJob {
     return result.kind === "problems" ? result.problems : [];
   }
 
-  async #begin(planned: boolean): Promise<void> {
+  async #begin(clonePlanned: boolean): Promise<void> {
     const { access, cluster, record, version } = primaryState(this.#context);
-    const kept = record?.replacedBy !== undefined && { replacedBy: record.replacedBy };
+    // If the copy fails, the other cluster still has the writes.
+    const replacedBy = record?.replacedBy ?? record?.upstream?.cluster;
     // This also ends an earlier channel, which must not run on the clone.
-    if (planned || !record?.readOnly) {
-      await access.set({ readOnly: true, reason, ...kept }, version);
+    if (clonePlanned || !record?.readOnly) {
+      await access.set({ readOnly: true, reason, ...replacedBy && { replacedBy } }, version);
     }
     // Clients may have written since the first check.
     const { clones, mysql, leader, start } = await this.#check(() => {});
+    if (clones && !clonePlanned) throw new Error("The data no longer matches the source");
     if (leader !== null) {
       using peers = sitePeers(this.#request.site);
       // From now on, every member there keeps the binary logs that this cluster will need.

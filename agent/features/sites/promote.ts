@@ -131,7 +131,10 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
   const { site, password } = standby.secrets(upstream);
   using peers = sitePeers(site);
   const leader = await findLeader(peers, upstream.addresses);
-  if (demotionOf(leader.upstream, { cluster, forced: false }) === "refuse") {
+  if (
+    demotionOf(leader.upstream, { cluster, forced: false }, leader.readOnly?.replacedBy) ===
+      "refuse"
+  ) {
     throw new Error(followsAnother);
   }
   const other = `cluster ${upstream.cluster}`;
@@ -277,7 +280,7 @@ async function promoteByForce(
 }
 
 const followsAnother =
-  "the upstream is a standby of another source: promote it first, or follow that source";
+  "the upstream follows another source, or was replaced by one: follow that source, or promote the upstream first";
 
 /** On the old site. Returns its final GTID set. */
 export async function demote(
@@ -285,10 +288,14 @@ export async function demote(
   { cluster, follow }: Params<"site.demote">,
 ): Promise<Result<"site.demote">> {
   const { standby, access, record, version } = primaryState(context);
-  const demotion = demotionOf(record?.upstream, { cluster, forced: follow === null });
+  const demotion = demotionOf(
+    record?.upstream,
+    { cluster, forced: follow === null },
+    record?.replacedBy,
+  );
   if (demotion === "refuse") throw new Error(followsAnother);
   if (follow !== null) return await standby.follow({ ...follow, cluster }, version);
-  const reason = `cluster ${cluster} was promoted by force; rejoin it with "xenon cluster follow"`;
+  const reason = `cluster ${cluster} was promoted by force`;
   return await access.set({ readOnly: true, reason, replacedBy: cluster }, version);
 }
 

@@ -50,13 +50,16 @@ export function sourceServer(
 
 /** The member ID of the agent at `address`, which may be another name for it. Verifies the token. */
 export async function identifyAgent({ address, site }: SourceRequest): Promise<string> {
-  using client = siteClient(decodeSiteAccess(site), address);
+  const access = decodeSiteAccess(site);
+  using client = siteClient(access, address);
   const create = 'run "xenon token create NAME --role site" on the source cluster';
   const signal = AbortSignal.timeout(readMs);
   const { node, role } = await client.whoami({}, { signal }).catch((error) => {
     throw new Error(
       error instanceof ApiError && error.status === 401
         ? `The token is unknown, expired or revoked: ${create}`
+        : error instanceof ApiError && error.status === 403 && access.ca === null
+        ? `${address} refuses the call: if its agents use TLS, give their CA with --ca-file`
         : `${messageOf(error)}; give an agent's address, and --ca-file if it uses TLS`,
     );
   });

@@ -34,16 +34,17 @@ export function positionMethods(context: PositionContext): RpcMethods {
 
 async function recordStandby(
   { store, date }: PositionContext,
-  { cluster, executed }: Params<"standby.position">,
+  { executed, ...standby }: Params<"standby.position">,
 ): Promise<void> {
   const seenAt = date();
   const all = recentStandbys(store.current.memory.standbys, seenAt);
-  const known = all.find((one) => one.cluster === cluster);
+  const known = all.find((one) => one.cluster === standby.cluster);
   const others = all.filter((one) => one !== known);
   if (executed === null) return known && await store.remember({ standbys: others });
-  if (known !== undefined && Math.abs(seenAt - known.seenAt) < recordEveryMs) return;
+  const isRecent = known !== undefined && Math.abs(seenAt - known.seenAt) < recordEveryMs;
+  if (isRecent && known.serverUuid === standby.serverUuid) return;
   await store.remember({
-    standbys: [...others, { cluster, executed, seenAt }].slice(-standbysMax),
+    standbys: [...others, { ...standby, executed, seenAt }].slice(-standbysMax),
   });
 }
 

@@ -138,10 +138,14 @@ export class Replicator implements Disposable {
     return lagMs === Infinity ? null : Math.max(0, Math.floor(lagMs / 1_000));
   }
 
-  #pollPosition({ executed }: ServerFacts): void {
+  #pollPosition({ executed, serverUuid }: ServerFacts): void {
     const { sitePeers, credentials, state } = this.#options;
     const cluster = state().durable.membership?.cluster ?? "";
-    this.#tracker?.poll(this.#sitePeers ??= sitePeers(credentials().site), { cluster, executed });
+    this.#tracker?.poll(this.#sitePeers ??= sitePeers(credentials().site), {
+      cluster,
+      executed,
+      serverUuid,
+    });
   }
 
   #until({ upstream: channel, executed }: ServerFacts, finish: Finish | null): Until | null {

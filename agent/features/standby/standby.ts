@@ -107,6 +107,7 @@ export class Standby {
     const { state, store, date } = this.#options;
     const upstream = upstreamOf(state().durable);
     const standbys = recentStandbys(store.current.memory.standbys, date())
+      .filter(({ cluster }) => cluster !== state().durable.membership?.access?.replacedBy)
       .map(({ cluster, seenAt }) => ({ cluster, seenAt: new Date(seenAt).toISOString() }));
     const starting = {
       source: null,

@@ -14,7 +14,7 @@ import {
   serverStateMessage,
 } from "../../../raft/reason_messages.ts";
 import { voterRefusal } from "../../../raft/vote.ts";
-import type { Config, NodeId, Source } from "../../../raft/types.ts";
+import type { Access, Config, NodeId, Source } from "../../../raft/types.ts";
 import type { PredictedDowntime } from "./downtime.ts";
 import { failureTolerance } from "./tolerance.ts";
 import type { JobView } from "../../base/ports.ts";
@@ -90,7 +90,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     zone: config.zone,
     features,
     readOnlyPrimary: isReadOnlyPrimary(state),
-    readOnly: membership?.access?.readOnly ? { reason: membership.access.reason } : null,
+    readOnly: readOnlyOf(membership?.access),
     pause: pauseOf(state, context.now),
     cooldown: context.cooldown,
     sentence: [
@@ -246,3 +246,9 @@ const emptyMysql = {
   version: "",
   semiSync: { source: false, replica: false, k: 0, clients: 0 },
 } as const;
+
+function readOnlyOf(access: Access | undefined) {
+  if (!access?.readOnly) return null;
+  const { reason, replacedBy } = access;
+  return { reason, ...replacedBy !== undefined && { replacedBy } };
+}

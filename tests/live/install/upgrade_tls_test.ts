@@ -5,10 +5,11 @@
 import assert from "node:assert/strict";
 import { program } from "../../../lab/checkout.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { requireTls, tlsDirectory } from "../../../lab/tls.ts";
 import { waitFor } from "../../../lab/wait.ts";
+import { run } from "../../../lib/process.ts";
 import type { ApiClient } from "../../../mod.ts";
 import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -52,6 +53,7 @@ Deno.test({
         for (const replica of replicas) await replaceAgent(replica, next);
         assert.equal((await cluster.waitHealthy()).id, primary.id);
         await primary.xenonOk("cluster", "switchover");
+        if (name === "upgrade") await refusesNewFeatures(await cluster.waitHealthy(), primary);
         await replaceAgent(primary, next);
         await workload.waitForWrites(10);
 
@@ -66,6 +68,24 @@ Deno.test({
     await cluster.assertNothingLost();
   },
 });
+
+async function refusesNewFeatures(leader: ClusterNode, older: ClusterNode): Promise<void> {
+  const commands = [
+    ["cluster", "follow", older.mysql, "--user", "standby"],
+    ["cluster", "read-only"],
+    ["cluster", "restart", "--yes"],
+    ["invite", older.id],
+  ];
+  const refusal = new RegExp(`${older.id}( does not support|: its agent is of an older release)`);
+  for (const command of commands) {
+    // `leader.xenon` would run the older release's command.
+    const result = await run([...program, "--config", leader.configPath, ...command], {
+      deadlineMs: 120_000,
+    });
+    assert.throws(() => outputOf(result), refusal);
+  }
+  assert.ok(await leader.isWritable());
+}
 
 async function replaceAgent(node: ClusterNode, next: readonly string[]): Promise<void> {
   await node.stopAgent("SIGTERM");

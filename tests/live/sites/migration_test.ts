@@ -68,11 +68,13 @@ Deno.test("a plain server is cloned into an empty cluster, which keeps other dat
     "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
     "CREATE TABLE xenon_demo.old (a INT) ENGINE=MyISAM",
   );
-  await expectCommand(site, follow, { code: 1, output: /xenon_demo.*old/ });
+  await expectCommand(site, follow, { code: 1, output: /xenon_demo.*old.*load a dump/ });
   await source.sql("DROP TABLE xenon_demo.old");
   await primary.sql("CREATE DATABASE precious");
   await expectCommand(site, follow, { code: 1, output: /has data.*--replace/ });
-  await expectCommand(site, [...follow, "--replace", "--dry-run"], { output: /with a clone/ });
+  await expectCommand(site, [...follow, "--replace", "--dry-run", "-o", "json"], {
+    output: /"messages"[^]*with a clone/,
+  });
   await primary.sql("DROP DATABASE precious");
 
   // The job continues after a crash of its agent.
@@ -134,8 +136,16 @@ async function migrate(plain: Cluster, source: ClusterNode, site: Cluster): Prom
     code: 1,
     output: /is writable: set super_read_only/,
   });
-  await source.sql("SET GLOBAL super_read_only = ON");
-  await expectCommand(site, ["cluster", "promote"], { output: /has every transaction/ });
+  await source.sql(
+    "CREATE EVENT xenon_demo.late ON SCHEDULE EVERY 1 DAY DO DO 1",
+    "SET GLOBAL super_read_only = ON",
+  );
+  await expectCommand(site, ["cluster", "promote"], { output: /has every transaction[^]*`late`/ });
+  const primary = await site.waitForPrimary();
+  await primary.waitForStatus(({ troubles }) =>
+    troubles.some(({ name }) => name === "events_disabled")
+  );
+  await primary.sql("DROP EVENT xenon_demo.late");
   await waitForWriteOn(site, plain);
   await site.waitHealthy();
   await assertSitesAgree(plain, site, site.nodes);

@@ -57,7 +57,14 @@ const steps: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
 };
 
 Deno.test("a standby keeps replicating", async (test) => {
-  await using upstream = await startCluster({ size: 2, timing: "guide", prepare: requireTls() });
+  const purging = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
+  const edit = (config: string) => config.replace(/purge-binlog-disabled.*/, `$&\n${purging}`);
+  await using upstream = await startCluster({
+    size: 2,
+    timing: "guide",
+    prepare: requireTls(),
+    edit,
+  });
   await using standby = await startEmptySite({ timing: "guide" });
   using search = new SecretSearch(standby);
   const source = await upstream.waitForPrimary();
@@ -79,6 +86,9 @@ Deno.test("a standby keeps replicating", async (test) => {
     });
   }
   assert.equal((await source.status())?.standbys?.length, 1);
+  await source.waitForStatus(({ readers }) => !readers?.some(({ connected }) => connected));
+  await test.step("the upstream keeps binary logs until the standby has applied them", () =>
+    keepsBinaryLogs(standby, source));
   // The checksums are read as root, with each site's own password.
   await source.sql(
     `ALTER USER root@localhost IDENTIFIED BY '${first.setup.rootPassword}' RETAIN CURRENT PASSWORD`,
@@ -106,6 +116,27 @@ async function keepsChannel(primary: ClusterNode, source: ClusterNode): Promise<
   );
   assert.ok(await primary.catchUp(await source.executed()));
   await primary.sql("STOP REPLICA", "RESET REPLICA ALL");
+}
+
+async function keepsBinaryLogs(standby: Cluster, source: ClusterNode): Promise<void> {
+  const logs = async () => (await source.sql("SHOW BINARY LOGS")).map((row) => row["Log_name"]);
+  const setAccount = (state: string) =>
+    source.sql("SET sql_log_bin = 0", `ALTER USER ${standbyAccount.user} ACCOUNT ${state}`);
+  await setAccount("LOCK");
+  await (await waitForLeader(standby)).sql("STOP REPLICA IO_THREAD FOR CHANNEL 'xenon_upstream'");
+  const needed = (await logs()).at(-1);
+  for (const number of [1, 2, 3]) {
+    await source.sql(
+      `CREATE TABLE xenon_demo.kept_${number} (id INT PRIMARY KEY)`,
+      "FLUSH BINARY LOGS",
+    );
+  }
+  await source.xenonOk("raft", "enablepurgebinlog");
+  await source.waitForStatus(({ sentence }) => /a standby cluster has not applied/.test(sentence));
+  assert.ok((await logs()).includes(needed));
+  await setAccount("UNLOCK");
+  await waitApplied(standby, source);
+  await standby.waitFor(async () => !(await logs()).includes(needed), "the log is not purged");
 }
 
 async function waitApplied(standby: Cluster, source: ClusterNode): Promise<void> {
