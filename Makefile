@@ -122,7 +122,7 @@ bench-faults: $(DENO) ## Measure failover times; BENCH='--fault NAME --runs 5'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/faults.ts $(BENCH)
 
-bench-beside: $(DENO) ## Compare failover times with Group Replication; BENCH='--writers 8 --runs 3'.
+bench-beside: $(DENO) ## Compare failover times with Group Replication; needs root; BENCH='--writers 8 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/beside.ts $(BENCH)
 
