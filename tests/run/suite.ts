@@ -78,10 +78,13 @@ export const rootless: readonly string[] = [
 export const heavy: readonly string[] = ["failover/load"].map(livePath);
 
 /**
- * Files that run last and alone. The upgrade test forbids a failover, but released agents fail over
+ * Files that run last and alone. The upgrade tests run released versions, which fail over or time out
  * when other clusters delay them for a second or two.
  */
-export const exclusive: readonly string[] = [...heavy, livePath("install/upgrade")];
+export const exclusive: readonly string[] = [
+  ...heavy,
+  ...["install/upgrade", "install/upgrade_tls"].map(livePath),
+];
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],

@@ -87,13 +87,13 @@ Deno.test("a standby keeps replicating", async (test) => {
   }
   assert.equal((await source.status())?.standbys?.length, 1);
   await source.waitForStatus(({ readers }) => !readers?.some(({ connected }) => connected));
-  await test.step("the upstream keeps binary logs until the standby has applied them", () =>
-    keepsBinaryLogs(standby, source));
-  // The checksums are read as root, with each site's own password.
+  // From here on, the test logs in as root, with each site's own password.
   await source.sql(
     `ALTER USER root@localhost IDENTIFIED BY '${first.setup.rootPassword}' RETAIN CURRENT PASSWORD`,
   );
   await waitApplied(standby, source);
+  await test.step("the upstream keeps binary logs until the standby has applied them", () =>
+    keepsBinaryLogs(standby, source));
   await assertSitesAgree(upstream, upstream, [source, ...standby.nodes]);
   for (const node of standby.nodes) search.texts.add(JSON.stringify(await node.status()));
   search.assertAbsent({ "the upstream's password": standbyAccount.password }, /standby\.password$/);
