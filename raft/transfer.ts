@@ -36,6 +36,7 @@ import {
 } from "./priority.ts";
 import type { Cause, Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
+import { upstreamOf } from "./standby.ts";
 
 /** Starts a switchover to `candidate`, or refuses. `takeover` is the request to answer. */
 export function beginTransfer(
@@ -176,6 +177,9 @@ function ready(config: Config, state: Leader, candidate: NodeId): boolean {
 
 /** Refuses a candidate with errant transactions, which would spread to its replicas. */
 function errant(config: Config, state: Leader, candidate: NodeId): Reason | null {
+  // A replica can report upstream transactions before a poll of this server has shown them. It was
+  // checked against this leader before it connected, and reports its own errant transactions apart.
+  if (upstreamOf(state.durable) !== null && replicates(config, state, candidate)) return null;
   const { positions } = config;
   const position = state.replies[candidate]?.position ?? EMPTY_POSITION;
   const beyond = positions.subtract(position, state.base.position);

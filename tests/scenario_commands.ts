@@ -82,6 +82,12 @@ export function toEvent(words: Words, state: State): Event {
       };
       return { kind: name, at, request: number(words, "request", 1), notice };
     }
+    case "standby": {
+      const transport = { mode: "DISABLED", caFile: null } as const;
+      const upstream = { cluster: null, addresses: [], user: "", transport, sealed: "" };
+      const access = { readOnly: true, reason: "", upstream };
+      return { kind: "setAccess", at, request: number(words, "request", 1), access };
+    }
     case "readOnly":
     case "readWrite": {
       const access = { readOnly: name === "readOnly", reason: "" };
@@ -408,7 +414,8 @@ function toAnswer(
       const applying = { unapplied, unappliedMs, applyingMs: number(words, "applyingMs", 0) };
       const purged = positionOf(words, "purged");
       const more = { caughtUp, acknowledges, purged, ...ranking };
-      return { kind: "heartbeatReply", ...told, ...applying, ...more };
+      const access = words.given.has("readOnly") ? { readOnly: true } as const : {};
+      return { kind: "heartbeatReply", ...told, ...applying, ...more, ...access };
     }
     case "resignReply":
       return { kind: "resignReply", term, position, unapplied, unappliedMs, ...ranking };
