@@ -27,6 +27,8 @@ import type { Endpoint } from "../client/client.ts";
 export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
   readonly statementMs: () => number;
+  /** How the agent reaches its own server. */
+  readonly endpoint: Endpoint;
   /** The replication credentials. */
   readonly replication: Pick<Endpoint, "user" | "password" | "transport">;
   /** Runs in the change queue, with facts read inside it. */
@@ -61,6 +63,7 @@ export class TemporaryAccounts {
   /**
    * Creates an account and returns its name. A read-only member, or a writable one with `existing`,
    * is not changed: an existing replication account is returned instead, or null if there is none.
+   * Nor is another read-only server that has such an account.
    *
    * @throws {Error} with the reason, such as a password that the server's policy refuses.
    */
@@ -71,6 +74,9 @@ export class TemporaryAccounts {
     if (reason !== null) throw new Error(`replication.passwd: ${reason}`);
     return await this.#parts.changed("create a temporary account", async (runner, facts) => {
       if (member && (facts.readOnly || existing)) return await this.#presentAccount();
+      // While super_read_only is off, a privileged client could commit an errant transaction.
+      const working = facts.superReadOnly ? await this.#workingAccount() : null;
+      if (working !== null) return working;
       // Setting super_read_only again would have to wait for the statement that the applier is running.
       if (facts.superReadOnly && (facts.replication?.lagSeconds ?? 0) > 0) return null;
       const user = prefix + crypto.randomUUID().replaceAll("-", "").slice(0, 16);
@@ -122,6 +128,16 @@ export class TemporaryAccounts {
   /** The address on which this server listens. */
   listenAddress(): Promise<ListenAddress> {
     return readListenAddress((sql) => this.#ask(sql));
+  }
+
+  /** A replication account that has the configured password, as on a former member or a clone. */
+  async #workingAccount(): Promise<string | null> {
+    const { endpoint, replication: { user: shared, password }, statementMs } = this.#parts;
+    const user = await this.#presentAccount();
+    // An account with the shared name may be the operator's, which a failed login could lock.
+    if (user === null || user === shared) return null;
+    const login = { ...endpoint, user, preferredUser: user, password, deadlineMs: statementMs() };
+    return (await probeLogin(login)).kind === "in" ? user : null;
   }
 
   async #presentAccount(): Promise<string | null> {

@@ -44,6 +44,22 @@ Deno.test("temporary accounts", async (test) => {
     await next.prepare();
     assert.deepEqual(await accounts(), []);
   });
+  await test.step("a former member's account is used if it has the password", async () => {
+    const user = "repl_0123456789";
+    const change = async (sql: string) => {
+      await ask("SET GLOBAL super_read_only = OFF");
+      await ask(sql);
+      await ask("SET GLOBAL super_read_only = ON");
+    };
+    await using next = agentOf(lab);
+    await change(`CREATE USER ${user} IDENTIFIED BY 'short'`);
+    await change(`GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO ${user}`);
+    assert.equal(await next.temporaryAccounts.create({ member: false }), user);
+    await change(`ALTER USER ${user} IDENTIFIED BY 'another'`);
+    const created = await next.temporaryAccounts.create({ member: false });
+    assert.deepEqual(await accounts(), [created]);
+    await next.temporaryAccounts.drop(created ?? "");
+  });
   await test.step("a password rejected by the server's policy is reported with its config key", async () => {
     await ask("SET GLOBAL super_read_only = OFF");
     const root = await connectAsRoot(lab.sandbox, deadlineMs);
