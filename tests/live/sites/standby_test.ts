@@ -132,7 +132,10 @@ async function keepsBinaryLogs(standby: Cluster, source: ClusterNode): Promise<v
     );
   }
   await source.xenonOk("raft", "enablepurgebinlog");
-  await source.waitForStatus(({ sentence }) => /a standby cluster has not applied/.test(sentence));
+  await standby.waitFor(
+    () => source.log().includes("a standby cluster has not applied"),
+    "the log does not name the standby as the reason for keeping binary logs",
+  );
   assert.ok((await logs()).includes(needed));
   await setAccount("UNLOCK");
   await waitApplied(standby, source);
