@@ -139,7 +139,7 @@ export function hikariLoad({ host, port, user, password }: Target): Load {
 }
 
 /** Eight connections at 200 requests a second. */
-export function sysbenchLoad({ host, port, user, password }: Target): Load {
+export function sysbenchLoad({ host, port, user, password }: Target, rate = 200): Load {
   const options = {
     "mysql-host": host,
     "mysql-port": port,
@@ -148,7 +148,7 @@ export function sysbenchLoad({ host, port, user, password }: Target): Load {
     table: tableName,
     first: ++loadCount * numbersPerLoad,
     threads: 8,
-    rate: 200,
+    rate,
     time: 0,
     verbosity: 0,
   };
@@ -159,6 +159,8 @@ export function sysbenchLoad({ host, port, user, password }: Target): Load {
 function spawnLoad(program: string, args: string[], env: Record<string, string>): Load {
   const results = new Results();
   const child = new Deno.Command(program, { args, env, stdin: "null", stdout: "piped" }).spawn();
+  let exited = false;
+  const status = child.status.finally(() => exited = true);
   const reading = (async () => {
     let rest = "";
     for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
@@ -173,8 +175,8 @@ function spawnLoad(program: string, args: string[], env: Record<string, string>)
   return {
     results,
     async [Symbol.asyncDispose]() {
-      child.kill("SIGKILL");
-      await Promise.all([child.status, reading]);
+      if (!exited) child.kill("SIGKILL");
+      await Promise.all([status, reading]);
     },
   };
 }

@@ -25,8 +25,10 @@ import { describeUse, type Sample, usesOf } from "./resource_use.ts";
 
 const recoveryMs = 180_000;
 const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
+/** Low enough for two cores: sysbench exits once 131,072 requests are overdue. */
+const writesPerSecond = 50;
 /** Five seconds of the load, so that a late failover is counted for the event that caused it. */
-const writesBetweenEvents = 1_000;
+const writesBetweenEvents = 5 * writesPerSecond;
 
 interface Run {
   readonly deployment: Deployment;
@@ -75,7 +77,7 @@ async function main(): Promise<number> {
 }
 
 async function runEvents(deployment: Deployment, minutes: number): Promise<Run> {
-  await using load = sysbenchLoad(deployment.target);
+  await using load = sysbenchLoad(deployment.target, writesPerSecond);
   const counts = { events: 0, needless: 0, failedCommands: 0, interventions: 0 };
   const run: Run = { deployment, results: load.results, samples: [], counts };
   await recover(run);
