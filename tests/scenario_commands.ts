@@ -14,6 +14,18 @@ import type {
   Source,
 } from "../raft/types.ts";
 
+const standby = {
+  readOnly: true,
+  reason: "",
+  upstream: {
+    cluster: null,
+    addresses: [],
+    user: "",
+    transport: { mode: "DISABLED", caFile: null },
+    sealed: "",
+  },
+} as const;
+
 /** The arguments of one command line: `heartbeat 900 from=b term=2`. */
 export interface Words {
   readonly name: string;
@@ -82,12 +94,8 @@ export function toEvent(words: Words, state: State): Event {
       };
       return { kind: name, at, request: number(words, "request", 1), notice };
     }
-    case "standby": {
-      const transport = { mode: "DISABLED", caFile: null } as const;
-      const upstream = { cluster: null, addresses: [], user: "", transport, sealed: "" };
-      const access = { readOnly: true, reason: "", upstream };
-      return { kind: "setAccess", at, request: number(words, "request", 1), access };
-    }
+    case "standby":
+      return { kind: "setAccess", at, request: number(words, "request", 1), access: standby };
     case "readOnly":
     case "readWrite": {
       const access = { readOnly: name === "readOnly", reason: "" };
