@@ -46,19 +46,21 @@ async function main(args: readonly string[]): Promise<void> {
     "Standby of one server": single.nodes,
     "Standby of three": [...new Set([await waitForLeader(west), ...west.nodes])],
   };
-  const rates: (readonly number[])[] = [];
-  while (rates.length < runs) {
-    rates.push(await applyRates(east, Object.values(appliers), transactions));
+  for (const receiveOnly of [false, true]) {
+    const rates: (readonly number[])[] = [];
+    while (rates.length < runs) {
+      rates.push(await applyRates(east, Object.values(appliers), { transactions, receiveOnly }));
+    }
+    print(table(
+      [receiveOnly ? "Replicas only acknowledge" : "Replicas apply", "Transactions/s", "Ratio"],
+      Object.keys(appliers).map((name, at) => [
+        name,
+        Math.round(median(rates.map((run) => run[at] ?? NaN))),
+        median(rates.map((run) => (run[at] ?? NaN) / (run[0] ?? NaN))).toFixed(2),
+      ]),
+    ));
   }
   await assertSameData([primary, ...Object.values(appliers).flat()]);
-  print(table(
-    ["Applier", "Transactions/s", "Ratio"],
-    Object.keys(appliers).map((name, at) => [
-      name,
-      Math.round(median(rates.map((run) => run[at] ?? NaN))),
-      median(rates.map((run) => (run[at] ?? NaN) / (run[0] ?? NaN))).toFixed(2),
-    ]),
-  ));
   print(await conditions(await findMysqld(), `${runs} runs, ${transactions} transactions`));
 }
 
@@ -109,21 +111,29 @@ async function startReplica(owner: Cluster, { address }: ClusterNode): Promise<C
   return node;
 }
 
-/** A table lock holds the first server of each group back during the writes. They then catch up in turn. */
+/**
+ * A table lock holds the first server of each group back during the writes. They then catch up in turn.
+ * With `receiveOnly`, a group's other servers apply later, and leave the cores and the disk to the first.
+ */
 async function applyRates(
   source: Cluster,
   groups: readonly (readonly ClusterNode[])[],
-  transactions: number,
+  { transactions, receiveOnly }: { readonly transactions: number; readonly receiveOnly: boolean },
 ): Promise<readonly number[]> {
   const primary = await source.waitForPrimary();
   await catchUp(primary, groups.flat());
   await using connections = new AsyncDisposableStack();
+  const lockTable = async (node: ClusterNode) => {
+    const connection = connections.use(await node.root());
+    await connection.query(`LOCK TABLES ${probesName} READ`, limit);
+    return () => connection.query("UNLOCK TABLES", limit);
+  };
   const held = await Promise.all(groups.map(async ([first, ...others]) => {
     assert.ok(first);
-    const lock = connections.use(await first.root());
-    await lock.query(`LOCK TABLES ${probesName} READ`, limit);
-    return { first, others, lock };
+    return { first, others, unlock: await lockTable(first) };
   }));
+  // A coordinator sleeps behind blocked DDL, but spins while all its workers are blocked.
+  await primary.sql(`ALTER TABLE ${probesName} COMMENT ''`);
   let left = transactions;
   await Promise.all(Array.from({ length: writers }, async () => {
     const connection = connections.use(await primary.root());
@@ -131,11 +141,13 @@ async function applyRates(
   }));
   await catchUp(primary, source.nodes);
   const rates: number[] = [];
-  for (const { first, others, lock } of held) {
+  for (const { first, others, unlock } of held) {
+    const unlockOthers = await Promise.all(receiveOnly ? others.map(lockTable) : []);
     const startedAt = performance.now();
-    await lock.query("UNLOCK TABLES", limit);
+    await unlock();
     await catchUp(primary, [first]);
     rates.push(1_000 * transactions / (performance.now() - startedAt));
+    for (const unlockOther of unlockOthers) await unlockOther();
     await catchUp(primary, others);
   }
   return rates;
