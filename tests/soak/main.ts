@@ -56,24 +56,29 @@ async function main(): Promise<number> {
   assert.ok(missing === null, `${missing}`);
 
   await using stack = new AsyncDisposableStack();
+  // The hosts would outlive a process that a signal ends.
+  const interrupted = new Promise<number>((resolve) => {
+    for (const signal of ["SIGINT", "SIGTERM"] as const) {
+      Deno.addSignalListener(signal, () => resolve(130));
+    }
+  });
   const deployment = await Deployment.start(stack);
-  try {
-    print(await deployment.xenon("version"));
-    await waitUntilArchived(deployment);
-    const { results, samples, counts } = await runEvents(deployment, minutes);
-    print(
-      `${counts.events} events, ${counts.needless} needless failovers, ` +
-        `${counts.failedCommands} failed commands, ${counts.interventions} manual interventions`,
-    );
-    const memoryGrows = reportMemory(samples);
-    await checkWrites(deployment, results);
-    await checkRestore(deployment);
-    return memoryGrows || counts.needless + counts.failedCommands + counts.interventions > 0
-      ? 1
-      : 0;
-  } finally {
-    await saveLogs(deployment);
-  }
+  stack.defer(() => saveLogs(deployment));
+  return await Promise.race([interrupted, soak(deployment, minutes)]);
+}
+
+async function soak(deployment: Deployment, minutes: number): Promise<number> {
+  print(await deployment.xenon("version"));
+  await waitUntilArchived(deployment);
+  const { results, samples, counts } = await runEvents(deployment, minutes);
+  print(
+    `${counts.events} events, ${counts.needless} needless failovers, ` +
+      `${counts.failedCommands} failed commands, ${counts.interventions} manual interventions`,
+  );
+  const memoryGrows = reportMemory(samples);
+  await checkWrites(deployment, results);
+  await checkRestore(deployment);
+  return memoryGrows || counts.needless + counts.failedCommands + counts.interventions > 0 ? 1 : 0;
 }
 
 async function runEvents(deployment: Deployment, minutes: number): Promise<Run> {
