@@ -8,6 +8,7 @@
  * After step 2 both follow each other, and either can be promoted. If both try at once, the
  * demotion of one comes after its step 1: it then fails step 3, or is read-only again.
  */
+import type { Access } from "./types.ts";
 
 /** The request of the standby that is being promoted. */
 export interface Demotion {
@@ -29,4 +30,13 @@ export function demotionOf(
   if (upstream !== undefined && upstream.cluster !== cluster) return "refuse";
   if (!forced && replacedBy !== undefined && replacedBy !== cluster) return "refuse";
   return forced ? "readOnly" : "follow";
+}
+
+/** Why `cluster read-write` must not make this cluster writable: another site has the writes. */
+export function readWriteRefusal(
+  access: Access | undefined,
+  { force }: { readonly force: boolean },
+): "standby" | "replaced" | null {
+  if (access?.upstream !== undefined) return "standby";
+  return access?.replacedBy !== undefined && !force ? "replaced" : null;
 }

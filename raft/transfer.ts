@@ -25,6 +25,7 @@ import {
   votesLacking,
 } from "./peer_status.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower, verdict } from "./common.ts";
+import { extraTransactions } from "./heartbeat.ts";
 import { heartbeats, resign } from "./leader.ts";
 import { ackers, isSame, memberOf, quorum, storedBy } from "./quorum.ts";
 import {
@@ -180,12 +181,11 @@ function errant(config: Config, state: Leader, candidate: NodeId): Reason | null
   // A replica can report upstream transactions before a poll of this server has shown them. It was
   // checked against this leader before it connected, and reports its own errant transactions apart.
   if (upstreamOf(state.durable) !== null && replicates(config, state, candidate)) return null;
-  const { positions } = config;
-  const position = state.replies[candidate]?.position ?? EMPTY_POSITION;
-  const beyond = positions.subtract(position, state.base.position);
-  const cluster = state.durable.membership?.cluster ?? "";
-  const own = positions.withoutOrigin(beyond, state.base.origin, cluster);
-  const extra = positions.subtract(own, loadedBy(config, state));
+  const extra = extraTransactions(config, state.replies[candidate]?.position ?? EMPTY_POSITION, {
+    base: state.base,
+    cluster: state.durable.membership?.cluster ?? "",
+    loaded: loadedBy(config, state),
+  });
   return extra === EMPTY_POSITION
     ? null
     : { name: "successor_errant", node: candidate, transactions: extra };

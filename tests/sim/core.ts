@@ -9,7 +9,7 @@ import { nextDeadline, start, step } from "../../raft/step.ts";
 import type { Config, Durable, Millis } from "../../raft/types.ts";
 import { activeUpstream, applyLimit, lostUpstream } from "../../raft/standby.ts";
 import { committedPosition } from "../../raft/committed.ts";
-import { demotionOf } from "../../raft/promotion.ts";
+import { demotionOf, readWriteRefusal } from "../../raft/promotion.ts";
 
 type Stepped = readonly [State, readonly Effect[]];
 
@@ -28,6 +28,7 @@ export interface Core {
   readonly applyLimit: typeof applyLimit;
   readonly committedPosition: typeof committedPosition;
   readonly demotionOf: typeof demotionOf;
+  readonly readWriteRefusal: typeof readWriteRefusal;
   readonly lostUpstream: typeof lostUpstream;
   readonly describeState: (config: Config, state: State) => string;
   readonly describeEvent: (event: Event) => string;
@@ -45,6 +46,7 @@ export const realCore: Core = {
   applyLimit,
   committedPosition,
   demotionOf,
+  readWriteRefusal,
   lostUpstream,
   describeState,
   describeEvent,

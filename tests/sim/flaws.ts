@@ -80,4 +80,6 @@ export interface Flaws {
   readonly upstreamRelayLogKept?: boolean;
   /** A standby is promoted without waiting for the upstream's final GTID set. */
   readonly promotesEarly?: boolean;
+  /** After a forced promotion, the old site counts as read-only before it has confirmed that. */
+  readonly oldSiteCalledOnce?: boolean;
 }

@@ -16,7 +16,7 @@ import {
 } from "./injected_core.ts";
 import { compactPositions } from "./transactions.ts";
 import { profiles } from "./profiles.ts";
-import { isReadOnly } from "../../raft/state.ts";
+import { isReadOnly, type State } from "../../raft/state.ts";
 
 interface ProfileBug {
   readonly name: string;
@@ -244,6 +244,20 @@ const bugs: readonly ProfileBug[] = [
     foundBy: ["standbyMatches"],
   },
   {
+    name: "a switchover takes the upstream's newest transactions for errant ones",
+    profile: "standbySwitchovers",
+    core: {
+      step(config, state, event) {
+        if (event.kind === "received" && event.envelope.message.kind === "takeover") {
+          const [next, effects] = realCore.step(config, withoutAccess(state), event);
+          if (next.role === "leader" && next.transfer === null) return [state, effects];
+        }
+        return realCore.step(config, state, event);
+      },
+    },
+    foundBy: ["liveness"],
+  },
+  {
     name: "a standby is promoted before it has the last transaction",
     profile: "siteSwitches",
     flaws: { promotesEarly: true },
@@ -274,6 +288,39 @@ const bugs: readonly ProfileBug[] = [
     core: { demotionOf: () => "follow" },
     foundBy: ["oneWritableSite"],
   },
+  {
+    name: "a replaced site gives the writes to another standby",
+    profile: "forcedPromotion",
+    core: { demotionOf: (upstream, demotion) => realCore.demotionOf(upstream, demotion) },
+    foundBy: ["oneWritableSite"],
+  },
+  {
+    name: "a replaced site follows the new one although it has extra transactions",
+    profile: "forcedPromotion",
+    core: {
+      demotionOf: (upstream, { cluster }) =>
+        realCore.demotionOf(upstream, { cluster, forced: false }),
+    },
+    foundBy: ["standbyMatches"],
+  },
+  {
+    name: "a replaced site can be made writable without force",
+    profile: "forcedPromotion",
+    core: { readWriteRefusal: (access) => realCore.readWriteRefusal(access, { force: true }) },
+    foundBy: ["oneWritableSite"],
+  },
+  {
+    name: "a standby can be made writable without a promotion",
+    profile: "forcedPromotion",
+    core: { readWriteRefusal: (access) => access?.replacedBy ? "replaced" : null },
+    foundBy: ["oneWritableSite"],
+  },
+  {
+    name: "a site that was promoted by force calls the old one only once",
+    profile: "forcedPromotion",
+    flaws: { oldSiteCalledOnce: true },
+    foundBy: ["oneWritableSite"],
+  },
 ];
 
 export const profileBugs: readonly InjectedBug[] = bugs.map((
@@ -284,3 +331,9 @@ export const profileBugs: readonly InjectedBug[] = bugs.map((
   foundBy,
   seedsMax: 100,
 }));
+
+function withoutAccess(state: State): State {
+  if (state.durable.membership === null) return state;
+  const { access: _, ...membership } = state.durable.membership;
+  return { ...state, durable: { ...state.durable, membership } };
+}

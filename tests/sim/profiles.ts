@@ -8,6 +8,7 @@ import type { Random } from "./random.ts";
 import type { Shape } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 import { changeAccess } from "./read_only.ts";
+import { forcePromotion, type SitesRun, switchOverStandby, switchSites } from "./site_operators.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
 
 type Draw = (random: Random) => readonly Fault[];
@@ -81,12 +82,15 @@ function adoption(aim: Draw, hosts = 3): RunOptions {
 }
 
 /** Clusters of three, each under its own mix of faults. */
-function sites(options: SitesOptions): RunOptions {
+function sites(
+  options: SitesOptions,
+  operate = (run: SitesRun) => run.sites.demandLife,
+): RunOptions {
   return {
     ...mixed(["isolate", "serverCrash", "takeover"]),
     shape: { hosts: 3, founders: 3, idle: [], careful: true },
     priorities: false,
-    extend: (run) => new Sites(run, options).demandLife,
+    extend: (run) => operate({ ...run, sites: new Sites(run, options) }),
   };
 }
 
@@ -211,8 +215,10 @@ export const profiles = {
       ...on([c], "giveUp", [8000]),
     ], { lost: [a, b] }),
   },
-  siteSwitches: sites({ standbys: ["B"], promotes: true }),
-  threeSites: sites({ standbys: ["B", "C"], promotes: true }),
+  standbySwitchovers: sites({ standbys: ["B"] }, switchOverStandby),
+  siteSwitches: sites({ standbys: ["B"] }, switchSites),
+  threeSites: sites({ standbys: ["B", "C"] }, switchSites),
+  forcedPromotion: sites({ standbys: ["B", "C"], forced: true }, forcePromotion),
 } satisfies Record<string, RunOptions>;
 
 /** The profile of `make sim FAULTS=NAME`, or the general mix. */

@@ -1,9 +1,7 @@
 /**
- * Standby clusters and their promotion, as in agent/features/standby/ and sites/. Each site is a whole
- * simulated cluster. Term markers stay within their site, and an applier runs only while its agent does.
+ * Standby clusters, as in agent/features/standby/. Each site is a whole simulated cluster.
+ * Term markers stay within their site, and an applier runs only while its agent does.
  */
-import { type Upstream, upstreamOf } from "../../raft/standby.ts";
-import { isReadOnly } from "../../raft/state.ts";
 import type { Access, Position } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
@@ -16,7 +14,8 @@ import type { ExtendedRun } from "./world.ts";
 export interface SitesOptions {
   /** The sites that start as standbys of site A. */
   readonly standbys: readonly string[];
-  readonly promotes?: boolean;
+  /** Site A is replaced by force, so two sites are writable for a while. */
+  readonly forced?: boolean;
   /** Site A may lose committed transactions, and a standby that has them then stops. */
   readonly lossy?: boolean;
 }
@@ -37,18 +36,20 @@ interface Channel {
 }
 
 /** A primary, with the version of its access record when it was found. */
-interface Primary {
+export interface Primary {
+  readonly site: string;
   readonly agent: SimAgent;
   readonly server: FakeServer;
-  readonly upstream: Upstream | undefined;
+  readonly access: Access | undefined;
   readonly expected: string;
 }
 
-const roundMs = 40;
-const detachMs = 2000;
+export const roundMs = 40;
 const freshMs = 2000;
 
 export class Sites {
+  /** No message or transaction passes between the sites. */
+  partitioned = false;
   readonly #run: ExtendedRun;
   readonly #options: SitesOptions;
   readonly #sites: ReadonlyMap<string, SimCluster>;
@@ -72,7 +73,6 @@ export class Sites {
       );
     }
     this.#round();
-    if (options.promotes) this.#operate();
   }
 
   /** One site takes writes, and the others have them and nothing that their upstream lacks. */
@@ -83,8 +83,8 @@ export class Sites {
     }
     const old = this.#writes.findLast(({ at }) => at < since + freshMs / 2)?.write;
     for (const name of this.#sites.keys()) {
-      const own = this.#primary(name);
-      const source = this.#primary(own?.upstream?.cluster ?? name);
+      const own = this.primary(name);
+      const source = this.primary(own?.access?.upstream?.cluster ?? name);
       if (own === null || source === null) {
         throw new Violation("liveness", `site ${name} or its upstream has no primary`);
       }
@@ -97,16 +97,16 @@ export class Sites {
     }
   };
 
-  /** Transactions of the source's site that only the standby has. An origin begins with its site, except in A. */
+  /** Transactions of the source's site, or of a replaced one, that only the standby has. */
   #extra(standby: FakeServer, source: FakeServer): string {
-    const siteOf = (origin: string) => /^[A-Z]/.exec(origin)?.[0];
+    const sites = [siteOf(source.origin), ...this.#options.forced ? ["A"] : []];
     return withoutMarkers(positions.subtract(standby.executed.text(), source.position.text()))
-      .split(" ").filter((range) => siteOf(range) === siteOf(source.origin)).join(" ");
+      .split(" ").filter((range) => sites.includes(siteOf(range))).join(" ");
   }
 
   /** A write that does not build on another site's last one means two writable sites, or a lost write. */
   #committed(site: string, server: FakeServer, write: Transaction): void {
-    const last = this.#writes.at(-1);
+    const last = this.#options.forced ? undefined : this.#writes.at(-1);
     if (last !== undefined && last.site !== site && !server.executed.has(last.write)) {
       throw new Violation(
         "oneWritableSite",
@@ -150,7 +150,9 @@ export class Sites {
     const received = server.executed.clone();
     for (const transaction of relay) received.add(transaction);
     // The binary log includes the commits that still wait for their acknowledgements.
-    for (const transaction of source.alive && !source.hung ? source.binlog : []) {
+    for (
+      const transaction of source.alive && !source.hung && !this.partitioned ? source.binlog : []
+    ) {
       if (transaction.origin === MARKER || received.has(transaction)) continue;
       received.add(transaction);
       relay.push({ origin: transaction.origin, number: transaction.number });
@@ -176,95 +178,67 @@ export class Sites {
 
   #pollPosition(channel: Channel, upstream: string): void {
     const { core, flaws } = this.#run;
-    const { agent, server: source } = this.#primary(upstream) ?? {};
+    const { agent, server: source } = this.primary(upstream) ?? {};
     const committed = agent?.state && core.committedPosition({ positions }, agent.state);
     if (!agent?.state || !source || !committed) return;
     const { term, checked } = agent.state.durable;
-    this.#overLink(() => {
+    this.overLink(() => {
       if (term < (channel.primary?.term ?? 0)) return;
       if (term !== channel.primary?.term && !flaws.upstreamRelayLogKept) channel.relay = [];
       channel.primary = { term, source, committed, origins: checked.map(({ origin }) => origin) };
     });
   }
 
-  /** Promotions overlap. After the faults they are repeated only while no site is writable. */
-  #operate(): void {
-    const { random, faultsEndMs, cluster: { clock } } = this.#run;
-    const recovering = clock.now >= faultsEndMs;
-    clock.after(
-      recovering ? 500 : random.between(0, random.pick([100, 1500])),
-      () => this.#operate(),
-    );
-    const writable = [...this.#sites.values()].flatMap(primariesOf).some(({ disk }) =>
-      !isReadOnly(disk)
-    );
-    if (!recovering || !writable) this.#promote(random.pick([...this.#sites.keys()]));
-  }
-
-  #promote(name: string): void {
-    const { core, cluster: { clock } } = this.#run;
-    const own = this.#primary(name);
-    const upstream = own?.upstream?.cluster;
-    if (!own || !upstream) return;
-    this.#overLink(() => {
-      const other = this.#primary(upstream);
-      if (
-        !other || core.demotionOf(other.upstream, { cluster: name, forced: false }) === "refuse"
-      ) return;
-      const change = { access: standbyOf(name), expected: other.expected };
-      this.#site(upstream).hosts.operators.setAccess(other.agent, change, (succeeded) => {
-        const final = {
-          until: withoutMarkers(other.server.executed.text()),
-          giveUpAt: clock.now + detachMs,
-        };
-        if (succeeded) this.#overLink(() => this.#detach(name, own, final));
-      });
-    });
-  }
-
-  #detach(
-    name: string,
-    own: Primary,
-    final: { readonly until: Position; readonly giveUpAt: number },
-  ): void {
-    const { clock, hosts } = this.#site(name);
-    if (
-      this.#run.flaws.promotesEarly || positions.contains(own.server.executed.text(), final.until)
-    ) {
-      const change = { access: { readOnly: false, reason: "" }, expected: own.expected };
-      hosts.operators.setAccess(own.agent, change, () => {});
-    } else if (clock.now < final.giveUpAt) {
-      clock.after(roundMs, () => this.#detach(name, own, final));
-    }
+  /** Applies the whole relay log, confirmed or not. */
+  drain({ agent, server }: Primary): void {
+    if (!server.alive || server.hung) return;
+    for (const one of this.#channels.get(agent)?.relay.splice(0) ?? []) server.apply(one);
   }
 
   /** A message between sites may be late or lost. */
-  #overLink(deliver: () => void): void {
+  overLink(deliver: () => void): void {
     const { random, faultsEndMs, cluster: { clock } } = this.#run;
+    if (this.partitioned) return;
     if (clock.now >= faultsEndMs) return clock.after(5, deliver);
     if (random.chance(0.9)) clock.after(random.between(1, random.pick([20, 600])), deliver);
   }
 
   /** It may have been replaced without knowing it. */
-  #primary(name: string): Primary | null {
-    const primaries = primariesOf(this.#site(name));
+  primary(name: string): Primary | null {
+    const primaries = primariesOf(this.site(name));
     if (primaries.length === 0) return null;
     const agent = this.#run.random.pick(primaries);
-    const durable = agent.state?.durable ?? agent.disk;
+    const access = (agent.state?.durable ?? agent.disk).membership?.access;
     return {
+      site: name,
       agent,
-      server: this.#site(name).servers[agent.index] as FakeServer,
-      upstream: upstreamOf(durable) ?? undefined,
-      expected: durable.membership?.access?.version ?? "",
+      server: this.site(name).servers[agent.index] as FakeServer,
+      access,
+      expected: access?.version ?? "",
     };
   }
 
-  #site(name: string): SimCluster {
+  /** Changes the record unless it has changed since the primary was found. */
+  setAccess(
+    { site, agent, expected }: Primary,
+    access: Omit<Access, "version">,
+    onSuccess = () => {},
+  ): void {
+    this.site(site).hosts.operators.setAccess(agent, { access, expected }, (succeeded) => {
+      if (succeeded) onSuccess();
+    });
+  }
+
+  get names(): readonly string[] {
+    return [...this.#sites.keys()];
+  }
+
+  site(name: string): SimCluster {
     return this.#sites.get(name) as SimCluster;
   }
 }
 
-function standbyOf(cluster: string): Omit<Access, "version"> {
+export function standbyOf(cluster: string): Omit<Access, "version"> {
   const transport = { mode: "DISABLED", caFile: null } as const;
   return {
     readOnly: true,
@@ -273,10 +247,15 @@ function standbyOf(cluster: string): Omit<Access, "version"> {
   };
 }
 
-function withoutMarkers(position: Position): Position {
+export function withoutMarkers(position: Position): Position {
   return positions.withoutOrigin(position, MARKER, "");
 }
 
 function includes(set: Position, { origin, number }: Transaction): boolean {
   return positions.contains(set, `${origin}${number}-${number}` as Position);
+}
+
+/** An origin begins with its site, except in A. */
+function siteOf(origin: string): string {
+  return /^[A-Z]/.exec(origin)?.[0] ?? "A";
 }

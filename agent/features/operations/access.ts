@@ -3,6 +3,7 @@ import { wait } from "../../../lib/clock.ts";
 import { format, parse } from "../../../mysql/gtid.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import type { Event } from "../../../raft/event.ts";
+import { readWriteRefusal } from "../../../raft/promotion.ts";
 import { isReadOnly } from "../../../raft/state.ts";
 import type { Access } from "../../../raft/types.ts";
 import type { Result } from "../../base/schemas/methods.ts";
@@ -29,13 +30,14 @@ export class ClusterAccess {
 
   methods(): RpcMethods {
     return serve({
-      "cluster.setAccess": ({ force, ...params }) => {
+      "cluster.setAccess": ({ force = false, ...params }) => {
         const current = this.#options.state().durable.membership?.access;
-        if (current?.upstream !== undefined && !params.readOnly) {
+        const refusal = params.readOnly ? null : readWriteRefusal(current, { force });
+        if (refusal === "standby") {
           throw new RpcError("refused", 'This cluster is a standby: use "xenon cluster promote"');
         }
         const { replacedBy, ...rest } = { ...current };
-        if (replacedBy !== undefined && !params.readOnly && !force) {
+        if (refusal === "replaced") {
           throw new RpcError(
             "refused",
             `Cluster ${replacedBy} has taken over the writes: use "xenon cluster follow", or --force if that cluster accepts none`,

@@ -306,9 +306,13 @@ export async function demoteFormer(context: SiteContext): Promise<void> {
   if (record?.former === undefined) return;
   using peers = sitePeers(standby.secrets(record.former).site);
   const leader = await findLeader(peers, record.former.addresses);
-  if (demotionOf(leader.upstream, { cluster, forced: true }) !== "refuse") {
+  const demotes = demotionOf(leader.upstream, { cluster, forced: true }) !== "refuse";
+  if (demotes) {
     await call(peers, leader.id, { method: "site.demote", params: { cluster, follow: null } });
   }
   await standby.forgetFormer();
-  context.log.write("info", `The old site, cluster ${leader.cluster}, is read-only`, {});
+  const readOnly = `The old site, cluster ${leader.cluster}, is read-only`;
+  if (demotes) return context.log.write("info", readOnly, {});
+  const source = leader.upstream?.addresses.join(", ");
+  context.log.write("warning", `${readOnly}, but its source may accept writes: ${source}`, {});
 }
