@@ -59,13 +59,8 @@ const steps: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
 Deno.test("a standby keeps replicating", async (test) => {
   const purging = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
   const edit = (config: string) => config.replace(/purge-binlog-disabled.*/, `$&\n${purging}`);
-  await using upstream = await startCluster({
-    size: 2,
-    timing: "guide",
-    prepare: requireTls(),
-    edit,
-  });
-  await using standby = await startEmptySite({ timing: "guide" });
+  await using upstream = await startCluster({ size: 2, prepare: requireTls(), edit });
+  await using standby = await startEmptySite();
   using search = new SecretSearch(standby);
   const source = await upstream.waitForPrimary();
   await source.sql(...standbyAccountSql);
