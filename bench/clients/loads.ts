@@ -2,6 +2,7 @@
  * Applications that never retry: a mysql2 pool, HikariCP and sysbench. Each request inserts a unique
  * number, alternately with autocommit and in a transaction of five statements.
  */
+import { existsSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { createPool, type Pool } from "mysql2/promise";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
@@ -132,6 +133,9 @@ async function request(pool: Pool, number: number): Promise<void> {
 
 /** A pool of 16 connections at 50 requests a second. */
 export function hikariLoad({ host, port, user, password }: Target): Load {
+  if (!jars.every(existsSync)) {
+    throw new Error("Cannot run HikariCP; run: apt-get install libhikaricp-java libmariadb-java");
+  }
   const first = String(++loadCount * numbersPerLoad);
   const program = ["-XX:TieredStopAtLevel=1", "-cp", jars.join(":"), `${directory}PoolLoad.java`];
   const args = [...program, `${host}:${port}`, tableName, first];
