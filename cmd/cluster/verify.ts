@@ -3,6 +3,7 @@ import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import {
   callEach,
   encodeSubmitParams,
+  featureRefusal,
   type VerifyReport,
   type VerifySummary,
 } from "../../agent/exports/client.ts";
@@ -128,8 +129,12 @@ async function chooseJob(cluster: Cluster, options: VerifyOptions, seen: Gathere
   }
   if (action === "start") {
     const primary = primaryOf(seen);
-    if (primary !== null) return await submit(primary.id, null);
-    throw new CommandError("Cannot verify without a primary", { next: "run xenon why" });
+    if (primary === null) {
+      throw new CommandError("Cannot verify without a primary", { next: "run xenon why" });
+    }
+    const refusal = featureRefusal([primary], "verify");
+    if (refusal === null) return await submit(primary.id, null);
+    throw new CommandError(`Cannot verify: ${refusal}`, { next: "run xenon version --all" });
   }
   if (last !== undefined && action === "last") return last;
   if (last !== undefined && action === "resume" && last.state !== "done") {

@@ -11,7 +11,7 @@ import {
   type Member,
   passed,
 } from "../../agent/exports/checks.ts";
-import { adviceFor, type StatusResult } from "../../agent/exports/cluster.ts";
+import { adviceFor, statusesOf, type StatusResult } from "../../agent/exports/cluster.ts";
 import { repositoryLines } from "../backup/command.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
@@ -91,6 +91,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ...nodes.flatMap((node) => on(node.id, healthWarnings(node, covered(node.id)))),
       ...remote.flatMap(({ id, findings }) => on(id, findings)),
       ...on("", [...compareCheckups(members), ...preflight, ...ssh, ...caKey]),
+      ...on("", checkVersions(nodes, local.env.version)),
       ...on("", repositoryLines(view).map((message) => ({ name: "repository_state", message }))),
     ],
     unreachable: nodes.flatMap((node) =>
@@ -124,6 +125,17 @@ function healthWarnings(
       };
     },
   );
+}
+
+function checkVersions(nodes: readonly StatusResult[], own: string): readonly Finding[] {
+  const others = statusesOf(nodes).filter(({ agentVersion }) => agentVersion !== own)
+    .map(({ id, agentVersion }) => `${id} runs ${agentVersion}`);
+  if (others.length === 0) return [];
+  return [{
+    name: "agent_versions_differ",
+    message: `this is xenon ${own}, but ${others.join(", ")}`,
+    fix: "install the same version on every host, and restart the agents that still run another",
+  }];
 }
 
 /** Empty if it could not run, for example on an older agent. */

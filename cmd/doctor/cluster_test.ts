@@ -78,6 +78,13 @@ Deno.test("xenon doctor asks all members, and passes a healthy cluster", async (
   assert.match(stdout, /all 3 hosts: gtid_mode is set correctly/);
 });
 
+Deno.test("xenon doctor notes an unfinished upgrade of the agents", async () => {
+  const older = up(second, { status: { agentVersion: "0.0.9" } });
+  const { code, stdout } = await doctor({ [second]: older });
+  assert.equal(code, 0);
+  assert.match(stdout, new RegExp(`, but ${second} runs 0.0.9"`));
+});
+
 Deno.test("xenon doctor --here calls no other member", async () => {
   assert.deepEqual((await doctor({}, { words: "--here" })).calls, []);
 });

@@ -84,6 +84,7 @@ export const checks = {
   member_unreached: ["error", "A member cannot reach another member's agent or MySQL"],
   copy_way: ["warning", "A member cannot send data to another over ssh"],
   agent_older: ["note", "A member's agent is too old to check its host"],
+  agent_versions_differ: ["note", "The agents and this program are not all of one version"],
   // Point-in-time recovery.
   repository_state: ["note", "The last backup, the archive's lag and the last drill"],
   repository_unusable: ["warning", "A node cannot use the backup repository"],

@@ -1,6 +1,6 @@
-/** Features that every member must support before they are used. Each agent lists its own in its status. */
+/** Features that older agents lack. Each agent lists its own in its status. */
 
-export const features = ["join", "read-only", "standby"] as const;
+export const features = ["join", "read-only", "standby", "verify"] as const;
 
 export type Feature = typeof features[number];
 

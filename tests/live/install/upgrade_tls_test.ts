@@ -52,6 +52,7 @@ Deno.test({
         const { primary, replicas } = await cluster.roles();
         for (const replica of replicas) await replaceAgent(replica, next);
         assert.equal((await cluster.waitHealthy()).id, primary.id);
+        if (name === "upgrade") await refuses(["cluster", "verify"], primary, primary);
         await primary.xenonOk("cluster", "switchover");
         if (name === "upgrade") await refusesNewFeatures(await cluster.waitHealthy(), primary);
         await replaceAgent(primary, next);
@@ -76,15 +77,17 @@ async function refusesNewFeatures(leader: ClusterNode, older: ClusterNode): Prom
     ["cluster", "restart", "--yes"],
     ["invite", older.id],
   ];
-  const refusal = new RegExp(`${older.id}( does not support|: its agent is of an older release)`);
-  for (const command of commands) {
-    // `leader.xenon` would run the older release's command.
-    const result = await run([...program, "--config", leader.configPath, ...command], {
-      deadlineMs: 120_000,
-    });
-    assert.throws(() => outputOf(result), refusal);
-  }
+  for (const command of commands) await refuses(command, leader, older);
   assert.ok(await leader.isWritable());
+}
+
+async function refuses(command: string[], on: ClusterNode, older: ClusterNode): Promise<void> {
+  // `on.xenon` would run the older release's command.
+  const result = await run([...program, "--config", on.configPath, ...command], {
+    deadlineMs: 120_000,
+  });
+  const refusal = new RegExp(`${older.id}( does not support|: its agent is of an older release)`);
+  assert.throws(() => outputOf(result), refusal);
 }
 
 async function replaceAgent(node: ClusterNode, next: readonly string[]): Promise<void> {
