@@ -8,7 +8,7 @@ export interface SoakEvent {
   readonly name: string;
   /** When it may change the primary. Any other change is a needless failover. */
   readonly changesPrimary: "never" | "if it is the target" | "always";
-  readonly restartsAgent?: true;
+  readonly restartsAgent?: boolean;
   run(target: DebianHost, deployment: Deployment): Promise<unknown>;
 }
 
@@ -33,7 +33,13 @@ function command(line: string, changesPrimary: SoakEvent["changesPrimary"]): Soa
 export const events: readonly SoakEvent[] = [
   ...networkKinds.flatMap((kind): SoakEvent[] => [
     { name: `short ${kind}`, changesPrimary: "never", run: disturb(kind, shortMs) },
-    { name: `long ${kind}`, changesPrimary: "if it is the target", run: disturb(kind, longMs) },
+    {
+      name: `long ${kind}`,
+      changesPrimary: "if it is the target",
+      // systemd's watchdog expires during the suspension.
+      restartsAgent: kind === "suspend",
+      run: disturb(kind, longMs),
+    },
   ]),
   { ...command("systemctl restart xenon", "never"), restartsAgent: true },
   {

@@ -6,6 +6,7 @@
  *     deno run -A tests/soak/main.ts [--minutes 60]
  */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Results, sysbenchLoad } from "../../bench/clients/loads.ts";
 import { print } from "../../bench/measure.ts";
@@ -78,6 +79,9 @@ async function soak(deployment: Deployment, minutes: number): Promise<number> {
   const memoryGrows = reportMemory(samples);
   await checkWrites(deployment, results);
   await checkRestore(deployment);
+  const { name } = deployment.longLived;
+  const pids = new Set(samples.filter(({ id }) => id === name).map(({ pid }) => pid));
+  assert.equal(pids.size, 1, `The agent of ${name} was restarted, which can hide a memory leak`);
   return memoryGrows || counts.needless + counts.failedCommands + counts.interventions > 0 ? 1 : 0;
 }
 
@@ -235,6 +239,7 @@ async function waitUntilArchived(deployment: Deployment): Promise<void> {
 
 async function saveLogs({ hosts }: Deployment): Promise<void> {
   const directory = new URL("../../.cache/soak", import.meta.url).pathname;
+  rmSync(directory, { recursive: true, force: true });
   Deno.mkdirSync(directory, { recursive: true });
   for (const host of hosts.all.filter(({ powered }) => powered)) {
     await host.run("journalctl -o short-precise | cat - /var/log/mysql/error.log >all.log");
