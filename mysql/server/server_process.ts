@@ -116,10 +116,17 @@ export function readPidFile(path: string): number {
   }
 }
 
-/** The argument list of a process, from /proc; empty when it has ended. */
+const argumentBytes = new Uint8Array(128 * 1_024);
+
+/**
+ * The argument list of a process, from /proc; empty when it has ended. It is read in one call,
+ * because an exec between two reads would mix two lists.
+ */
 export function argumentsOf(pid: number): readonly string[] {
   try {
-    return Deno.readTextFileSync(`/proc/${pid}/cmdline`).split("\0");
+    using file = Deno.openSync(`/proc/${pid}/cmdline`);
+    const length = file.readSync(argumentBytes) ?? 0;
+    return decoder.decode(argumentBytes.subarray(0, length)).split("\0");
   } catch {
     // The process has exited.
     return [];
@@ -171,7 +178,9 @@ function classifyCwd(
   try {
     const removed = Deno.readLinkSync(link) === `${dataDirectory} (deleted)`;
     if (removed && home === "here" || isSame(link, dataDirectory)) return "ours";
-    return removed || holdsFiles(link) ? "another" : "none";
+    if (!removed && !holdsFiles(link)) return "none";
+    // A starting server may have entered the directory since the first comparison.
+    return isSame(link, dataDirectory) ? "ours" : "another";
   } catch (error) {
     // NotFound: the process has exited.
     return error instanceof Deno.errors.NotFound ? "none" : "hidden";

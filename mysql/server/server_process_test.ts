@@ -13,6 +13,19 @@ for (const [when, wrapperMs] of [["at once", 0], ["after a slow start", 700]] as
   });
 }
 
+Deno.test("argumentsOf() never mixes the arguments from before and after an exec", async () => {
+  const [one, other] = ["a".repeat(200), "b".repeat(200)];
+  const script = 'exec sh -c "$0" "$0" "$2" "$1"';
+  const args = ["-c", script, script];
+  await using child = new Deno.Command("sh", { args: [...args, one, other] }).spawn();
+  await until(() => argumentsOf(child.pid).includes(script));
+  const whole = [[one, other], [other, one]].map((last) => [...args, ...last].join(""));
+  for (let read = 0; read < 20_000; read++) {
+    const text = argumentsOf(child.pid).slice(1).join("");
+    assert.ok(text === "" || whole.includes(text), text);
+  }
+});
+
 /** The search begins `wrapperMs` before the exec, or in the middle of it if that is 0. */
 async function foundAcrossExec(directory: string, wrapperMs: number): Promise<boolean> {
   using time = new FrozenTime();
