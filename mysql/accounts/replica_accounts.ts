@@ -22,6 +22,7 @@ import {
 } from "./replication_account.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "../operations/statement_runner.ts";
+import { receiverErrors } from "../replication/receiver_errors.ts";
 
 export interface ReplicaAccountsParts {
   readonly sessions: Sessions;
@@ -48,8 +49,6 @@ const tryAgainMs = 10_000;
 const makeAgainMs = 60_000;
 /** The program_name of these test logins. */
 const loginName = "xenon-login";
-/** ER_ACCESS_DENIED_ERROR, as a receiver reports it. */
-const accessDenied = 1045;
 
 /** Caches what is known about the server's accounts. */
 export class ReplicaAccounts {
@@ -134,7 +133,9 @@ export class ReplicaAccounts {
   /** Whether the source rejected a password that this agent did not set on the channel. */
   renews(facts: ServerFacts, source: SourceName): boolean {
     const where = shownSource(source);
-    if (facts.replication?.receiverErrorNumber === accessDenied) this.#refusedAt = where;
+    if (facts.replication?.receiverErrorNumber === receiverErrors.accessDenied) {
+      this.#refusedAt = where;
+    }
     return this.#refusedAt === where && this.#pointedAt !== where;
   }
 

@@ -14,6 +14,7 @@ import { has } from "../capabilities.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
+import { receiverErrors } from "../replication/receiver_errors.ts";
 
 /** One membership of a node; see `Replica` in raft/. */
 export interface ReplicaName {
@@ -112,9 +113,6 @@ export function usableRow(rows: readonly AccountRow[], user: string): AccountRow
   );
 }
 
-/** ER_ACCOUNT_HAS_BEEN_LOCKED, as a receiver reports it. */
-const accountLocked = 3118;
-
 /**
  * Selects the account to replicate with. In a cluster from xenon 0.1.0 all members share one, until
  * an upgraded primary has created the others and they have been replicated here. A lagging replica
@@ -134,7 +132,8 @@ export function chooseAccount(
     user !== shared && isReplicationAccount(shared, user)
   );
   if (isUsable(rows, own) || hasOwnAccounts || !isUsable(rows, shared)) return own;
-  const refused = receiver?.user === shared && receiver.receiverErrorNumber === accountLocked;
+  const refused = receiver?.user === shared &&
+    receiver.receiverErrorNumber === receiverErrors.accountLocked;
   return refused ? own : shared;
 }
 

@@ -25,6 +25,7 @@ import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
 import { applierFailed, applyReceived, stopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
+import { loginWasRejected } from "../replication/receiver_errors.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
 import { formatAddress } from "../../lib/text.ts";
 import {
@@ -105,7 +106,7 @@ function followWithoutApplier(
   by: { readonly goal: FollowGoal; readonly settings: readonly Statement[] },
 ): Plan {
   const { goal, settings } = by;
-  if (usesSource(replication, goal)) {
+  if (usesSource(replication, goal) || keepsChannel(facts, replication, goal)) {
     const stop = acknowledgesWrongly(facts, goal.acknowledge) ? stopReceiver(facts) : undefined;
     return stop ??
       run(
@@ -179,15 +180,19 @@ function usesSource(replication: ReplicationFacts, goal: FollowGoal): boolean {
     replication.user === user && replication.autoPosition && goal.renew !== true;
 }
 
-/** A held replica goes on with its old account or TLS settings while they work: a change would cost its relay log. */
+/**
+ * With a held or failed applier, the channel keeps its account and TLS settings until the source rejects
+ * them. A change deletes the relay log, which an unreachable source may never send again.
+ */
 function keepsChannel(
   facts: ServerFacts,
   replication: ReplicationFacts,
   goal: FollowGoal,
 ): boolean {
-  const { sourceHost, sourcePort, receiverErrorNumber } = replication;
-  return isApplierHeld(facts) && !isEmpty(unapplied(facts)) && goal.replaceRelayLog !== "needed" &&
-    sourceHost === goal.source.host && sourcePort === goal.source.port && receiverErrorNumber === 0;
+  const { sourceHost, sourcePort } = replication;
+  const sameSource = sourceHost === goal.source.host && sourcePort === goal.source.port;
+  const stopped = isApplierHeld(facts) || applierHasFailed(replication);
+  return sameSource && stopped && !isEmpty(unapplied(facts)) && !loginWasRejected(replication);
 }
 
 const keepsRelayLog =

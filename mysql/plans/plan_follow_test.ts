@@ -213,6 +213,23 @@ Deno.test("follow() changes a failed applier's source only if writes need its ac
   assert.equal(statements.at(-1)?.what, "delete the relay log");
 });
 
+Deno.test("follow() deletes a relay log for new login settings only if the source rejects the old ones", () => {
+  const goal = { ...same, renew: true, replaceRelayLog: "needed" } as const;
+  for (const held of [false, true]) {
+    const lastStep = (receiverErrorNumber: number) => {
+      const applier = held ? { applier: "stopped" } as const : failed;
+      const facts = followerWith({
+        received: pendingWork,
+        operator: { receiver: false, applier: held, hold: null, delaySeconds: 0 },
+        replication: { ...applier, receiver: "stopped", receiverErrorNumber },
+      });
+      return statementsOf(follow(facts, goal)).at(-1)?.what;
+    };
+    for (const error of [0, 2003, 2013, 2026]) assert.equal(lastStep(error), "start the receiver");
+    for (const error of [1045, 3118, 3159]) assert.equal(lastStep(error), "delete the relay log");
+  }
+});
+
 Deno.test("follow() retries an applier only after a transient error, and only if allowed", () => {
   const full = { ...failed, applierErrorNumber: 1114, applierError: "The table is full" };
   const resumed = { ...same, mayResume: true };

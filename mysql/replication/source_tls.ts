@@ -5,17 +5,13 @@
  */
 
 import type { SourceAddress } from "../sql/dialect.ts";
-import type { ServerFacts } from "../facts/facts.ts";
+import type { ReplicationFacts, ServerFacts } from "../facts/facts.ts";
 import type { TransportSettings } from "../client/transport.ts";
+import { receiverErrors, sourceLacksTls } from "./receiver_errors.ts";
 
 export type SourceTransport = TransportSettings;
 
 type Source = Pick<SourceAddress, "host" | "port">;
-
-/** CR_SSL_CONNECTION_ERROR: the source has no compatible TLS. */
-const noTls = 2026;
-/** ER_SECURE_TRANSPORT_REQUIRED */
-const onlyTls = 3159;
 
 /** Remembers the TLS support of each source. */
 export class SourceTls {
@@ -23,6 +19,8 @@ export class SourceTls {
   readonly #offers = new Map<string, boolean>();
   /** The setting that this agent last gave the channel. */
   readonly #configured = new Map<string, boolean>();
+  /** The error text of the first of consecutive failed handshakes. It contains the attempt's number. */
+  #firstFailure: string | null = null;
 
   constructor(transport: SourceTransport) {
     this.#transport = transport;
@@ -51,15 +49,27 @@ export class SourceTls {
     // The configured mode may have changed since the channel was set up.
     if (this.#transport.mode !== "PREFERRED") return told === undefined;
     if (replication === null) return false;
-    const { sourceHost: host, sourcePort: port, receiverErrorNumber: error } = replication;
-    if (keyOf({ host, port }) !== key || (error !== noTls && error !== onlyTls)) return false;
-    const offers = error === onlyTls;
+    const { sourceHost: host, sourcePort: port } = replication;
+    const offers = keyOf({ host, port }) === key ? this.#offersTls(replication) : null;
+    if (offers === null) return false;
     this.#offers.set(key, offers);
     return told !== offers;
   }
 
+  /** Null if the receiver's error does not show it. A source that crashes fails one handshake too. */
+  #offersTls(replication: ReplicationFacts): boolean | null {
+    const { receiverErrorNumber: error, receiverError: text } = replication;
+    if (error !== receiverErrors.tlsFailed) {
+      this.#firstFailure = null;
+      return error === receiverErrors.tlsRequired ? true : null;
+    }
+    this.#firstFailure ??= text;
+    return sourceLacksTls(replication) || text !== this.#firstFailure ? false : null;
+  }
+
   /** Records the setting given to the channel. */
   recordApplied(source: Source & Pick<SourceAddress, "ssl">): void {
+    this.#firstFailure = null;
     this.#configured.clear();
     this.#configured.set(keyOf(source), source.ssl === true);
   }

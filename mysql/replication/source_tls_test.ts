@@ -5,8 +5,12 @@ import type { SslMode } from "../client/transport.ts";
 
 const source = { host: "10.0.0.2", port: 3306 };
 
-function refusedWith(receiverErrorNumber: number) {
-  return followerWith({ replication: { receiverErrorNumber, receiver: "connecting" } });
+const noTls = "SSL connection error: SSL is required but the server doesn't support it";
+
+function refusedWith(receiverErrorNumber: number, receiverError = "") {
+  return followerWith({
+    replication: { receiverErrorNumber, receiverError, receiver: "connecting" },
+  });
 }
 
 Deno.test("the channel uses TLS if the local server does, and is corrected once by its error", () => {
@@ -16,14 +20,24 @@ Deno.test("the channel uses TLS if the local server does, and is corrected once 
   assert.equal(tls.renews(refusedWith(0), source), false, "one that works is left alone");
 
   tls.recordApplied({ ...source, ssl: true });
-  assert.equal(tls.renews(refusedWith(2026), source), true);
+  assert.equal(tls.renews(refusedWith(2026, noTls), source), true);
   assert.deepEqual(tls.options(source, true), { ssl: false });
   tls.recordApplied({ ...source, ssl: false });
-  assert.equal(tls.renews(refusedWith(2026), source), false, "the error is from before");
+  assert.equal(tls.renews(refusedWith(2026, noTls), source), false, "the error is from before");
 
   assert.equal(tls.renews(refusedWith(3159), source), true);
   assert.deepEqual(tls.options(source, false), { ssl: true });
   assert.deepEqual(tls.options({ ...source, port: 1 }, false), { ssl: false }, "another source");
+});
+
+Deno.test("TLS is turned off after two consecutive failed handshakes, and not after one", () => {
+  const tls = new SourceTls({ mode: "PREFERRED", caFile: null });
+  const renews = (error: number, attempt: number) =>
+    tls.renews(refusedWith(error, `attempt ${attempt}`), source);
+  assert.ok(!renews(2026, 1) && !renews(2026, 1) && !renews(2003, 2) && !renews(2026, 3));
+  assert.deepEqual(tls.options(source, true), { ssl: true });
+  assert.ok(renews(2026, 4) && renews(2026, 4));
+  assert.deepEqual(tls.options(source, true), { ssl: false });
 });
 
 Deno.test("a channel configured by an earlier agent is corrected too", () => {
