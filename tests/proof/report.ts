@@ -86,9 +86,10 @@ function killedIn(good: readonly Outcome[]): string {
   return counts.length === 0 ? "-" : String(counts.reduce((sum, count) => sum + count));
 }
 
-/** Median and worst. */
+/** Median and worst, or the value of a single run. */
 function shown(milliseconds: readonly number[]): string {
   if (milliseconds.length === 0) return "-";
+  if (milliseconds.length === 1) return String(Math.round(median(milliseconds)));
   return `${Math.round(median(milliseconds))} (${Math.round(Math.max(...milliseconds))})`;
 }
 
