@@ -42,7 +42,7 @@ export function heldField(config: Config, state: Leader, at: Millis): Pick<Heart
 
 function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
   const { membership } = state.durable;
-  const connecting = at - state.since < connectingElections * config.electionMs;
+  const connecting = awaitsConnections(config, state, at);
   if (membership === null || (state.server.health === "blocked" && !connecting)) return false;
   // A membership change needs commits with a higher k, or without the leaving member.
   const changing = membership.members.some(({ kind }) => kind === "learner" || kind === "leaving");
@@ -58,6 +58,15 @@ function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
     return connecting || (acknowledges(config, state, id) && (reply.caughtUp || !replaces));
   };
   return others.filter(counts).length >= quorum(membership).k;
+}
+
+/** The wait protects no relay log once every held member acknowledges, and would only stop writes. */
+function awaitsConnections(config: Config, state: Leader, at: Millis): boolean {
+  if (at - state.since >= connectingElections * config.electionMs) return false;
+  const held = Object.entries(state.replies).filter(([, reply]) =>
+    isHeldName(reply.ineligibleName)
+  );
+  return held.length === 0 || held.some(([id]) => !acknowledges(config, state, id));
 }
 
 function isHeldAndAcknowledges(reply: HeartbeatReply | undefined): boolean {
