@@ -249,7 +249,7 @@ export interface ServerView {
   readonly unappliedMs?: Millis;
   /** The next of them, and when the applier started it; null if there is none. */
   readonly applying: { readonly transaction: string; readonly since: Millis } | null;
-  /** A transaction owns a GTID. That includes a partly received one, until it is rolled back. */
+  /** A replicated transaction is open. That includes a partly received one until its rollback. */
   readonly inTransaction?: boolean;
   /**
    * The name of a health warning that could soon stop this server from acknowledging or leading, or

@@ -6,7 +6,7 @@
  */
 
 import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
-import { type GtidSet, parse, subtract, union } from "../gtid.ts";
+import { count, type GtidSet, ofSource, parse, subtract, union } from "../gtid.ts";
 import type { PrivilegeFacts } from "../accounts/privileges.ts";
 import type { Version } from "../version.ts";
 import type { SkipSetting } from "../replication/skip_settings.ts";
@@ -170,6 +170,12 @@ export function isAgentChannel({ user }: ChannelStatus): boolean {
 /** Received but unapplied transactions. A partially received one does not count. */
 export function unapplied({ received, executed }: ServerFacts): GtidSet {
   return subtract(parse(received), parse(executed));
+}
+
+/** Whether a running transaction has a GTID that this server did not generate. */
+export function ownsForeignGtid({ owned, serverUuid }: ServerFacts): boolean {
+  const all = parse(owned);
+  return count(all) > count(ofSource(all, serverUuid));
 }
 
 /** The coordinator stopped because a worker was killed. A start clears the error. */

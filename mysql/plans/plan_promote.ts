@@ -7,17 +7,8 @@
  * semi-sync is left unchanged, since it has no effect without a receiver.
  */
 
-import { dialectOfFacts, type ServerFacts, unapplied } from "../facts/facts.ts";
-import {
-  contains,
-  count,
-  fromInterval,
-  type GtidSet,
-  isEmpty,
-  ofSource,
-  parse,
-  subtract,
-} from "../gtid.ts";
+import { dialectOfFacts, ownsForeignGtid, type ServerFacts, unapplied } from "../facts/facts.ts";
+import { contains, count, fromInterval, type GtidSet, isEmpty, parse, subtract } from "../gtid.ts";
 import { emptyTransaction } from "../sql/empty_transaction.ts";
 import {
   durable,
@@ -304,10 +295,10 @@ function lowerMarkersMissing(
 }
 
 /** The killed applier still owns a GTID of another server. STOP REPLICA would block the queue. */
-function isRollingBack({ replication, owned, serverUuid }: ServerFacts): boolean {
-  const all = parse(owned);
+function isRollingBack(facts: ServerFacts): boolean {
+  const { replication } = facts;
   return replication?.applier === "running" && replication.receiver === "stopped" &&
-    count(all) > count(ofSource(all, serverUuid));
+    ownsForeignGtid(facts);
 }
 
 /** Why a primary cannot stop its writes yet; null if it can. */

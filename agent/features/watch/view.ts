@@ -3,6 +3,7 @@ import { isLaterLog } from "../../../mysql/binary_log/log_file.ts";
 import {
   applierHasFailed,
   type LogPosition,
+  ownsForeignGtid,
   type ServerFacts,
   unapplied,
 } from "../../../mysql/facts/facts.ts";
@@ -73,7 +74,7 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
     unapplied: Number(count(left)),
     waitsFor: acknowledgementsAwaited(facts),
     applying: applyingNow(left, context),
-    inTransaction: facts.owned !== "",
+    inTransaction: ownsForeignGtid(facts),
     healthWarning: null,
     received: position(facts.received),
     relayLog: relayLogOf(facts),

@@ -92,3 +92,9 @@ Deno.test("a replica counts as delayed only if nothing else makes it ineligible"
   const stopping = { ...context, ineligible: { name: "agent_stopping" } } as const;
   assert.match(String(viewOf(delayed, stopping).ineligible), /DELAY.*stopping/);
 });
+
+Deno.test("a promotion's own statement does not count as a replicated transaction", () => {
+  const owning = (uuid: string) => viewOf({ ...followerFacts, owned: `${uuid}:1` }, context);
+  assert.equal(owning(followerFacts.serverUuid).inTransaction, false);
+  assert.equal(owning("4cf637e7-0392-11f2-8006-3e6487164afc").inTransaction, true);
+});
