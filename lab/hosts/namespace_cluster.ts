@@ -58,6 +58,8 @@ export class NamespaceCluster<Node extends NamespaceNode = NamespaceNode> extend
   override async close(): Promise<void> {
     await this.stopWorkloads();
     for (const node of this.nodes) node.signalAgent("SIGKILL");
+    // The servers' logs may be on the hosts' disks.
+    for (const node of this.nodes) node.keepLogs();
     await this.network[Symbol.asyncDispose]();
     await super.close();
   }

@@ -149,8 +149,12 @@ async function interrupted(cluster: Cluster): Promise<void> {
     await cluster.waitForPrimary({ except: primary });
     await primary.startAgent();
   }
+  const { replica } = await cluster.roles();
+  const advice = async () => (await replica.xenon(["doctor"])).stdoutTail.replaceAll(/\s+/g, " ");
+  assert.match(await advice(), /xenon mysql rotate admin/);
   await rotateBoth(cluster, true);
-  await cluster.nodes[0]?.xenonOk("cluster", "read-write");
+  await replica.xenonOk("cluster", "read-write");
+  assert.doesNotMatch(await advice(), /xenon mysql rotate/);
 }
 
 Deno.test("two sites rotate their own passwords", async () => {
