@@ -13,6 +13,7 @@ import { messageOf } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
 import { execute, type Lane } from "./run/execute.ts";
 import { inputsOf } from "./run/inputs.ts";
+import { schedule, slotCount } from "./run/schedule.ts";
 import { exclusive, type Job, select, shardOf, type Suite, suites } from "./run/suite.ts";
 import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
@@ -99,26 +100,25 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
   const reports: Report[] = [];
   const [firstPort = allPorts.first, ports = allPorts.count] =
     Deno.env.get(portsVariable)?.split("+").map(Number) ?? [];
-  const portCount = Math.floor(ports / lanes);
+  const portCount = Math.floor(ports / slotCount(lanes));
   const running = new Set<string>();
   const progress = setInterval(() => print(`   running: ${[...running].join(", ")}`), progressMs);
-  const lane = async (number: number, next: () => Job | undefined) => {
-    const own = { ...context, ports: `${firstPort + number * portCount}+${portCount}` };
-    for (let job = next(); job !== undefined && !context.stop.aborted; job = next()) {
-      running.add(job.name);
-      const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, own);
-      running.delete(job.name);
-      reports.push(report);
-      const failed = report.failure !== null;
-      if (failed) print(Deno.readTextFileSync(report.logPath).replace(unremarkable, ""));
-      const counts = `${report.passed} passed, ${report.skips.length} skipped, ${report.seconds} s`;
-      print(
-        `== ${reports.length}/${jobs.length} ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`,
-      );
-    }
+  const run = async (job: Job, slot: number) => {
+    if (context.stop.aborted) return;
+    const own = { ...context, ports: `${firstPort + slot * portCount}+${portCount}` };
+    running.add(job.name);
+    const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, own);
+    running.delete(job.name);
+    reports.push(report);
+    const failed = report.failure !== null;
+    if (failed) print(Deno.readTextFileSync(report.logPath).replace(unremarkable, ""));
+    const counts = `${report.passed} passed, ${report.skips.length} skipped, ${report.seconds} s`;
+    print(
+      `== ${reports.length}/${jobs.length} ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`,
+    );
   };
-  await Promise.all(Array.from({ length: lanes }, (_, at) => lane(at, () => waiting.shift())));
-  await lane(0, () => last.shift());
+  await schedule(waiting, lanes, run);
+  await schedule(last, 1, run);
   clearInterval(progress);
   return reports;
 }

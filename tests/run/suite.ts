@@ -72,6 +72,9 @@ const injectedBugs = "tests/sim/injected_test.ts";
 export const rootless: readonly string[] = [
   "clients/address",
   "failover/proof",
+  "failover/proof_five",
+  "failover/proof_other",
+  "failover/proof_process",
 ].map(livePath);
 
 /** Files that saturate the CPU, or write gigabytes, too much for a tmpfs. */

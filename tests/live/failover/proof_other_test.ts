@@ -1,0 +1,3 @@
+import { testFaults } from "./proof_steps.ts";
+
+await testFaults("faults of hosts and networks, and planned changes", "other");
