@@ -60,13 +60,13 @@ export type {
 export type { AuditEntry } from "./agent/base/schemas/auth.ts";
 export {
   CallError,
+  type CallFailure,
   type CallLimits,
   type CallOptions,
   type Client,
   type ClientOptions,
   createClient,
 } from "./agent/transport/rpc/client.ts";
-export type { CallFailure } from "./agent/base/schemas/calls.ts";
 export type { NodeStatus, Role } from "./agent/base/schemas/status.ts";
 export type { GtidOrder, GtidSet, Interval } from "./mysql/gtid.ts";
 

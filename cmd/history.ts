@@ -24,6 +24,7 @@ import { renderSections, wrap } from "./output/blocks.ts";
 import type { Output } from "./output/formats.ts";
 import type { Table } from "./output/table.ts";
 import type { CommandContext } from "./ports.ts";
+import { toReleased } from "../agent/base/schemas/released_keys.ts";
 
 const eventsShown = 20;
 const termMax = Number.MAX_SAFE_INTEGER;
@@ -96,7 +97,7 @@ function listOutput({ changes, disturbances, events }: ClusterHistory): Output {
     table: changesTable(changes),
     below,
     brief: (columns) => changesBrief(changes, columns) + below,
-    value: { changes, disturbances, events },
+    value: { changes: toReleased(changes), disturbances, events },
   };
 }
 
@@ -119,7 +120,7 @@ function showOutput(
   return {
     text: renderSections(describeChange(change), changeSections(change), columns),
     table: changesTable([change]),
-    value: change,
+    value: toReleased(change),
   };
 }
 
@@ -132,7 +133,7 @@ function changesTable(changes: readonly Change[]): Table {
       change.leader,
       change.before ?? "",
       downtimeOf(change),
-      oneLine(change.cause.sentence),
+      oneLine(change.cause.message),
     ]),
   };
 }
@@ -143,7 +144,7 @@ function changesBrief(changes: readonly Change[], columns: number): string {
     const downtime = downtimeOf(change);
     const first = `${change.term}  ${timeOf(change.at)}  ${change.leader}`;
     const rest = [
-      oneLine(change.cause.sentence),
+      oneLine(change.cause.message),
       ...downtime === "" ? [] : [`write downtime: ${downtime}`],
     ];
     return [first, ...wrap(rest.join("; "), columns, "    ")];
@@ -153,20 +154,20 @@ function changesBrief(changes: readonly Change[], columns: number): string {
 /** The details that `history show` prints. */
 function changeSections(change: Change): readonly Section[] {
   const { steps, votes, givenUp, ended, leader } = change;
-  const line = (message: string) => [{ node: "", sentence: message }];
+  const line = (message: string) => [{ node: "", message }];
   return [
     {
       title: "Steps",
-      lines: steps.map(({ ms, sentence }) => ({ node: `+${ms} ms`, sentence: oneLine(sentence) })),
+      lines: steps.map(({ ms, message }) => ({ node: `+${ms} ms`, message: oneLine(message) })),
     },
     {
       title: "Votes",
-      lines: votes.map((vote) => ({ node: vote.node, sentence: describeVote(vote, votes) })),
+      lines: votes.map((vote) => ({ node: vote.node, message: describeVote(vote, votes) })),
     },
     { title: "Rewound on the previous primary", lines: givenUp === "" ? [] : line(givenUp) },
     {
       title: `End of the term of ${leader}`,
-      lines: ended === null ? [] : line(`${timeOf(ended.at)}: ${oneLine(ended.sentence)}`),
+      lines: ended === null ? [] : line(`${timeOf(ended.at)}: ${oneLine(ended.message)}`),
     },
   ];
 }

@@ -130,7 +130,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
       if (!quiet) screen.progress(progressLine(page.job));
     } else if (env.now() - lastResponseAt > unreachableMsMax) {
       const reason = `no response for ${unreachableMsMax / 1_000} s`;
-      throw callError(cluster.local, { kind: "unreachable", because: reason });
+      throw callError(cluster.local, { kind: "unreachable", message: reason });
     }
     if (screen.detached) return detachedFrom(number);
     await screen.wait(pollMs);

@@ -37,7 +37,7 @@ function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
       }
       // Simulates an agent restart: one call gets no response.
       if (asked.length === 3) {
-        return Promise.resolve({ failed: { kind: "unreachable", because: "refused" } });
+        return Promise.resolve({ failed: { kind: "unreachable", message: "refused" } });
       }
       const { from } = question.params as { from: number };
       told = Math.min(lines.length, told + 2);
@@ -114,7 +114,7 @@ Deno.test("a wrong secret gets its own remedy, whatever the agent's message", as
   ) {
     const asked = askJobs(
       saying(
-        denied ? { failed: { kind: "denied", because: reason } } : errorResult("refused", reason),
+        denied ? { failed: { kind: "denied", message: reason } } : errorResult("refused", reason),
       ),
       question,
     );

@@ -8,6 +8,7 @@ import { gatherAnywhere } from "./calls/gather.ts";
 import { command, type Declaration } from "./command.ts";
 import { exitCodes, type Outcome } from "./exit.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
+import { toReleased } from "../agent/base/schemas/released_keys.ts";
 
 type RunCommand = (args: readonly string[], context: CommandContext) => Promise<Outcome>;
 
@@ -95,7 +96,7 @@ async function memberFiles(
   deadlineMs: number,
 ): Promise<Item[]> {
   const directory = node.id.replace(/[^\w.-]+/g, "_");
-  if ("failed" in node) return [{ path: directory, missing: node.failed.because }];
+  if ("failed" in node) return [{ path: directory, missing: node.failed.message }];
   const hasServer = !node.ok.witness;
   const methods = { ...agentFiles, ...hasServer && serverFiles };
   const call = { params: {}, deadlineMs };
@@ -103,15 +104,16 @@ async function memberFiles(
     Object.entries(methods).map(async ([name, method]): Promise<Item> => {
       const path = `${directory}/${name}`;
       const answer = await callPeer(cluster, node.id, { ...call, method });
-      return "ok" in answer
-        ? { path, text: `${JSON.stringify(answer.ok, null, 2)}\n` }
-        : { path, missing: answer.failed.because };
+      if ("failed" in answer) return { path, missing: answer.failed.message };
+      const { ok } = answer;
+      const value = "parts" in ok ? { ...ok, parts: toReleased(ok.parts) } : ok;
+      return { path, text: `${JSON.stringify(value, null, 2)}\n` };
     }),
   );
   if (!hasServer) return items;
   const path = `${directory}/mysqld.log`;
   const log = await callPeer(cluster, node.id, { ...call, method: "mysql.errorLog" });
-  if ("failed" in log) items.push({ path, missing: log.failed.because });
+  if ("failed" in log) items.push({ path, missing: log.failed.message });
   else if (log.ok.lines.length > 0) items.push({ path, text: `${log.ok.lines.join("\n")}\n` });
   else items.push({ path, missing: `${JSON.stringify(log.ok.path)} is empty or cannot be read` });
   return items;

@@ -102,7 +102,7 @@ async function renewCloneAccount(cluster: Cluster, deadlineMs: number): Promise<
   if ("ok" in answer) return;
   throw new CommandError(
     `The secret was rotated, but the MySQL account ${CLONE_USER} may still have the password that ` +
-      `was derived from the old one: ${answer.failed.because}`,
+      `was derived from the old one: ${answer.failed.message}`,
     { next: "run xenon secret rotate again once the cluster has a writable primary" },
   );
 }

@@ -71,7 +71,7 @@ export class TopView {
     return [
       `${timeOf(date)}  press q to quit`,
       "",
-      ...wrap(assessCluster(seen).sentence, columns),
+      ...wrap(assessCluster(seen).message, columns),
       ...estimate,
       "",
       ...nodeLines(seen, columns),

@@ -11,6 +11,7 @@ import { adoptionHint, askObserved, observedLines, observedTitle } from "./clust
 import { command } from "./command.ts";
 import { CommandError, exitCodes } from "./exit.ts";
 import { renderSections } from "./output/blocks.ts";
+import { toReleased } from "../agent/base/schemas/released_keys.ts";
 
 export const whyCommand = command({
   name: "why",
@@ -40,13 +41,13 @@ export const whyCommand = command({
       ? explained
       : explainObserved(explainCluster(seen, null), observed);
     const rows = sections.flatMap(({ title, lines }) =>
-      lines.map((line) => [title, line.node, line.sentence])
+      lines.map((line) => [title, line.node, line.message])
     );
     return {
-      text: renderSections(verdict.sentence, sections, env.columns),
+      text: renderSections(verdict.message, sections, env.columns),
       table: {
         header: ["About", "Node", "Sentence"],
-        rows: [["Verdict", "", verdict.sentence], ...rows],
+        rows: [["Verdict", "", verdict.message], ...rows],
       },
       value,
       complete: seen.nodes.every((node) => "ok" in node),
@@ -67,25 +68,27 @@ function explainObserved(
     ...broken
       ? [{
         name: "replication_stopped",
-        sentence:
-          "Replication is not running, and the agent does not start it: see its state above",
+        message: "Replication is not running, and the agent does not start it: see its state above",
       }]
       : [],
     ...server?.gtidMode === "ON" ? [] : [{
       name: "gtid_mode_off",
-      sentence: 'Enable GTIDs without a restart: "xenon cluster add NODES --enable-gtid"',
+      message: 'Enable GTIDs without a restart: "xenon cluster add NODES --enable-gtid"',
     }],
-    { name: "no_cluster", sentence: adoptionHint },
+    { name: "no_cluster", message: adoptionHint },
   ];
-  const lines = (texts: readonly string[]) =>
-    texts.map((message) => ({ node: "", sentence: message }));
+  const lines = (texts: readonly string[]) => texts.map((message) => ({ node: "", message }));
   return {
     verdict,
     sections: [
       ...statuses === undefined ? [] : [statuses],
       { title: observedTitle, lines: lines(observedLines(node)) },
-      { title: "What to do", lines: lines(advice.map(({ sentence }) => sentence)) },
+      { title: "What to do", lines: lines(advice.map(({ message }) => message)) },
     ],
-    value: { ...value, advice: advice.map((one) => ({ node: id, ...one })), replication: node },
+    value: {
+      ...value,
+      advice: advice.map((one) => ({ node: id, ...toReleased(one) })),
+      replication: node,
+    },
   };
 }

@@ -298,7 +298,7 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     try {
       const answer = await peers.call(this.id, { method, params }, { deadlineMs: callMs });
       if ("ok" in answer) return answer.ok;
-      throw new Error(answer.failed.because);
+      throw new Error(answer.failed.message);
     } finally {
       peers.close();
     }

@@ -180,7 +180,7 @@ export type UnfinishedFence =
     readonly stage: FenceStage;
     readonly reason: string;
     /** Since the server answered one of its statements. */
-    readonly silentMs?: number;
+    readonly unresponsiveMs?: number;
   }
   | {
     readonly kind: "failed";

@@ -55,7 +55,7 @@ export function onReadOnlySet(config: Config, state: Leader, event: OperationDon
   if (change === null) return [state, []];
   const writable = change.stage === "startingWrites";
   if (event.kind !== "readOnlySet") {
-    const why = { name: "access_failed", because: failureOf(event) } as const;
+    const why = { name: "access_failed", cause: failureOf(event) } as const;
     // The stored list is writable, so another server must take the writes.
     return writable ? resign(config, state, { at: event.at, why }) : finish(state, why);
   }

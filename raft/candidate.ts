@@ -61,7 +61,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     (requested ? null : pauseRefusal(config, state));
   const membership = state.durable.membership;
   if (refused !== null || membership === null) {
-    const why = { name: "not_standing", because: refused ?? { name: "no_cluster" } } as const;
+    const why = { name: "not_standing", cause: refused ?? { name: "no_cluster" } } as const;
     const [seed, electionAt] = electionTimer(config, state, how.at);
     const waiting: Follower = { ...state, seed, electionAt, why };
     return finishRequest(waiting, { kind: "campaign", refused: why });
@@ -205,7 +205,7 @@ function voteRefused(node: NodeId, reply: PreVoteReply | VoteReply): Reason | nu
   const { refused, refusedName = null } = reply;
   return refused === null
     ? null
-    : { name: "vote_refused", node, because: refused, reason: refusedName };
+    : { name: "vote_refused", node, cause: refused, reason: refusedName };
 }
 
 function prepareVote(
@@ -241,7 +241,7 @@ export function onCandidateReceiverStopped(
 ): Step {
   if (state.phase !== "stoppingReceiver" || event.op !== state.stopOp) return [state, []];
   if (!isReceiverStopped(state, event)) {
-    const why = { name: "freeze_failed", because: failureOf(event) } as const;
+    const why = { name: "freeze_failed", cause: failureOf(event) } as const;
     return lose(config, state, { at: event.at, why });
   }
   const receiverStopped = { position: event.position, incarnation: event.incarnation };
@@ -396,7 +396,7 @@ function lose(
 ): Step {
   const [seed, retryAt] = retryTimer(config, state, how.at);
   const electionAt = isOutdone(config, state) ? retryAt + config.electionMs : retryAt;
-  const why = { name: "not_elected", because: how.why } as const;
+  const why = { name: "not_elected", cause: how.why } as const;
   const next = toFollower(config, { ...state, seed }, { at: how.at, why, electionAt });
   return finishRequest(next, { kind: "campaign", refused: why });
 }

@@ -298,7 +298,7 @@ export function changeWaitCountSet(config: Config, state: Leader, event: Operati
   if (change === null || durable.membership === null) return [state, []];
   if (event.kind !== "waitCountSet") {
     const reason = failureOf(event);
-    const why = { name: "change_failed", node: change.target, because: reason } as const;
+    const why = { name: "change_failed", node: change.target, cause: reason } as const;
     // The step is retried after the next heartbeat reply.
     return [{ ...state, change: null, why }, [{ kind: "log", message: reasonMessage(why) }]];
   }

@@ -52,7 +52,7 @@ export function onMessage(config: Config, state: State, event: Received): Step {
     const why = {
       name: "stranger_refused",
       node: event.envelope.from,
-      because: rejection,
+      cause: rejection,
     } as const;
     return [{ ...state, why }, reply(event, verdict(state, rejection))];
   }
@@ -361,7 +361,7 @@ function onReply(
           kind: "campaign",
           refused: {
             name: "takeover_refused",
-            because: message.refused,
+            cause: message.refused,
             reason: message.refusedName ?? null,
           },
         });

@@ -66,14 +66,12 @@ export function ineligibleReason(
     return { name, transactions: invalid.set };
   }
   if (durable.uncertain !== null) {
-    return { name: "transactions_uncertain", because: durable.uncertain };
+    return { name: "transactions_uncertain", cause: durable.uncertain };
   }
   return serverIneligibility(server) ?? divergedBy(config, server) ?? readOnlyPolicy(config);
 }
 
 /** The agent's reason why this server cannot become the primary, or null. */
 function serverIneligibility({ ineligible }: ServerView): Reason | null {
-  return typeof ineligible === "string"
-    ? { name: "server_unfit", because: ineligible }
-    : ineligible;
+  return typeof ineligible === "string" ? { name: "server_unfit", cause: ineligible } : ineligible;
 }

@@ -156,7 +156,7 @@ export function onBallotReceiverStopped(
   if (ballot === null || ballot.op !== event.op) return [state, []];
   const idle: Follower = { ...state, ballot: null };
   if (!isReceiverStopped(state, event)) {
-    return refuseBallot(idle, ballot, { name: "freeze_failed", because: failureOf(event) });
+    return refuseBallot(idle, ballot, { name: "freeze_failed", cause: failureOf(event) });
   }
   const receiverStopped = { position: event.position, incarnation: event.incarnation };
   const known: Follower = { ...idle, receiverStopped };

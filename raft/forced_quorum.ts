@@ -235,13 +235,13 @@ function survivorRefusal(
   if (own === undefined || memberOf(membership, id) === undefined) return { name: "no_member" };
   for (const [node, { ready, ineligible, ineligibleName: reason = null }] of replies) {
     if (ready) continue;
-    return { name: "survivor_unready", node, because: ineligible ?? "it is not ready", reason };
+    return { name: "survivor_unready", node, cause: ineligible ?? "it is not ready", reason };
   }
   const { ineligible: message, ineligibleName: reason = null } = own;
   // A forced failover also accepts the loss of transactions that the target promised and no longer
   // has.
   if (message !== null && !losses.includes(reason)) {
-    return { name: "successor_unfit", node: id, because: message, reason };
+    return { name: "successor_unfit", node: id, cause: message, reason };
   }
   for (const [node, other] of replies) {
     // A leader's GTID set omits its waiting commits, which its replicas may have received.

@@ -69,7 +69,7 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
     const causes = alone
       ? [{ name: "voter_missing" } as const]
       : refusals.filter((refused) => refused !== null);
-    return [{ ...state, why: { name: "successor_awaited", because: reason, causes } }, []];
+    return [{ ...state, why: { name: "successor_awaited", cause: reason, causes } }, []];
   }
   const op = state.op + 1;
   const giveUpAt = at + config.transferMs;

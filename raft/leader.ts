@@ -218,7 +218,7 @@ export function heartbeatAnswered(
   const replies = { ...state.replies, [from]: reply };
   if (reply.refused !== null) {
     const { refused: message, refusedName: reason = null } = reply;
-    const why = { name: "heartbeat_refused", node: from, because: message, reason } as const;
+    const why = { name: "heartbeat_refused", node: from, cause: message, reason } as const;
     return [{ ...state, replies, why }, []];
   }
   const acks = { ...state.acks, [from]: Math.max(state.acks[from] ?? -Infinity, reply.sentAt) };
@@ -312,7 +312,7 @@ function awaitServer(config: Config, state: Leader, at: Millis): Step {
     const why = { name: "server_unavailable", health: "hung", slow: true } as const;
     return resign(config, state, { at, why });
   }
-  return [{ ...state, why: { name: "server_stalled", because: reason } }, []];
+  return [{ ...state, why: { name: "server_stalled", cause: reason } }, []];
 }
 
 function cannotLead(state: Leader, view: ServerView): Reason | null {
@@ -407,7 +407,7 @@ export function fenceServer(state: State, why: Reason): Step {
 
 /** Refuses the requests that are waiting for this leader. */
 function pendingRequests(state: Leader, reason: Reason): readonly Effect[] {
-  const refused = { name: "leader_resigned", because: reason } as const;
+  const refused = { name: "leader_resigned", cause: reason } as const;
   const effects: Effect[] = [];
   if (state.transfer?.takeover) {
     const message = verdict(state, refused);
@@ -423,7 +423,7 @@ function pendingRequests(state: Leader, reason: Reason): readonly Effect[] {
 export function leaderOperation(config: Config, state: Leader, event: OperationDone): Step {
   if (event.op === state.promoteOp && state.stage === "promoting") {
     if (event.kind === "promoted") return promoted(config, state, event.at);
-    const why = { name: "promotion_failed", because: failureOf(event) } as const;
+    const why = { name: "promotion_failed", cause: failureOf(event) } as const;
     const [answered, answers] = finishRequest(state, { kind: "campaign", refused: why });
     const [next, effects] = resign(config, answered, { at: event.at, why });
     return [next, [...effects, ...answers]];

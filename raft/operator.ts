@@ -59,7 +59,7 @@ function disable(config: Config, state: State, event: OperatorRequest): Step {
     const { reason } = found;
     return refuse(state, request, {
       name: "successor_missing",
-      because: reason,
+      cause: reason,
       request: "disable",
     });
   }

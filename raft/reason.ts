@@ -15,9 +15,9 @@ export type Reason =
 
 export type ReasonName = Reason["name"];
 
-type WithCause = { readonly because: Cause };
+type WithCause = { readonly cause: Cause };
 /** A reason reported by another node. Older releases send only the message, so `reason` is null. */
-type Reported = { readonly because: string; readonly reason: string | null };
+type Reported = { readonly cause: string; readonly reason: string | null };
 type Node = { readonly node: NodeId };
 type Term = { readonly term: number };
 type Transactions = { readonly transactions: Position };
@@ -222,15 +222,15 @@ export interface Link {
 }
 
 /** Flattens a reason and its nested causes, outermost first. */
-export function chain(cause: Cause): readonly Link[] {
-  if (typeof cause === "string") return [];
-  const { because = [], causes = [], ...own } = {
-    because: [],
+export function chain(reason: Cause): readonly Link[] {
+  if (typeof reason === "string") return [];
+  const { cause = [], causes = [], ...own } = {
+    cause: [],
     causes: [],
-    ...withReleasedKeys(cause),
+    ...withReleasedKeys(reason),
   };
-  const link = typeof because === "string" ? { ...own, because } : own;
-  return [link, ...[because, causes].flat().flatMap(chain)];
+  const link = typeof cause === "string" ? { ...own, because: cause } : own;
+  return [link, ...[cause, causes].flat().flatMap(chain)];
 }
 
 /** Links are stored in the history and appear in JSON output, so their keys must not change. */

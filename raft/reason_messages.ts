@@ -59,11 +59,10 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   agent_started: ({ witness }) => witness ? "started" : "the agent is starting",
   server_unavailable: ({ health }) =>
     `MySQL is ${health === undefined ? "not available" : healthLabels[health]}`,
-  server_stalled: ({ because }) =>
-    `waiting for the stalled MySQL, because ${reasonMessage(because)}`,
-  server_unfit: ({ because }) => reasonMessage(because),
-  applier_failed: ({ because }) => reasonMessage(because),
-  replication_held: ({ because }) => reasonMessage(because),
+  server_stalled: ({ cause }) => `waiting for the stalled MySQL, because ${reasonMessage(cause)}`,
+  server_unfit: ({ cause }) => reasonMessage(cause),
+  applier_failed: ({ cause }) => reasonMessage(cause),
+  replication_held: ({ cause }) => reasonMessage(cause),
   replica_delayed: ({ seconds }) => `the server is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>
     `the server lost ${transactions}, which it may have acknowledged`,
@@ -77,34 +76,32 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     `the server has ${transactions}, which the primary lacks`,
   transactions_skipped: ({ transactions }) =>
     `the server lacks ${transactions}, written under its own server_id`,
-  transactions_uncertain: ({ because }) => reasonMessage(because),
+  transactions_uncertain: ({ cause }) => reasonMessage(cause),
   diverged: ({ node, transactions }) =>
     `errant transactions may have changed data on ${node}: ${transactions}`,
-  freeze_failed: ({ because }) =>
-    `could not stop the replication receiver: ${reasonMessage(because)}`,
-  promotion_failed: ({ because }) => `the promotion failed: ${reasonMessage(because)}`,
-  last_promotion_failed: ({ because }) => `the last promotion failed: ${reasonMessage(because)}`,
-  leading_vetoed: ({ because }) =>
-    `leader-check-command rejected the node: ${reasonMessage(because)}`,
-  fence_failed: ({ because }) => reasonMessage(because),
+  freeze_failed: ({ cause }) => `could not stop the replication receiver: ${reasonMessage(cause)}`,
+  promotion_failed: ({ cause }) => `the promotion failed: ${reasonMessage(cause)}`,
+  last_promotion_failed: ({ cause }) => `the last promotion failed: ${reasonMessage(cause)}`,
+  leading_vetoed: ({ cause }) => `leader-check-command rejected the node: ${reasonMessage(cause)}`,
+  fence_failed: ({ cause }) => reasonMessage(cause),
 
   quorum_silent: ({ ms }) => `no quorum answered for ${ms} ms`,
   successor_sooner: ({ node }) =>
     `the applier is still busy, and ${node} has all transactions and can be writable sooner`,
   successor_backlog: ({ node }) => `a failover would wait for the applier of ${node}`,
-  successor_missing: ({ because, request }) =>
+  successor_missing: ({ cause, request }) =>
     `${
       request === "leave"
         ? "a stop was requested and no switchover was possible"
         : "the node is the leader and no other node can take over"
-    }: ${reasonMessage(because)}`,
-  leader_resigned: ({ because }) => `the leader resigned: ${reasonMessage(because)}`,
+    }: ${reasonMessage(cause)}`,
+  leader_resigned: ({ cause }) => `the leader resigned: ${reasonMessage(cause)}`,
   later_term: ({ node, term }) => `${node} is in term ${term}`,
   later_leader: ({ node, term }) => `${node} is the leader of term ${term}`,
 
-  not_standing: ({ because }) => `not a candidate: ${reasonMessage(because)}`,
-  not_elected: ({ because }) => `not elected: ${reasonMessage(because)}`,
-  vote_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
+  not_standing: ({ cause }) => `not a candidate: ${reasonMessage(cause)}`,
+  not_elected: ({ cause }) => `not elected: ${reasonMessage(cause)}`,
+  vote_refused: ({ node, cause }) => `${node}: ${reasonMessage(cause)}`,
   votes_conditional: ({ nodes }) =>
     `${nodes.join(", ")} may have lost received transactions in a restart, ` +
     "so an election needs the votes of all voters",
@@ -133,8 +130,8 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   standing: ({ term }) => `already a candidate in term ${term}`,
   leading: ({ term }) => `already the leader of term ${term}`,
 
-  heartbeat_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
-  stranger_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
+  heartbeat_refused: ({ node, cause }) => `${node}: ${reasonMessage(cause)}`,
+  stranger_refused: ({ node, cause }) => `${node}: ${reasonMessage(cause)}`,
   other_cluster: ({ cluster, theirs }) =>
     `this node belongs to cluster ${cluster}, not to ${theirs}`,
   not_leading: ({ role }) =>
@@ -150,10 +147,10 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
 
   cluster_led: ({ node }) => `${node} is the leader`,
   election_possible: ({ nodes }) => `${nodes.join(" or ")} can be elected without data loss`,
-  survivor_unready: ({ node, because, reason }) =>
+  survivor_unready: ({ node, cause, reason }) =>
     reason === "server_unavailable"
       ? `MySQL on ${node} is down, so its GTID set is unknown`
-      : `${node} is reachable but cannot take part: ${because}`,
+      : `${node} is reachable but cannot take part: ${cause}`,
   survivors_changed: ({ nodes }) =>
     `the reachability of ${nodes.join(", ")} has changed since the check; run the command again`,
   survivor_stray: ({ node, transactions }) =>
@@ -177,36 +174,36 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   voted: ({ node }) => `voted for ${node}`,
 
   handed_over: ({ node }) => `transferred leadership to ${node}`,
-  handover_given_up: ({ because }) =>
-    `switchover aborted, the leader is unchanged: ${reasonMessage(because)}`,
-  takeover_refused: ({ because }) => reasonMessage(because),
+  handover_given_up: ({ cause }) =>
+    `switchover aborted, the leader is unchanged: ${reasonMessage(cause)}`,
+  takeover_refused: ({ cause }) => reasonMessage(cause),
   handover_pending: ({ node }) => `a switchover to ${node} is in progress`,
-  handover_vetoed: ({ because }) =>
-    `the leader's switchover-check-command rejected the switchover: ${reasonMessage(because)}`,
+  handover_vetoed: ({ cause }) =>
+    `the leader's switchover-check-command rejected the switchover: ${reasonMessage(cause)}`,
   successors_refused: ({ causes }) => [...new Set(causes.map(reasonMessage))].join("; "),
-  successor_awaited: ({ because, causes }) => {
-    const cause = reasonMessage(because);
-    const name = typeof because === "object" ? because.name : null;
+  successor_awaited: ({ cause, causes }) => {
+    const message = reasonMessage(cause);
+    const name = typeof cause === "object" ? cause.name : null;
     const refusals = causes.map(reasonMessage);
     if (name === "diverged" || name === "data_suspect") {
-      return [`${cause}; it stays read-only until another node can take over`, ...refusals].join(
+      return [`${message}; it stays read-only until another node can take over`, ...refusals].join(
         "; ",
       );
     }
     if (causes.length === 0) {
-      return `${cause}, and no other voter can become the primary: set [raft] priority above 0 on one of them ` +
+      return `${message}, and no other voter can become the primary: set [raft] priority above 0 on one of them ` +
         "and restart its agent";
     }
     const setting = name === "super_idle" ? "super-idle = false" : "priority above 0";
-    return `${cause}, and no other node can take over yet: ${refusals.join("; ")}; ` +
+    return `${message}, and no other node can take over yet: ${refusals.join("; ")}; ` +
       `to make this node the primary, set [raft] ${setting} and restart its agent`;
   },
   successor_without_vote: ({ node, kind }) =>
     `${node} is ${kind === null ? "not a member" : kindLabels[kind]}`,
   successor_silent: ({ node, before }) => `${node} ${before ? "became" : "is"} unreachable`,
   successor_list_outdated: ({ node }) => `${node} has not stored the current member list yet`,
-  successor_unfit: ({ node, because }) =>
-    `${node} cannot become the primary: ${reasonMessage(because)}`,
+  successor_unfit: ({ node, cause }) =>
+    `${node} cannot become the primary: ${reasonMessage(cause)}`,
   successor_login_failed: ({ node }) =>
     `${node} cannot be promoted because new logins to its MySQL fail: see its status`,
   successor_out_of_reach: ({ node, transactions }) =>
@@ -228,9 +225,9 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     `the membership change for ${node} is waiting for ${
       counted(acknowledgements, "semi-sync replica")
     } to connect`,
-  change_failed: ({ node, because }) =>
-    `the membership change for ${node} failed and will be retried: ${reasonMessage(because)}`,
-  access_failed: ({ because }) => reasonMessage(because),
+  change_failed: ({ node, cause }) =>
+    `the membership change for ${node} failed and will be retried: ${reasonMessage(cause)}`,
+  access_failed: ({ cause }) => reasonMessage(cause),
   agents_outdated: ({ nodes }) =>
     `an earlier version of xenon still runs on ${nodes.join(", ")}: upgrade all agents first`,
   member_not_idle: ({ kind }) =>

@@ -257,7 +257,7 @@ function operationDone(config: Config, state: State, event: OperationDone): Step
         return successionReady(config, { ...state, vipReleased: true }, event.at);
       }
       if (event.kind !== "fenced") {
-        return fenceServer(state, { name: "fence_failed", because: failureOf(event) });
+        return fenceServer(state, { name: "fence_failed", cause: failureOf(event) });
       }
       const closed: State = {
         ...state,

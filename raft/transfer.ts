@@ -157,7 +157,7 @@ export function transferRefusal(
   if (state.readOnly && reply.readOnly !== true) return { name: "agents_outdated", nodes: [node] };
   if (reply.ineligible !== null) {
     const { ineligible: message, ineligibleName: reason = null } = reply;
-    return { name: "successor_unfit", node, because: message, reason };
+    return { name: "successor_unfit", node, cause: message, reason };
   }
   // An interim leader is completing a failover, which an emptied MEMORY table does not block.
   if (reply.emptied === true && state.stage === "leading") {
@@ -399,7 +399,7 @@ export function leaveDemoted(
 ): Step {
   return resign(config, state, {
     at,
-    why: { name: "successor_missing", because: reason, request: "leave" },
+    why: { name: "successor_missing", cause: reason, request: "leave" },
   });
 }
 
@@ -409,7 +409,7 @@ function cancel(
   how: { readonly at: Millis; readonly reason: Cause },
 ): Step {
   const takeover = state.transfer?.takeover ?? null;
-  const refused = { name: "handover_given_up", because: how.reason } as const;
+  const refused = { name: "handover_given_up", cause: how.reason } as const;
   if (state.pendingRequest?.kind === "leave") return leaveDemoted(config, state, how);
   const aborted: Leader = { ...state, transfer: null, why: refused };
   const [next, answers] = finishRequest(aborted, { kind: "disable", refused });

@@ -10,7 +10,7 @@ import type { AddOptions, AddResult } from "../agent/features/members/add_reques
 import type { NodeInfo } from "../agent/base/schemas/cluster.ts";
 import { decodeEnvelope, encodeEnvelope } from "../agent/base/schemas/raft.ts";
 
-const silent = { failed: { kind: "timeout", because: "no answer" } } as const;
+const silent = { failed: { kind: "timeout", message: "no answer" } } as const;
 const ids = ["a:1", "b:1", "c:1", "d:1"];
 
 /** Fresh nodes connected without delay. Time advances only while a node waits. */

@@ -76,7 +76,7 @@ Deno.test("the sample values of the example are valid", () => {
   for (const [line] of example.matchAll(/^#[a-z-]+ = .*$/gm)) {
     const result = parseConfig(example.replace(line, line.slice(1)));
     // A key may be valid only together with another one.
-    const errors = result.kind === "wrong" ? result.problems.map(({ sentence }) => sentence) : [];
+    const errors = result.kind === "wrong" ? result.problems.map(({ message }) => message) : [];
     assert.doesNotMatch(errors.join("\n"), /^Expected|TOML/m, line);
     if (/^#(lease|fence)-timeout/.test(line)) assert.deepEqual(result, parseConfig("#"), line);
   }

@@ -18,6 +18,7 @@ const worldMembers = new Set(["Date.now", "Math.random", "AbortSignal.timeout"])
 /** Identifiers that hold xenon's own messages. Output of other programs is named differently. */
 const messageNames = new Set([
   "because",
+  "cause",
   "why",
   "reason",
   "messages",
@@ -27,6 +28,8 @@ const messageNames = new Set([
   "ineligible",
   "refused",
 ]);
+/** Errors of other programs have a `message` too, so its owner decides. */
+const messageOwners = new Set(["failed", "verdict", "advice", "blocker"]);
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
 /** Exempt: it finds failover phases in logs. */
 const messageReaders = ["lab/timeline.ts"];
@@ -143,6 +146,12 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
 }
 
 function isMessage(node: Deno.lint.Node | undefined): boolean {
-  if (node?.type === "MemberExpression") return isMessage(node.property);
-  return node?.type === "Identifier" && messageNames.has(node.name);
+  return node?.type === "MemberExpression" && lastName(node) === "message"
+    ? messageOwners.has(lastName(node.object))
+    : messageNames.has(lastName(node));
+}
+
+function lastName(node: Deno.lint.Node | undefined): string {
+  if (node?.type === "MemberExpression") return lastName(node.property);
+  return node?.type === "Identifier" ? node.name : "";
 }

@@ -37,7 +37,9 @@ Deno.test("importing the library needs no permission", async () => {
 async function failureOf(client: Client, agent: string, deadlineMs = 30_000) {
   const error: unknown = await client.status(agent, { deadlineMs }).catch((caught) => caught);
   assert.ok(error instanceof CallError);
-  return error.failure.kind;
+  const { kind, ...rest } = error.failure;
+  assert.deepEqual(rest, { because: error.message });
+  return kind;
 }
 
 Deno.test("a client distinguishes a frozen agent, a stopped agent and a wrong secret", async () => {

@@ -12,7 +12,7 @@ Deno.test("a reason chain leads from the outcome to the reason that another node
   const refused = "I may have acknowledged x:7, which the candidate lacks";
   const why: Reason = {
     name: "not_elected",
-    because: { name: "vote_refused", node: b, because: refused, reason: "candidate_lacks" },
+    cause: { name: "vote_refused", node: b, cause: refused, reason: "candidate_lacks" },
   };
   assert.equal(reasonMessage(why), `not elected: b:8801: ${refused}`);
   assert.deepEqual(chain(why), [
@@ -27,7 +27,7 @@ Deno.test("each ineligible node has its own reason", () => {
     { name: "successor_behind", node: "c:8801" as NodeId, unapplied: 30_000 },
   ];
   const reason = { name: "successors_refused", causes } as const;
-  assert.deepEqual(chain({ name: "successor_missing", request: "disable", because: reason }), [
+  assert.deepEqual(chain({ name: "successor_missing", request: "disable", cause: reason }), [
     { name: "successor_missing", wish: "disable" },
     { name: "successors_refused" },
     ...causes,

@@ -192,7 +192,7 @@ Deno.test("a refusal, an unknown method and an internal error are distinguished"
     const result = await world.peers.call(endpoint, { method, params: null }, options);
     assert.ok("failed" in result && result.failed.kind === "rpc", method);
     assert.equal(result.failed.name, name);
-    assert.match(result.failed.because, reason);
+    assert.match(result.failed.message, reason);
   }
   assert.equal(faults.length, 2);
   assert.match(String(faults[0]), /Cannot serve crash: secret detail/);
@@ -423,9 +423,9 @@ const echoMethods: RpcMethods = {
 };
 
 function failureOf(result: unknown, kind: string): string {
-  const { failed } = result as { readonly failed?: { kind: string; because: string } };
+  const { failed } = result as { readonly failed?: { kind: string; message: string } };
   assert.equal(failed?.kind, kind, JSON.stringify(result));
-  return failed?.because ?? "";
+  return failed?.message ?? "";
 }
 
 function changed(body: Uint8Array): Uint8Array {

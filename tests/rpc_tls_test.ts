@@ -140,7 +140,7 @@ async function serve(credentials: ServerCredentials | null) {
   async function call(as: ClientCredentials | null): Promise<string> {
     used = as;
     const result = await peers.call(id, { method: "name", params: {} }, { deadlineMs: 20_000 });
-    return "ok" in result ? String(result.ok) : `${result.failed.kind}: ${result.failed.because}`;
+    return "ok" in result ? String(result.ok) : `${result.failed.kind}: ${result.failed.message}`;
   }
   const close = () => listener.close(0).then(peers.close);
   const node: { credentials: ServerCredentials | null } = { credentials };

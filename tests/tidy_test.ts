@@ -169,7 +169,7 @@ Deno.test("code that branches on a message text is found", () => {
     "why === DEAF",
     'why !== "no quorum"',
     "why.startsWith(a)",
-    "/x/.test(b.because)",
+    "/x/.test(b.failed.message)",
   ];
   const harmless = ["why === null", "because !== this.last", 'message.startsWith("a")'];
   const code = [...steering, ...harmless].map((one) => `if (${one}) go();`).join("\n");

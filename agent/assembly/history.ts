@@ -114,7 +114,7 @@ async function findOutage({ peers, self }: AgentContext): Promise<Outage | null>
   }/${nodes.length} members are reachable: see xenon why`;
   return {
     cluster: view.cluster,
-    cause: { ...cause, sentence: message },
+    cause: { ...cause, message },
     isolated: statusesOf(nodes).length === 1,
   };
 }

@@ -162,7 +162,7 @@ async function firstBackup(context: CommandContext, cluster: Cluster): Promise<O
     if (running?.kind === "backup") return await follow(running);
     const started = await callPeer(cluster, cluster.local, { ...call, method: "backup.start" });
     if ("ok" in started) return await follow(started.ok);
-    reason = started.failed.because;
+    reason = started.failed.message;
     return null;
   });
   if (outcome !== null) return outcome;

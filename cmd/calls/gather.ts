@@ -86,7 +86,7 @@ export async function askLocal(cluster: Cluster, deadlineMs: number): Promise<No
 }
 
 function missingLocal(endpoint: string, local: MissingNode | undefined): CommandError {
-  return callError(endpoint, local?.failed ?? { kind: "unreachable", because: "" });
+  return callError(endpoint, local?.failed ?? { kind: "unreachable", message: "" });
 }
 
 export interface Wait {

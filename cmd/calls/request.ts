@@ -62,20 +62,20 @@ export function callError(
   failure: CallFailure,
   wording?: ErrorWording,
 ): CommandError {
-  const { kind, because } = failure;
+  const { kind, message } = failure;
   if (isUnreachable(failure)) {
-    return new CommandError(`Cannot reach the agent at "${node}": ${because}`, {
+    return new CommandError(`Cannot reach the agent at "${node}": ${message}`, {
       next: kind === "timeout" ? lateNext : `start it with systemctl start xenon, or ${elsewhere}`,
     });
   }
   if (kind === "denied" || wording === undefined) {
-    return new CommandError(`The agent at "${node}" refused the request: ${because}`, {
+    return new CommandError(`The agent at "${node}" refused the request: ${message}`, {
       next:
         "check that this command and the agent use the same rpc.secret-file, then read the agent's log",
     });
   }
   const { action, next } = wording;
-  return new CommandError(action === undefined ? because : `Cannot ${action}: ${because}`, {
+  return new CommandError(action === undefined ? message : `Cannot ${action}: ${message}`, {
     next,
   });
 }
@@ -99,7 +99,7 @@ export function printReport({ sentences }: Report): Outcome {
 
 /** "NODE: reason" for each failed call. */
 export function failuresIn(results: readonly NodeResult<unknown>[]): readonly string[] {
-  return results.flatMap((one) => "failed" in one ? `${one.id}: ${one.failed.because}` : []);
+  return results.flatMap((one) => "failed" in one ? `${one.id}: ${one.failed.message}` : []);
 }
 
 export function valuesIn<T>(
@@ -143,7 +143,7 @@ export async function callEachMember<M extends MethodName>(
     const answer = await callPeer(cluster, id, call);
     answers.push({ id, ...answer });
     if ("ok" in answer) continue;
-    throw new CommandError(`${failure} on ${id}: ${answer.failed.because}`, {
+    throw new CommandError(`${failure} on ${id}: ${answer.failed.message}`, {
       next: `the cluster keeps working; every agent must be running and up to date. ` +
         `Correct the cause, then run ${retry} again`,
     });

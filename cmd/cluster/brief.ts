@@ -94,5 +94,5 @@ function isUp(node: StatusResult | undefined): boolean {
 
 function reasonOf(node: StatusResult): string {
   if ("ok" in node) return statusMessage(node);
-  return oneLine(node.failed.because).replace(`Node ${node.id} `, "");
+  return oneLine(node.failed.message).replace(`Node ${node.id} `, "");
 }

@@ -18,7 +18,7 @@ Deno.test("a replica is shown as caught up only with recent data and a reachable
   const up = { id: primary, ok: statusOf(primary) } as const;
   assert.match(lineOf(status, up), /caught up$/);
   assert.match(
-    lineOf(status, { id: primary, failed: { kind: "unreachable", because: "no answer" } }),
+    lineOf(status, { id: primary, failed: { kind: "unreachable", message: "no answer" } }),
     /lag unknown$/,
   );
   assert.match(lineOf({ ...status, ageMs: 30_000 }, up), /lag unknown, seen 30 s ago$/);

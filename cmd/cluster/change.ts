@@ -267,15 +267,15 @@ export async function changeCluster(
     throw callError(cluster.local, answer.failed);
   }
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
-  const { because } = answer.failed;
+  const { message } = answer.failed;
   const reasons = reasonsOf(answer.failed);
   if (isError(answer.failed, "busy")) {
     throw new CatchingUp(`Cannot ${cannot(quoted)} yet`, {
       next: "retry later, or wait longer with --timeout SECONDS",
-      details: [because],
+      details: [message],
     });
   }
-  if (reasons.length < 2) throw new CommandError(`Cannot ${cannot(quoted)}: ${because}`, { next });
+  if (reasons.length < 2) throw new CommandError(`Cannot ${cannot(quoted)}: ${message}`, { next });
   const above = `Nothing was changed: see the ${reasons.length} reasons above`;
   throw new CommandError(`Cannot ${cannot(quoted)}: ${above}`, {
     next,

@@ -174,7 +174,7 @@ class GtidProcedure {
     const deadlineMs = changeDeadlineMs(this.#context);
     const result = await callPeer(this.#cluster, id, { ...call, deadlineMs });
     if ("ok" in result) return result.ok;
-    throw new CommandError(`Cannot enable GTIDs: ${id}: ${result.failed.because}`, {
+    throw new CommandError(`Cannot enable GTIDs: ${id}: ${result.failed.message}`, {
       next: repeat,
     });
   }

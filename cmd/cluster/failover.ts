@@ -204,8 +204,8 @@ function dataLossError(
     } unavailable`;
   const message = `Cannot promote ${to} without risking data loss: ${reason}`;
   const details = [...possibleLoss(inventory, to), ...unreachableLines(inventory)].map((
-    { node, sentence },
-  ) => `${node}: ${sentence}`);
+    { node, message },
+  ) => `${node}: ${message}`);
   const back = silent.length === 0 ? "run xenon why" : "bring those members back";
   const next = refused === null
     ? `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`
@@ -218,36 +218,36 @@ function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[]
   const { lastLeader, silentMs, held, lost } = inventory;
   const ago = silentMs === null ? "" : `, last contact ${seconds(silentMs)} ago`;
   const known = lastLeader === null
-    ? [{ node: to, sentence: `does not know the last primary${ago}` }]
+    ? [{ node: to, message: `does not know the last primary${ago}` }]
     : lastLeader.id === to
     ? [{
       node: to,
-      sentence: `was the last primary (term ${lastLeader.term}); it can lack only transactions ` +
+      message: `was the last primary (term ${lastLeader.term}); it can lack only transactions ` +
         "that other nodes committed since",
     }]
     : [{
       node: lastLeader.id,
-      sentence: `was the last primary (term ${lastLeader.term}${ago}); its transactions that ` +
+      message: `was the last primary (term ${lastLeader.term}${ago}); its transactions that ` +
         `${to} did not receive will be lost`,
     }];
   const gone = lost === ""
     ? []
-    : [{ node: to, sentence: `lacks ${oneLine(lost)}, which clients may have seen committed` }];
+    : [{ node: to, message: `lacks ${oneLine(lost)}, which clients may have seen committed` }];
   const fetched = (inventory.fetch?.from ?? []).map((node) => ({
     node,
-    sentence: `${to} first fetches what it lacks from this member's logs; that is lost only if ` +
+    message: `${to} first fetches what it lacks from this member's logs; that is lost only if ` +
       "they cannot be read or applied",
   }));
   return [
     ...known,
-    { node: to, sentence: `has ${oneLine(held) || "no transactions"}` },
+    { node: to, message: `has ${oneLine(held) || "no transactions"}` },
     ...gone,
     ...fetched,
   ];
 }
 
 function unreachableLines({ silent }: FailoverInventory): readonly Line[] {
-  return silent.map(({ id, because }) => ({ node: id, sentence: oneLine(because) }));
+  return silent.map(({ id, because }) => ({ node: id, message: oneLine(because) }));
 }
 
 function sectionsOf(inventory: FailoverInventory, to: string): readonly Section[] {
@@ -267,16 +267,16 @@ function sectionsOf(inventory: FailoverInventory, to: string): readonly Section[
         ...unreachableLines(inventory),
         ...(inventory.stopped ?? []).map((node) => ({
           node,
-          sentence: "stays a member if its MySQL can be started",
+          message: "stays a member if its MySQL can be started",
         })),
-        { node: "", sentence: partitionWarning },
+        { node: "", message: partitionWarning },
       ],
     },
     {
       title: "Resulting cluster",
       lines: after.filter((line) => line !== "").map((message) => ({
         node: "",
-        sentence: message,
+        message,
       })),
     },
   ];
@@ -334,7 +334,7 @@ async function promote(
   let seen = await poll();
   if (isPending(seen)) {
     const what = seen?.view?.role === "LEADER" ? "a writable primary" : "the next election";
-    env.report(`Waiting for ${what}: ${oneLine(answer.failed.because)}`);
+    env.report(`Waiting for ${what}: ${oneLine(answer.failed.message)}`);
   }
   while (isPending(seen) && env.now() < endsAt) {
     await env.sleep(pauseMs);
@@ -350,8 +350,8 @@ async function promote(
       throw new CommandError(`${view.id}: ${oneLine(view.sentence)}`, { next });
     }
   }
-  const now = seen === null ? "" : `; now: ${assessCluster(seen).sentence}`;
-  throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.because)}${now}`, {
+  const now = seen === null ? "" : `; now: ${assessCluster(seen).message}`;
+  throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.message)}${now}`, {
     next: "retry, or find the cause with xenon why",
   });
 }
@@ -363,7 +363,7 @@ async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Pr
   const next = "check xenon cluster status";
   const answer = await callPeer(cluster, to, { method, params, deadlineMs: limitMs });
   if ("failed" in answer) {
-    throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.because)}`, { next });
+    throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.message)}`, { next });
   }
   env.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
   for (; env.now() < endsAt; await env.sleep(pauseMs)) {

@@ -20,10 +20,10 @@ function forced(to: string): string {
 /** What `xenon why` advises for a member. `reason` is used if it does not respond here. */
 export function repair(cluster: ClusterView, id: string, reason = ""): string {
   const advice = cluster.nodes.filter((node) => node.id === id && "ok" in node)
-    .flatMap((node) => assessMember(cluster, node).advice).map(({ sentence }) => sentence);
+    .flatMap((node) => assessMember(cluster, node).advice).map(({ message }) => message);
   const fallback =
     remediesByReason(id, id)[reason === "server_unavailable" ? "server_stopped" : reason]
-      ?.sentence ?? "follow xenon why";
+      ?.message ?? "follow xenon why";
   return `on ${id}, ${advice.join("; ") || fallback}`;
 }
 

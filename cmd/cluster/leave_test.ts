@@ -5,7 +5,7 @@ import type { Cluster, Services, StoppedAgentState } from "../ports.ts";
 
 const self = "10.0.0.1:8801";
 const other = "10.0.0.2:8801";
-const silent: CallResult = { failed: { kind: "unreachable", because: "nobody there" } };
+const silent: CallResult = { failed: { kind: "unreachable", message: "nobody there" } };
 
 const info = { id: other, member: "m", founding: false, witness: false, held: "", problems: [] };
 

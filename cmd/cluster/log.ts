@@ -102,7 +102,7 @@ function clockNote(nodeMs: number, askedAt: number, answeredAt: number): string 
 
 function notesOf(answer: NodeLog): readonly string[] {
   const { id } = answer;
-  if ("failed" in answer) return [`${id}: no lines: ${answer.failed.because}`];
+  if ("failed" in answer) return [`${id}: no lines: ${answer.failed.message}`];
   const { clock, page: { forgotBefore } } = answer.ok;
   const notes = clock === "" ? [] : [`${id}: ${clock}`];
   if (forgotBefore === null) return notes;

@@ -15,6 +15,7 @@ import { command } from "../command.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
 import { resolveAhead, type When } from "../when.ts";
+import { toReleased } from "../../agent/base/schemas/released_keys.ts";
 
 /** A duration is parsed as "ago", and here means that long from now. */
 const hour: When = { kind: "ago", ms: 3_600_000 };
@@ -73,14 +74,14 @@ function durationUntil(until: When, now: number): number {
 }
 
 function outputOf(value: PauseResult): Output {
-  const { sentence, paused, until } = value;
+  const { message, paused, until } = value;
   const hint = paused ? ['End it with "xenon cluster resume"'] : [];
   return {
     text: [...pauseLines(value), ...hint].map((line) => `${line}\n`).join(""),
     table: {
       header: ["Paused", "Until", "Sentence"],
-      rows: [[String(paused), until ?? "", sentence]],
+      rows: [[String(paused), until ?? "", message]],
     },
-    value,
+    value: toReleased(value),
   };
 }

@@ -51,6 +51,18 @@ Deno.test("cluster pause sends every node a higher sequence number", async () =>
   for (const call of said) assert.deepEqual(call.params, params);
 });
 
+Deno.test("cluster pause -o json keeps its released keys", async () => {
+  const { stdout } = await xenon(["cluster", "pause", "-o", "json"]);
+  assert.deepEqual(Object.keys(JSON.parse(stdout)), [
+    "paused",
+    "until",
+    "reason",
+    "sentence",
+    "told",
+    "silent",
+  ]);
+});
+
 Deno.test("cluster pause lasts an hour by default and at most seven days", async () => {
   const usual = await xenon(["cluster", "pause"]);
   assert.equal(usual.said[0]?.params["forMs"], 3_600_000);

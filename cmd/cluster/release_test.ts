@@ -26,7 +26,7 @@ class Agents {
       call: (id, question) =>
         Promise.resolve(
           this.calls++ >= this.unreachableFrom || id === this.lost
-            ? { failed: { kind: "unreachable", because: "no answer" } }
+            ? { failed: { kind: "unreachable", message: "no answer" } }
             : { ok: this.#answer(id, question as RecordedCall) },
         ),
     };

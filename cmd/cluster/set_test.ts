@@ -70,7 +70,7 @@ Deno.test("mysql rotate changes nothing without a password, or with an older age
 
 Deno.test("a host name finds its member, also one that is down", () => {
   const names = { cluster: "", host: "db1.example.com", members: { [second]: "db10" } };
-  const failed = { kind: "timeout", because: "" } as const;
+  const failed = { kind: "timeout", message: "" } as const;
   const nodes = [{ id: first, ok: statusOf(first, { names }) }, { id: second, failed }];
   const typed = ["DB1:8801", "db1.example.com:8801", "db10:8801", "db:8801", "db1:9"];
   assert.deepEqual(typed.map((one) => memberNamed(one, { nodes })), [

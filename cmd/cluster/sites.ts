@@ -239,7 +239,7 @@ async function openPrimary(
   const seen = await gatherWithLeader(cluster, changeDeadlineMs(context));
   if (seen.view?.role !== "LEADER") {
     throw new CommandError(
-      `Nothing was changed: this needs a primary. ${assessCluster(seen).sentence}`,
+      `Nothing was changed: this needs a primary. ${assessCluster(seen).message}`,
       { next: "run xenon why" },
     );
   }

@@ -41,6 +41,7 @@ import {
   xenonColumns,
 } from "./node_tables.ts";
 import { askObserved, withObserved } from "./observed.ts";
+import { toReleased } from "../../agent/base/schemas/released_keys.ts";
 
 const defaultWatchMs = 1_000;
 
@@ -170,7 +171,7 @@ function statusOutput(gathered: Gathered): Output {
       cluster,
       quorum,
       margin,
-      ...zones.length > 0 && { zones },
+      ...zones.length > 0 && { zones: toReleased(zones) },
       away,
       pause,
       cooldown: gathered.view.cooldown ?? null,

@@ -22,6 +22,7 @@ import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
+import { toReleased } from "../../agent/base/schemas/released_keys.ts";
 
 export const switchoverCommand = command({
   name: "switchover",
@@ -71,11 +72,18 @@ export const switchoverCommand = command({
       deadlineMs,
       timing: env,
     });
-    const { leader, to, successors, doubts } = plan;
+    const { leader, to, successors, warnings } = plan;
     return {
       text: `${message}\n`,
       table: { header: ["Leader", "Before", "Sentence"], rows: [[to, leader, message]] },
-      value: { leader, to, done: true, writesAwayMs: downtimeMs, successors, doubts },
+      value: {
+        leader,
+        to,
+        done: true,
+        writesAwayMs: downtimeMs,
+        successors,
+        doubts: toReleased(warnings),
+      },
     };
   },
 });
@@ -83,11 +91,11 @@ export const switchoverCommand = command({
 /** Asks only at a terminal. */
 async function confirmPlan(
   context: CommandContext,
-  { leader, to, doubts }: SwitchoverPlan,
+  { leader, to, warnings }: SwitchoverPlan,
 ): Promise<void> {
-  const warnings = doubts.map(({ sentence }) => `${to}: ${sentence}\n`).join("");
+  const lines = warnings.map(({ message }) => `${to}: ${message}\n`).join("");
   await requireConfirmation(context, {
-    question: `${warnings}${leader} becomes read-only and ${to} becomes the primary. Continue?`,
+    question: `${lines}${leader} becomes read-only and ${to} becomes the primary. Continue?`,
     withoutTerminal: "continue",
     declined: `${leader} remains the primary`,
     next: "preview it with --dry-run",
@@ -95,21 +103,28 @@ async function confirmPlan(
 }
 
 function dryRunOutput(plan: SwitchoverPlan, columns: number | null): Output {
-  const { leader, to, successors, doubts } = plan;
+  const { leader, to, successors, warnings } = plan;
   const { message, lines } = describePlan(plan);
   return {
     text: renderSections(message, [
       { title: "Candidates", lines },
-      { title: "Warnings", lines: doubts.map(({ sentence }) => ({ node: to, sentence })) },
+      { title: "Warnings", lines: warnings.map(({ message }) => ({ node: to, message })) },
     ], columns),
     table: {
       header: ["Node", "Could_Lead", "Sentence"],
       rows: lines.map((
         line,
         at,
-      ) => [line.node, successors[at]?.refused === null ? "yes" : "no", line.sentence]),
+      ) => [line.node, successors[at]?.refused === null ? "yes" : "no", line.message]),
     },
-    value: { leader, to, done: false, writesAwayMs: null, successors, doubts },
+    value: {
+      leader,
+      to,
+      done: false,
+      writesAwayMs: null,
+      successors,
+      doubts: toReleased(warnings),
+    },
   };
 }
 

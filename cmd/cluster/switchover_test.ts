@@ -92,6 +92,11 @@ Deno.test("cluster switchover reports lag in seconds, and tables without a key",
   const { stdout } = await switchover("--dry-run", { findings, successors });
   assert.match(stdout, /300 transactions to apply first, about 1\.2 s\n/);
   assert.ok(stdout.endsWith(`Warnings\n  ${first}  no key: a.b\n`), stdout);
+  const json = await switchover("--dry-run -o json", { findings, successors });
+  assert.deepEqual(JSON.parse(json.stdout).doubts, [{
+    name: "keyless_tables",
+    sentence: "no key: a.b",
+  }]);
   assert.doesNotMatch((await switchover("--dry-run", { findings })).stdout, /no key/);
 });
 

@@ -25,6 +25,7 @@ import { haproxyCommand } from "./haproxy.ts";
 import { parseLenientJson } from "../../agent/base/config/lenient_json.ts";
 import { reloadCommand } from "./reload.ts";
 import { setCommand } from "./set.ts";
+import { toReleased } from "../../agent/base/schemas/released_keys.ts";
 
 const check = command({
   name: "check",
@@ -170,10 +171,10 @@ async function checkConfig(found: FoundConfig, services: Services) {
     table: {
       header: ["Severity", "Line", "Column", "Key", "Sentence"],
       rows: findings.map((
-        { severity, line, column, key, sentence },
-      ) => [severity, String(line), String(column), key, sentence]),
+        { severity, line, column, key, message },
+      ) => [severity, String(line), String(column), key, message]),
     },
-    value: { path, good: problems === 0, findings },
+    value: { path, good: problems === 0, findings: toReleased(findings) },
   };
   return { output, failed: problems === 0 ? null : invalidConfigError(path, problems) };
 }

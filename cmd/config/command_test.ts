@@ -64,6 +64,8 @@ Deno.test("config check lists every problem, also of the files that the config n
   });
   assert.equal(files.code, exitCodes.failed);
   assert.equal(JSON.parse(files.stdout).good, false);
+  const keys = ["severity", "line", "column", "key", "sentence"];
+  assert.deepEqual(Object.keys(JSON.parse(files.stdout).findings[0]).sort(), keys.sort());
 });
 
 Deno.test("config show prints values with their origin, and no password", async () => {

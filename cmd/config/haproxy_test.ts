@@ -17,7 +17,7 @@ Deno.test("every member with a server is listed, also one that does not respond"
   const nodes = [
     first,
     answered("db2:8802", "db2:3306"),
-    { id: "10.0.0.3:8801", failed: { kind: "timeout", because: "timeout" } } as const,
+    { id: "10.0.0.3:8801", failed: { kind: "timeout", message: "timeout" } } as const,
     answered("w:8801", "w:3306"),
   ];
   const { stdout, stderr } = printHaproxy({ nodes, view: first.ok }, options);

@@ -17,6 +17,7 @@ import { invalidConfigError } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
+import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
 
 interface NodeReload {
   readonly id: string;
@@ -94,7 +95,7 @@ function outputOf(replies: readonly NodeReload[], named: boolean): Output {
 }
 
 function linesOf({ path, findings, changes }: Reloaded): readonly string[] {
-  const found = findings.map((finding) => describeFinding(path, finding));
+  const found = findings.map((finding) => describeFinding(path, fromReleased(finding)));
   if (countProblems(findings) > 0) return found;
   if (changes.length === 0) return [...found, `${path} has no changes`];
   return [...found, ...changes.map(describeChange), ...[describeWaiting(changes) ?? []].flat()];

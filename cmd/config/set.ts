@@ -91,7 +91,7 @@ async function writeEach(
   const written: string[] = [];
   for (const id of ids) {
     const reply = await callPeer(cluster, id, call);
-    if ("failed" in reply) return { written, failed: `${id}: ${reply.failed.because}` };
+    if ("failed" in reply) return { written, failed: `${id}: ${reply.failed.message}` };
     written.push(id);
   }
   return { written, failed: null };

@@ -80,7 +80,7 @@ async function tableOf(cluster: Cluster): Promise<string> {
   const answers = await Promise.all(cluster.nodes.map(async (node): Promise<StatusResult> => {
     const status = await node.status(probeMs);
     return status === null
-      ? { id: node.id, failed: { kind: "unreachable", because: "no response" } }
+      ? { id: node.id, failed: { kind: "unreachable", message: "no response" } }
       : { id: node.id, ok: status };
   }));
   const statuses = answers.flatMap((node) => "ok" in node ? [node.ok] : []);

@@ -1,11 +1,6 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
 import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
-import {
-  type Diagnostics,
-  type Finding,
-  fromJson,
-  passed,
-} from "../../agent/base/schemas/checks.ts";
+import { type Diagnostics, type Finding, passed } from "../../agent/base/schemas/checks.ts";
 import { compareDiagnostics, isTiming, type Member } from "../../agent/shared/checks/members.ts";
 import { assess, assessMember } from "../../agent/shared/cluster/assessment.ts";
 import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
@@ -22,6 +17,7 @@ import { gatherAnywhere } from "../calls/gather.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { NodeFinding } from "./show.ts";
 import { valuesIn } from "../calls/request.ts";
+import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */
@@ -71,9 +67,9 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
         // The member read its clock at some time during the call.
         const readAt = Math.min(Math.max(diagnostics.date, sentAt), local.env.date());
         const member = { id, diagnostics, aheadMs: diagnostics.date - readAt };
-        return { id, member, findings: diagnostics.findings.map(fromJson) };
+        return { id, member, findings: diagnostics.findings.map(fromReleased) };
       }
-      const message = `its agent did not check its host: ${answer.failed.because}`;
+      const message = `its agent did not check its host: ${answer.failed.message}`;
       const fix = "upgrade the agent, or run xenon doctor there";
       return { id, member: [], findings: [{ name: "agent_older", message, fix }] };
     }),
@@ -121,8 +117,8 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
 
 function unreachableIn(gathered: ClusterView): readonly NodeFinding[] {
   const findings = gathered.nodes.flatMap((node) =>
-    "ok" in node ? [] : assessMember(gathered, node).advice.map(({ name, sentence: fix }) => {
-      return { node: node.id, name, message: node.failed.because, fix };
+    "ok" in node ? [] : assessMember(gathered, node).advice.map(({ name, message: fix }) => {
+      return { node: node.id, name, message: node.failed.message, fix };
     })
   );
   return findings.length === 0
@@ -131,7 +127,7 @@ function unreachableIn(gathered: ClusterView): readonly NodeFinding[] {
 }
 
 function outageOf(gathered: ClusterView): readonly NodeFinding[] {
-  const { name, sentence: message } = assessCluster(gathered);
+  const { name, message } = assessCluster(gathered);
   return name === "writes_open" || name === "read_only" ? [] : [{ node: "", name, message }];
 }
 
@@ -142,7 +138,7 @@ function assessed(gathered: ClusterView): readonly NodeFinding[] {
   return [
     ...outageOf(gathered).filter(({ name }) => complete || name === "leader_missing"),
     ...assess(gathered).advice.filter(({ node }) => reachable.includes(node))
-      .map(({ node, name, sentence: message }): NodeFinding => {
+      .map(({ node, name, message }): NodeFinding => {
         if (name === "transactions_uncertain") return { node, name, message, severity: "warning" };
         return { node, name, message, ...notes.includes(name) && { severity: "note" } };
       }),
@@ -195,7 +191,11 @@ async function runPreflight(
   const name = "member_unreached";
   const findings = [
     ...answer.ok.unlike.map(({ setting: about, ...conflict }): Finding<string> => {
-      return { ...fromJson(conflict), about, severity: isTiming({ about }) ? "warning" : "error" };
+      return {
+        ...fromReleased(conflict),
+        about,
+        severity: isTiming({ about }) ? "warning" : "error",
+      };
     }),
     ...answer.ok.unreached.filter((message) =>
       !down.some(({ id }) => message.startsWith(`${id}: `))
@@ -232,7 +232,7 @@ async function checkSsh(
       if (destination === null || from === to) return [];
       const call = { method: "backup.check", params: { destination }, deadlineMs } as const;
       const answer = await callPeer(cluster, from, call);
-      const problems = "ok" in answer ? answer.ok.problems : [answer.failed.because];
+      const problems = "ok" in answer ? answer.ok.problems : [answer.failed.message];
       const results = problems.length === 0
         ? [passed(`${from} can send data to ${to} over ssh`)]
         : problems.map((problem) => ({

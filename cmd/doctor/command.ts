@@ -117,7 +117,7 @@ async function readConfig(
   const findings = findingsOf(read, { problems, warnings }).map((one): Finding => ({
     name: one.severity === "problem" ? "config_wrong" : "config_doubtful",
     about: one.key,
-    message: one.line === 0 ? one.sentence : describeConfigMessage(found.path, one),
+    message: one.line === 0 ? one.message : describeConfigMessage(found.path, one),
   }));
   if (read.kind === "wrong") return { config: null, findings };
   const valid = passed(`the agent would start with ${found.path}`, found.path);

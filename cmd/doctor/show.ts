@@ -1,8 +1,9 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
-import { type Finding, fromJson, severities, toJson } from "../../agent/base/schemas/checks.ts";
+import { type Finding, severities, toJson } from "../../agent/base/schemas/checks.ts";
 import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
+import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
 
 /** `node` is empty for a finding about the whole cluster. */
 export type NodeFinding = Finding<string> & { readonly node: string };
@@ -29,7 +30,7 @@ export function shownFindings(report: Report): Output {
     counts === "" ? `No problems found: ${passed}` : `${counts}; ${passed}`,
     ...listed.flatMap((
       severity,
-    ) => ["", titles[severity], ...linesOf(of(severity).map(fromJson), report)]),
+    ) => ["", titles[severity], ...linesOf(of(severity).map(fromReleased), report)]),
     ...report.next.length > 0 ? ["", ...report.next] : [],
   ];
   return {

@@ -120,7 +120,7 @@ async function collect(cluster: Cluster, seen: Gathered, only: string | null): P
   const reports: NodeReport[] = [];
   const notes: string[] = [];
   for (const node of seen.nodes.filter(({ id }) => ids.includes(id))) {
-    if ("failed" in node) notes.push(`${node.id} is unreachable: ${node.failed.because}`);
+    if ("failed" in node) notes.push(`${node.id} is unreachable: ${node.failed.message}`);
     else {
       await askReport(cluster, node.id).then(
         (report) => reports.push({ node: node.id, report, member: true }),
@@ -135,7 +135,7 @@ function statusOf({ nodes }: Gathered, id: string): NodeStatus {
   const node = nodes.find((one) => one.id === id);
   if (node !== undefined && "ok" in node) return node.ok;
   if (node !== undefined) {
-    throw new CommandError(`Cannot reach ${id}: ${node.failed.because}`, {
+    throw new CommandError(`Cannot reach ${id}: ${node.failed.message}`, {
       next: "start its agent",
     });
   }

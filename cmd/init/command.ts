@@ -248,7 +248,7 @@ function validated(key: string, value: string): string {
   const result = parseConfig(renderSettings(new Map([[key, value]]), { head: [] }));
   const problems = result.kind === "wrong" ? result.problems : [];
   const problem = problems.find((one) => one.key === key);
-  if (problem !== undefined) throw new RangeError(problem.sentence);
+  if (problem !== undefined) throw new RangeError(problem.message);
   return value;
 }
 

@@ -88,7 +88,7 @@ Deno.test("a start that exceeds the timeout continues in the agent", async () =>
 Deno.test("a restarted agent, no response, a rejection and a malformed response are distinguished", async () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ ...page("running"), number: 2 }, /The result of the start is unknown/],
-    [{ failed: { kind: "unreachable", because: "connection refused" } }, /Cannot reach the agent/],
+    [{ failed: { kind: "unreachable", message: "connection refused" } }, /Cannot reach the agent/],
     [errorResult("refused", "a witness has no"), /Cannot start mysqld: a witness has no/],
     [{ state: "maybe" }, /Cannot read the result of mysql\.work/],
     [null, /Cannot read the result of mysql\.work/],

@@ -79,12 +79,12 @@ export function renderSections(
 }
 
 function renderLine(
-  { node, sentence }: Line,
+  { node, message }: Line,
   { width, columns }: { readonly width: number; readonly columns: number | null },
 ): readonly string[] {
-  if (node === "") return wrapped(sentence, columns, indent);
+  if (node === "") return wrapped(message, columns, indent);
   const name = `${indent}${node.padEnd(width)}${indent}`;
-  const lines = wrapped(sentence, columns, " ".repeat(displayWidth(name)));
+  const lines = wrapped(message, columns, " ".repeat(displayWidth(name)));
   return lines.map((line, at) => at === 0 ? name + line.trimStart() : line);
 }
 

@@ -143,7 +143,7 @@ async function showStatus(context: CommandContext): Promise<Outcome> {
   const nodes = await Promise.all(ids.map(async (id) => {
     const answer = await callPeer(cluster, id, call);
     if ("failed" in answer) {
-      return { id, mode: null, expires: null, caExpires: null, problems: [answer.failed.because] };
+      return { id, mode: null, expires: null, caExpires: null, problems: [answer.failed.message] };
     }
     const { mode, expiresAt, caExpiresAt, problems } = answer.ok;
     return { id, mode, expires: date(expiresAt), caExpires: date(caExpiresAt), problems };

@@ -83,7 +83,7 @@ export class FenceRun {
       kind: "pending",
       stage: this.#stage,
       reason: this.#waitsFor,
-      silentMs: unresponsiveMs,
+      unresponsiveMs,
     };
   }
 

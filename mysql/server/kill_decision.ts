@@ -73,7 +73,7 @@ function fenceKillReason(server: FenceSituation): string | null {
   }
   if (result.kind === "pending" && result.stage === "writesBlocked") return null;
   if (result.kind === "pending" && server.lossless) {
-    const unresponsiveMs = Math.min(elapsedMs, result.silentMs ?? Infinity);
+    const unresponsiveMs = Math.min(elapsedMs, result.unresponsiveMs ?? Infinity);
     return unresponsiveMs < server.busyMs
       ? null
       : `it has not answered the fence for ${server.busyMs} ms`;

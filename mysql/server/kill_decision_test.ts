@@ -23,7 +23,7 @@ const slowPrimary: FenceSituation = {
 const waitedFor: Record<string, Partial<FenceSituation>> = {
   "an overloaded primary": { elapsedMs: 29_999 },
   "a primary with many sessions": { ...hour, result: { ...pending, stage: "writesBlocked" } },
-  "a slow fence": { ...hour, result: { ...pending, silentMs: 20_000 } },
+  "a slow fence": { ...hour, result: { ...pending, unresponsiveMs: 20_000 } },
   "a rollback": { ...hour, result: { ...pending, stage: "sessionsClosed" } },
   "a shutdown after the sessions were closed": { result: { ...refused, stage: "sessionsClosed" } },
   "a rollback at systemd's timeout": {

@@ -58,7 +58,7 @@ export function createFakeCluster(nodes: Readonly<Record<string, FakeNode>>): Fa
     const node = nodes[endpoint];
     await Promise.resolve();
     if (node === undefined) {
-      return { failed: { kind: "unreachable", because: "connection refused" } };
+      return { failed: { kind: "unreachable", message: "connection refused" } };
     }
     if (node.kind === "refusing") return errorResult("refused", node.reason, node.reasons);
     if (node.kind === "garbled") return { ok: node.result };
@@ -72,7 +72,7 @@ export function createFakeCluster(nodes: Readonly<Record<string, FakeNode>>): Fa
       const reason = `no answer within ${deadlineMs / 1000} s`;
       waiting.push({
         deadlineMs,
-        give: () => resolve({ failed: { kind: "timeout", because: reason } }),
+        give: () => resolve({ failed: { kind: "timeout", message: reason } }),
       });
     });
   }

@@ -16,7 +16,7 @@ export function configOf(text = ""): Config {
     `[server]\nendpoint = "10.0.0.1:8801"\n[raft]\nelection-timeout = 3000\n${text}`,
   );
   if (result.kind === "config") return result.config;
-  throw new Error(result.problems.map(({ sentence }) => sentence).join("; "));
+  throw new Error(result.problems.map(({ message }) => message).join("; "));
 }
 
 /** Facts of the server, then anything else that is seen there. */

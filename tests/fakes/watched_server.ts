@@ -34,7 +34,7 @@ export class Stage {
   look: PollResult = { kind: "failed", reason: "timeout", message: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(this.beforeStart()).then(() => null),
-    config: fakeConfig(() => ({ mysql: { stillMs: this.stallMs } })),
+    config: fakeConfig(() => ({ mysql: { diskTimeoutMs: this.stallMs } })),
     clock: this.clock,
     database: {
       poll: async () => {

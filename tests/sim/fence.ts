@@ -159,7 +159,7 @@ export class SqlFence {
     yield Math.max(0, endsAt - clock.now);
     const unresponsiveMs = flaws.killsInRollback ? Infinity : clock.now - this.#answeredAt;
     const stage = flaws.killsInRollback ? "started" : this.#stage;
-    return { kind: "pending", stage, reason: "it is slow", silentMs: unresponsiveMs };
+    return { kind: "pending", stage, reason: "it is slow", unresponsiveMs };
   }
 
   *#run(): Generator<number, FenceResult, void> {

@@ -45,7 +45,7 @@ export function predictionRun(
       cluster.hosts.lose(indexOf(cluster, loss.node));
       const writes = writesAfterSettling(cluster);
       if (writes !== ["writes_go_on", "another_leads"].includes(loss.then)) {
-        const { sentence: message } = assessCluster(gather(cluster));
+        const { message } = assessCluster(gather(cluster));
         throw new Violation("predicted", `${loss.then} without ${loss.node}, but: ${message}`);
       }
       predictions.add(loss.then);
@@ -83,7 +83,7 @@ export function followAdvice(cluster: SimCluster, fetchers = new Fetchers(cluste
   }
   throw new Violation(
     "predicted",
-    `no advice restores writes: ${assessCluster(gather(cluster)).sentence}`,
+    `no advice restores writes: ${assessCluster(gather(cluster)).message}`,
   );
 }
 
@@ -127,7 +127,7 @@ function epochOf(node: StatusResult): number {
 function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
   const { config, state } = agent;
   if (state === null) {
-    return { id: config.id, failed: { kind: "unreachable", because: "its host is down" } };
+    return { id: config.id, failed: { kind: "unreachable", message: "its host is down" } };
   }
   const status = snapshot({
     config,

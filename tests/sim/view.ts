@@ -10,10 +10,10 @@ import { incarnationOf, reportedPosition } from "./procedures.ts";
 export const mysqlPort = 3306;
 
 const holdReasons = {
-  stopped: { name: "replication_held", because: "an operator stopped the applier" },
+  stopped: { name: "replication_held", cause: "an operator stopped the applier" },
   delayed: { name: "replica_delayed", seconds: 3600 },
 } as const;
-const applierFailed = { name: "applier_failed", because: "error 1032" } as const;
+const applierFailed = { name: "applier_failed", cause: "error 1032" } as const;
 
 /** Hosts are named by letters: 0 is `a`. */
 export function nameOf(index: number): string {

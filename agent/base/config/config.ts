@@ -41,11 +41,11 @@ export interface FileFindings {
 export interface ConfigMessage extends Place {
   /** `section.key`, a section, or "" for the whole file. */
   readonly key: string;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 export function aboutFile(message: string): ConfigMessage {
-  return { line: 0, column: 0, key: "", sentence: message };
+  return { line: 0, column: 0, key: "", message };
 }
 
 interface Valid {
@@ -83,7 +83,7 @@ export function readConfigText(typed: string): DetailedResult {
   const report = (list: ConfigMessage[], key: string, message: string) => {
     const place = places.get(key) ?? places.get(displayName(key)) ??
       places.get(key.split(".")[0] ?? "") ?? { line: 0, column: 0 };
-    list.push({ ...place, key, sentence: message });
+    list.push({ ...place, key, message });
   };
   const values = new Map<string, Value | null>(settings.map((one) => [one.path, one.fallback]));
   const [given, converted] = [new Set<string>(), new Set<string>()];
@@ -161,10 +161,10 @@ function readJsonConfig(text: string): DetailedResult {
 /** `xenon.toml:12:1 raft.heartbeat-timeout: message`. */
 export function describeConfigMessage(
   fileName: string,
-  { line, column, key, sentence }: ConfigMessage,
+  { line, column, key, message }: ConfigMessage,
 ): string {
   const place = line > 0 ? `:${line}:${column}` : "";
-  return `${fileName}${place} ${key === "" ? "" : `${displayName(key)}: `}${sentence}`;
+  return `${fileName}${place} ${key === "" ? "" : `${displayName(key)}: `}${message}`;
 }
 
 type Table = Readonly<Record<string, unknown>>;

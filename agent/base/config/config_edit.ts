@@ -97,7 +97,7 @@ export function editSettings(
   if (after.kind === "wrong") {
     // An error without a key is a syntax error, caused by the edit and not by the value.
     const error = after.problems.find(({ key }) => key !== "");
-    if (error !== undefined) return { refused: `${displayName(error.key)}: ${error.sentence}` };
+    if (error !== undefined) return { refused: `${displayName(error.key)}: ${error.message}` };
   } else if (
     [...before.values].every(([key, old]) => after.values.get(key) === (values.get(key) ?? old)) &&
     after.given.symmetricDifference(before.given.union(values)).size === 0

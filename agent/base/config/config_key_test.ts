@@ -61,7 +61,7 @@ Deno.test("an implausible bare number keeps its meaning, with a warning", () => 
   for (const [path, value] of cases) {
     const { values, warnings } = read(`${path} = ${value}`);
     assert.equal(values.get(path), value);
-    assert.match(warnings[0]?.sentence ?? "", /without a unit means \d+ (milliseconds|MB)/, path);
+    assert.match(warnings[0]?.message ?? "", /without a unit means \d+ (milliseconds|MB)/, path);
   }
   for (const value of ["0", '"5ms"']) {
     assert.deepEqual(read(`raft.max-lag = ${value}`).warnings, []);

@@ -167,7 +167,7 @@ const mysql = {
       "Timeouts until MySQL counts as hung.",
       "The total is limited to election-timeout. Default: 2; that limit with the standard timing.",
     ),
-  stillMs: ms("disk-timeout", 15_000, [50]).optional().derived().reload().shared().doc(
+  diskTimeoutMs: ms("disk-timeout", 15_000, [50]).optional().derived().reload().shared().doc(
     "Binary log stall until MySQL counts as hung.",
     "Raise it if snapshots freeze the disk. Default and minimum: as for an unresponsive server.",
   ),

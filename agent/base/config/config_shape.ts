@@ -46,7 +46,7 @@ function derive(declared: Declared, given: ReadonlySet<string>) {
         parseEndpoint(`${mysql.advertise ?? ""}:${mysql.port}`) ??
         { host: endpoint.host, port: mysql.port },
       ...timing.mysql,
-      stillMs: Math.max(timing.mysql.hungMs, mysql.stillMs ?? 0),
+      diskTimeoutMs: Math.max(timing.mysql.hungMs, mysql.diskTimeoutMs ?? 0),
       busyMs: Math.max(timing.mysql.hungMs, mysql.busyMs),
     },
     replication: withLogin(replication),

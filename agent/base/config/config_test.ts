@@ -54,7 +54,7 @@ request-timeout = 500
     3000,
     500,
   ]);
-  const still = (line: string) => configOf(`[mysql]\n${line}`).mysql.stillMs;
+  const still = (line: string) => configOf(`[mysql]\n${line}`).mysql.diskTimeoutMs;
   assert.deepEqual(["", "disk-timeout = 15000", "disk-timeout = 100"].map(still), [
     1000,
     15_000,

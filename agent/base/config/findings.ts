@@ -30,6 +30,6 @@ export function describeFinding(path: string, finding: ConfigFinding): string {
   return `${finding.severity}: ${describeConfigMessage(path, finding)}`;
 }
 
-export function countProblems(findings: readonly ConfigFinding[]): number {
+export function countProblems(findings: readonly Pick<ConfigFinding, "severity">[]): number {
   return findings.filter(({ severity }) => severity === "problem").length;
 }

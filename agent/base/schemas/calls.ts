@@ -8,27 +8,27 @@ export type CallResult<T = unknown> = { readonly ok: T } | { readonly failed: Ca
 /** A result with the node that it came from. */
 export type NodeResult<T> = { readonly id: string } & CallResult<T>;
 
-/** mod.ts exports this type, so its names cannot change. */
+/** The kinds cannot change, because `CallError` exposes them. */
 export type CallFailure =
   /**
    * The host refused the connection, so the agent is not running. Elections rely on that: no other
    * failure may have this kind.
    */
-  | { readonly kind: "refused"; readonly because: string }
-  | { readonly kind: "timeout"; readonly because: string }
+  | { readonly kind: "refused"; readonly message: string }
+  | { readonly kind: "timeout"; readonly message: string }
   /** There is no route, or the connection broke. */
-  | { readonly kind: "unreachable"; readonly because: string }
+  | { readonly kind: "unreachable"; readonly message: string }
   /** Authentication failed: the secrets differ, or a certificate or address is not accepted. */
-  | { readonly kind: "denied"; readonly because: string }
+  | { readonly kind: "denied"; readonly message: string }
   /** The method returned an error. */
   | {
     readonly kind: "rpc";
     readonly name: RpcErrorName;
-    readonly because: string;
+    readonly message: string;
     readonly reasons?: readonly string[];
   }
-  | { readonly kind: "decode"; readonly because: string }
-  | { readonly kind: "canceled"; readonly because: string };
+  | { readonly kind: "decode"; readonly message: string }
+  | { readonly kind: "canceled"; readonly message: string };
 
 export interface RpcRequest {
   readonly method: string;
@@ -81,7 +81,7 @@ export function decodeResult<M extends MethodName>(
   const problem = `"${v.getDotPath(issue) ?? "result"}" is ${issue.received}`;
   const expected = issue.expected === null ? "" : `, expected ${issue.expected}`;
   const reason = `Cannot read the result of ${method}: ${problem}${expected}`;
-  return { failed: { kind: "decode", because: reason } };
+  return { failed: { kind: "decode", message: reason } };
 }
 
 /** The result of a method that returned an error. */
@@ -90,7 +90,7 @@ export function errorResult(
   reason: string,
   reasons: readonly string[] = [],
 ): CallResult<never> {
-  return { failed: { kind: "rpc", name, because: reason, ...reasons.length > 0 && { reasons } } };
+  return { failed: { kind: "rpc", name, message: reason, ...reasons.length > 0 && { reasons } } };
 }
 
 /** True if no response arrived, as opposed to an error or an unreadable response. */

@@ -187,11 +187,6 @@ export function toJson({ name, message, ...rest }: Finding<string>) {
   return { severity, name, about, sentence: message, fix, restart };
 }
 
-/** Translates the released key `sentence` of a received finding. */
-export function fromJson<Json extends { readonly sentence: string }>({ sentence, ...rest }: Json) {
-  return { ...rest, message: sentence };
-}
-
 // The results of `node.checkup` (the host checks) and `cluster.examine` (the preflight).
 
 const textMax = 4_000;

@@ -5,9 +5,10 @@
 import * as v from "valibot";
 import type { Link } from "../../../raft/reason.ts";
 import { isRecord, parseJson } from "../../../lib/json.ts";
+import { fromReleased, toReleased } from "./released_keys.ts";
 
 /** Recorded by the elected node. */
-export interface Won extends PartBase {
+export interface Won extends RecordBase {
   readonly kind: "won";
   /** The last leader that it knew; null at bootstrap. */
   readonly before: { readonly id: string; readonly term: number } | null;
@@ -15,7 +16,7 @@ export interface Won extends PartBase {
   /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
   readonly forced?: boolean;
   /** Time from that leader's last heartbeat to the election; null if it never heard one. */
-  readonly silentMs: number | null;
+  readonly unreachableMs: number | null;
   /** Upper bound of the time from the last commit of any primary to the election. Since 0.5.0. */
   readonly downMs?: number;
   readonly votes: readonly GivenVote[];
@@ -25,15 +26,15 @@ export interface Won extends PartBase {
 }
 
 /** Recorded by the former leader. */
-export interface Lost extends PartBase {
+export interface Lost extends RecordBase {
   readonly kind: "lost";
   /** Why its leadership ended, outermost reason first. */
   readonly reasons: readonly Link[];
-  readonly sentence: string;
+  readonly message: string;
   /** Whether its server was ever writable in that term. */
   readonly opened: boolean;
   /** Time from its last commit until it heard of a writable leader again, or null. */
-  readonly awayMs: number | null;
+  readonly downtimeMs: number | null;
   /** Its rewound GTIDs. */
   readonly givenUp: string;
   /** What asked for a switchover: leave, disable or binlog_missing. */
@@ -42,7 +43,7 @@ export interface Lost extends PartBase {
 
 export type LeadershipRecord = Won | Lost;
 
-interface PartBase {
+interface RecordBase {
   readonly cluster: string;
   /** The term that was won or lost. */
   readonly term: number;
@@ -76,7 +77,7 @@ export interface GivenVote {
 export interface HistoryStep {
   /** asking, freezing, voting, elected, promoting or open. */
   readonly name: string;
-  readonly sentence: string;
+  readonly message: string;
   /** Time since the first step. */
   readonly ms: number;
 }
@@ -125,16 +126,16 @@ export function readRecords(values: unknown): readonly LeadershipRecord[] {
 }
 
 function decodeRecord(part: v.InferOutput<typeof recordSchema>): LeadershipRecord {
-  if (part.kind === "won") return part;
+  if (part.kind === "won") return fromReleased(part);
   const { wish: pendingRequest, ...rest } = part;
-  return { ...rest, pendingRequest } as Lost;
+  return { ...fromReleased(rest), pendingRequest } as Lost;
 }
 
 /** The form in the file and in replies, where the released key of `pendingRequest` is `wish`. */
 export function encodeRecord(part: LeadershipRecord): unknown {
-  if (part.kind === "won") return part;
+  if (part.kind === "won") return toReleased(part);
   const { pendingRequest, ...rest } = part;
-  return { ...rest, wish: pendingRequest };
+  return { ...toReleased(rest), wish: pendingRequest };
 }
 
 /**

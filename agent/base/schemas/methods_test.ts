@@ -29,13 +29,16 @@ Deno.test("node.history keeps its released result", () => {
     at: "2026-07-31T15:57:59.900Z",
     revision: 2,
     reasons: [{ name: "successor_missing", wish: "leave" }],
-    sentence: "the agent is stopping",
     opened: true,
-    awayMs: null,
     givenUp: "",
   };
-  const released = [{ ...common, wish: "leave" }];
+  const released = [{ ...common, sentence: "stopping", awayMs: 7, wish: "leave" }];
   const { parts } = v.parse(methods["node.history"].result, { parts: released });
-  assert.deepEqual(parts, [{ ...common, pendingRequest: "leave" }]);
+  assert.deepEqual(parts, [{
+    ...common,
+    message: "stopping",
+    downtimeMs: 7,
+    pendingRequest: "leave",
+  }]);
   assert.deepEqual(parts.map(encodeRecord), released);
 });

@@ -104,11 +104,11 @@ export type DecodedAnswer =
   | {
     readonly kind: "error";
     readonly name: RpcErrorName;
-    readonly because: string;
+    readonly message: string;
     /** Absent if there is only one, and from older agents. */
     readonly reasons?: readonly string[];
   }
-  | { readonly kind: "undecodable"; readonly because: string };
+  | { readonly kind: "undecodable"; readonly message: string };
 
 export function encodeCall(call: RpcCall): string {
   const { id, method, params, from, cluster, user } = call;
@@ -173,14 +173,14 @@ export function encodeError(
 export function decodeAnswer(text: string, id: number): DecodedAnswer {
   const document = parseJson(text);
   if (!isRecord(document) || document.jsonrpc !== "2.0") {
-    return { kind: "undecodable", because: "the answer is not JSON-RPC" };
+    return { kind: "undecodable", message: "the answer is not JSON-RPC" };
   }
   if (isRecord(document.error)) return decodeError(document.error);
   if (document.id !== id) {
-    return { kind: "undecodable", because: `the answer is to another call than ${id}` };
+    return { kind: "undecodable", message: `the answer is to another call than ${id}` };
   }
   if (!("result" in document)) {
-    return { kind: "undecodable", because: "the answer has neither result nor error" };
+    return { kind: "undecodable", message: "the answer has neither result nor error" };
   }
   return { kind: "result", result: document.result };
 }
@@ -188,11 +188,11 @@ export function decodeAnswer(text: string, id: number): DecodedAnswer {
 function decodeError(error: Readonly<Record<string, unknown>>): DecodedAnswer {
   const found = Object.entries(RPC_ERROR_CODES).find(([, code]) => code === error.code);
   if (found === undefined || typeof error.message !== "string") {
-    return { kind: "undecodable", because: "the answer is an error of an unknown kind" };
+    return { kind: "undecodable", message: "the answer is an error of an unknown kind" };
   }
   const reasons = isRecord(error.data) ? error.data.reasons : undefined;
   const hasReasons = Array.isArray(reasons) && reasons.every((one) => typeof one === "string");
-  const answer = { name: found[0] as RpcErrorName, because: error.message };
+  const answer = { name: found[0] as RpcErrorName, message: error.message };
   return { kind: "error", ...answer, ...(hasReasons ? { reasons } : {}) };
 }
 

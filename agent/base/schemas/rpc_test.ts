@@ -57,7 +57,7 @@ Deno.test("decodeAnswer() returns results and errors by name", () => {
   assert.deepEqual(decodeAnswer(encodeResult(7, undefined), 7), { kind: "result", result: null });
   for (const name of Object.keys(RPC_ERROR_CODES) as readonly RpcErrorName[]) {
     const reason = `Cannot because of ${name}`;
-    const error = { kind: "error", name, because: reason } as const;
+    const error = { kind: "error", name, message: reason } as const;
     assert.deepEqual(decodeAnswer(encodeError(null, name, { reason }), 7), error);
     const reasons = ["a is silent", "b has server_id 0"];
     const several = encodeError(null, name, { reason, reasons });

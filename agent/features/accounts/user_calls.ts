@@ -65,8 +65,8 @@ export class UserCalls {
     if (from !== null) throw new RpcError("refused", `${self} is no longer the leader; try again`);
     const answer = await callPeer(peers, id, { ...call, deadlineMs: forwardMs });
     if ("ok" in answer) return answer.ok;
-    const { kind, because } = answer.failed;
-    throw new RpcError("refused", kind === "rpc" ? because : `the leader ${id}: ${because}`);
+    const { kind, message } = answer.failed;
+    throw new RpcError("refused", kind === "rpc" ? message : `the leader ${id}: ${message}`);
   }
 
   async #list() {

@@ -88,14 +88,14 @@ const refusals: readonly (readonly [string, Scene, RegExp])[] = [
   ["the leader is not open yet", { leader: "a", open: false }, /not writable yet/],
   [
     "the leader is silent",
-    { leader: "c", answer: { failed: { kind: "timeout", because: "no answer" } } },
+    { leader: "c", answer: { failed: { kind: "timeout", message: "no answer" } } },
     /the leader c: no answer/,
   ],
   [
     "the leader refuses",
     {
       leader: "c",
-      answer: { failed: { kind: "rpc", name: "refused", because: "it exists already" } },
+      answer: { failed: { kind: "rpc", name: "refused", message: "it exists already" } },
     },
     /^RpcError: it exists already/,
   ],

@@ -51,14 +51,14 @@ export const actions = {
       const { cluster, clock } = context;
       if (to !== undefined) requireMember(seen, to);
       const plan = await planSwitchover(cluster, seen, to);
-      const warnings = plan.doubts.map(({ sentence }) => `Warning for ${plan.to}: ${sentence}`);
+      const warnings = plan.warnings.map(({ message }) => `Warning for ${plan.to}: ${message}`);
       if (dryRun) {
         await askTarget(cluster, plan);
         const { message, lines } = describePlan(plan);
         return {
           messages: [
             message,
-            ...lines.map((line) => `${line.node}: ${line.sentence}`),
+            ...lines.map((line) => `${line.node}: ${line.message}`),
             ...warnings,
           ],
         };

@@ -38,10 +38,10 @@ export function requireMember({ nodes }: ClusterView, id: string): StatusResult 
 export function resultOf<T>(node: string, answer: CallResult<T>): T {
   if ("ok" in answer) return answer.ok;
   if (isUnreachable(answer.failed)) {
-    throw new HttpError(502, `Cannot reach ${node}: ${answer.failed.because}`);
+    throw new HttpError(502, `Cannot reach ${node}: ${answer.failed.message}`);
   }
-  if (isError(answer.failed, "busy")) throw new HttpError(503, answer.failed.because);
-  throw new Refusal(`${node}: ${answer.failed.because}`, {
+  if (isError(answer.failed, "busy")) throw new HttpError(503, answer.failed.message);
+  throw new Refusal(`${node}: ${answer.failed.message}`, {
     next: "fix the cause, then try again",
     details: reasonsOf(answer.failed),
   });

@@ -41,7 +41,7 @@ export function clusterDocument(
     node,
     cluster: view?.cluster ?? null,
     term: view?.term ?? 0,
-    verdict: { name: verdict.name, message: verdict.sentence },
+    verdict: { name: verdict.name, message: verdict.message },
     primary: leader?.id ?? null,
     tolerance,
     predictedDowntime: leader?.away ? { ms: leader.away.ms, message: leader.away.sentence } : null,
@@ -66,11 +66,11 @@ export function memberOf(node: StatusResult): ClusterDocument["members"][number]
   const { id } = node;
   return "ok" in node
     ? { id, answered: true, error: null, status: node.ok }
-    : { id, answered: false, error: node.failed.because, status: null };
+    : { id, answered: false, error: node.failed.message, status: null };
 }
 
-export function warningOf({ node, name, sentence, fix }: Advice): Warning {
-  return { node, name, message: sentence, fix: fix ?? null };
+export function warningOf({ node, name, message, fix }: Advice): Warning {
+  return { node, name, message, fix: fix ?? null };
 }
 
 /** Changes when an operator would notice a difference, but not with every transaction or second of uptime. */

@@ -22,7 +22,7 @@ function scene() {
         return { ok: method === "node.status" ? statuses.get(id) : { jobs: [] } };
       }
       await wait(clock, deadlineMs);
-      return { failed: { kind: "timeout", because: "timed out" } };
+      return { failed: { kind: "timeout", message: "timed out" } };
     },
   };
   const methods = () => ({

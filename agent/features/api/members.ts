@@ -103,7 +103,7 @@ function withDeadline(
   const reason = `${id} did not respond within ${Math.round(deadlineMs)} ms`;
   const cancel = clock.after(
     deadlineMs,
-    () => resolve({ failed: { kind: "timeout", because: reason } }),
+    () => resolve({ failed: { kind: "timeout", message: reason } }),
   );
   return Promise.race([answer, promise]).finally(cancel);
 }

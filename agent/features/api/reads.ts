@@ -32,11 +32,11 @@ export const reads = {
       ? explainCluster(seen, lastChange((await askHistory(cluster, seen, deadlineMs)).changes))
       : explainNode(seen, requireMember(seen, node));
     return {
-      verdict: { name: verdict.name, message: verdict.sentence },
+      verdict: { name: verdict.name, message: verdict.message },
       warnings: document.warnings.filter((warning) => (node ?? warning.node) === warning.node),
       sections: sections.filter(({ lines }) => lines.length > 0).map(({ title, lines }) => ({
         title,
-        lines: lines.map(({ node, sentence }) => ({ node, message: sentence })),
+        lines: lines.map(({ node, message }) => ({ node, message })),
       })),
     };
   },
@@ -88,7 +88,7 @@ export const reads = {
     requireMember((await feed.current()).seen, node);
     const answer = await callPeer(cluster, node, { method: "jobs.read", params, deadlineMs });
     if ("failed" in answer && !isUnreachable(answer.failed) && !isError(answer.failed, "busy")) {
-      throw new HttpError(404, answer.failed.because);
+      throw new HttpError(404, answer.failed.message);
     }
     const page = resultOf(node, answer);
     return { ...page, job: { node, ...page.job } };
@@ -127,13 +127,13 @@ function changeOf(change: Change): History["changes"][number] {
     at,
     primary: change.leader,
     previous: change.before,
-    cause: { name: cause.name, message: cause.sentence },
+    cause: { name: cause.name, message: cause.message },
     becameWritable: change.opened,
-    writeDowntime: change.writesAway,
+    writeDowntime: change.downtime,
     votes: change.votes.map(({ node, granted, held }) => ({ node, granted, gtids: held })),
-    steps: change.steps.map(({ name, sentence, ms }) => ({ name, message: sentence, ms })),
+    steps: change.steps.map(({ name, message, ms }) => ({ name, message, ms })),
     rewound: change.givenUp,
-    ended: ended && { at: ended.at, name: ended.name, message: ended.sentence },
+    ended: ended && { at: ended.at, name: ended.name, message: ended.message },
   };
 }
 
@@ -185,7 +185,7 @@ async function nodeDetails(
     settings: compareSettings(settings.values, primarySettings?.values ?? new Map()),
     log: lines.slice(Math.max(0, lines.length - logLines)).map(({ line }) => line),
     errors: Object.entries(parts).flatMap(([part, answer]) =>
-      answer === null || "ok" in answer ? [] : `${part}: ${answer.failed.because}`
+      answer === null || "ok" in answer ? [] : `${part}: ${answer.failed.message}`
     ),
   };
 }

@@ -159,7 +159,7 @@ async function relay(
     cluster.call(node, { method, params }, { deadlineMs: Math.min(deadlineMs, relayMsMax) });
   if (!isChange(method, params)) return await run();
   const details = `on ${node} ${auditDetails(method, params)}`.trim();
-  const errorOf = (answer: CallResult) => "ok" in answer ? null : answer.failed.because;
+  const errorOf = (answer: CallResult) => "ok" in answer ? null : answer.failed.message;
   return await audited(call, { action: method, details, run, errorOf });
 }
 

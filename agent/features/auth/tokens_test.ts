@@ -30,7 +30,7 @@ class Members {
         this.calls++;
         return this.call(id, method, params).then(
           (ok) => ({ ok }),
-          () => ({ failed: { kind: "refused", because: "down" } }),
+          () => ({ failed: { kind: "refused", message: "down" } }),
         );
       },
     };

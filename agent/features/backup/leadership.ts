@@ -74,7 +74,7 @@ export class Leadership {
           deadlineMs: 2 * callMs,
         });
         if ("ok" in answer) return answer.ok.number;
-        throw new Error(answer.failed.because);
+        throw new Error(answer.failed.message);
       },
       ended: () => {
         this.archive.changed();

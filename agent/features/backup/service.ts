@@ -155,7 +155,7 @@ export class BackupService implements AsyncDisposable {
         deadlineMs: startMs,
       });
       if ("ok" in answer) return answer.ok;
-      throw new Error(answer.failed.because);
+      throw new Error(answer.failed.message);
     }
     const { archive, scheduler } = this.#leadership ?? {};
     if (archive?.error) throw new Error(archive.error);

@@ -74,7 +74,7 @@ export class BinaryLogCheck {
       deadlineMs,
     });
     if ("failed" in answer) {
-      log.write("warning", `The switchover failed: ${answer.failed.because}`, {});
+      log.write("warning", `The switchover failed: ${answer.failed.message}`, {});
     }
     this.#retry = { at: clock.now() + firstRetryMs * 2 ** attempts, attempts: attempts + 1 };
   }

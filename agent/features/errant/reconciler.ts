@@ -191,7 +191,7 @@ export class ErrantReconciler {
       params,
       deadlineMs: callMs,
     });
-    if ("failed" in answer) throw new Error(`${id}: ${answer.failed.because}`);
+    if ("failed" in answer) throw new Error(`${id}: ${answer.failed.message}`);
     return answer.ok;
   }
 

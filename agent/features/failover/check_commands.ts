@@ -52,7 +52,7 @@ export class LeaderChecks {
     const facts = { ...this.#facts(now.durable.term), XENON_SUCCESSOR: successor };
     const message = await hooks.check("switchover", facts).finally(() => this.#successor = null);
     if (message === null) return null;
-    const reason = { name: "handover_vetoed", because: message } as const;
+    const reason = { name: "handover_vetoed", cause: message } as const;
     log.write("warning", `Not switching over to ${successor}: ${reasonMessage(reason)}`, {});
     return reason;
   }
@@ -60,7 +60,7 @@ export class LeaderChecks {
   /** On the successor, when the leader starts the switchover: why it is refused, or null. */
   async asSuccessor(): Promise<Reason | null> {
     const reason = await this.#options.hooks.check("leader", this.#facts(0));
-    if (reason !== null) return { name: "leading_vetoed", because: reason };
+    if (reason !== null) return { name: "leading_vetoed", cause: reason };
     return await this.#options.errants.beforeSwitchover();
   }
 
@@ -81,7 +81,7 @@ export class LeaderChecks {
     if (this.#agreed) return;
     const reason = await this.#options.hooks.check("leader", this.#facts(term), { signal });
     signal.throwIfAborted();
-    if (reason !== null) throw new Vetoed({ name: "leading_vetoed", because: reason });
+    if (reason !== null) throw new Vetoed({ name: "leading_vetoed", cause: reason });
   }
 
   #facts(term: number) {

@@ -186,7 +186,7 @@ export class Exchanges {
     });
     // An older agent lacks this method, and Raft itself handles an unreachable candidate.
     if ("ok" in answer || !isError(answer.failed, "refused")) return;
-    throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.because}`);
+    throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.message}`);
   }
 }
 

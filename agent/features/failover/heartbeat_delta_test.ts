@@ -29,7 +29,7 @@ Deno.test("heartbeats are small after the first, also after a restart of the fol
     sent.push(JSON.stringify(params).length < 500 ? "small" : "full");
     const baseline = follower === "0.2.0" ? null : follower.of(params);
     if (!JSON.stringify(restore(params, baseline)).includes(position)) {
-      return Promise.resolve({ failed: { kind: "rpc", name: "invalidParams", because: "" } });
+      return Promise.resolve({ failed: { kind: "rpc", name: "invalidParams", message: "" } });
     }
     return Promise.resolve({ ok: baseline === null ? {} : offer({}, baseline) });
   };

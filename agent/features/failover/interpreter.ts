@@ -249,7 +249,7 @@ export class Interpreter {
     } catch (error) {
       // An interrupted promotion does not make the server ineligible.
       if (!scope.signal.aborted) {
-        const failed = { name: "last_promotion_failed", because: messageOf(error) } as const;
+        const failed = { name: "last_promotion_failed", cause: messageOf(error) } as const;
         const ineligible = error instanceof Vetoed ? error.reason : failed;
         watch.ineligibleFor(ineligibleElections * protocol.electionMs, ineligible);
       }

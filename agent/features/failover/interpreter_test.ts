@@ -345,7 +345,7 @@ Deno.test("the next leadership's start command waits for a slow stop command", a
 
 Deno.test("a failing check command aborts the promotion and makes the node ineligible", async () => {
   const stage = new Stage();
-  const reason = { name: "leading_vetoed", because: "not here (exit code 1)" } as const;
+  const reason = { name: "leading_vetoed", cause: "not here (exit code 1)" } as const;
   stage.allowed = () => Promise.reject(new Vetoed(reason));
   await assert.rejects(stage.lead());
   assert.deepEqual(stage.kinds, ["opFailed"]);

@@ -59,7 +59,7 @@ Deno.test("a vetoed switchover reports and logs the reason", async () => {
   const stage = new Stage();
   stage.answer = () => Promise.resolve("month end runs (exit code 1)");
   const refused = await stage.checks.beforeSwitchover("b:1" as never);
-  assert.deepEqual(refused, { name: "handover_vetoed", because: "month end runs (exit code 1)" });
+  assert.deepEqual(refused, { name: "handover_vetoed", cause: "month end runs (exit code 1)" });
   assert.match(stage.said.join(), /Not switching over to b:1: .*month end runs/);
   const [{ about, facts } = { about: "", facts: {} as Facts }] = stage.asked;
   assert.equal(about, "switchover");

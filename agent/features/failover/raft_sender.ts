@@ -19,7 +19,7 @@ const unreachable = new Set(["refused", "timeout", "unreachable", "canceled"]);
 /** RPC errors of a peer that is temporarily busy. */
 const transient = new Set(["refused", "timeout", "busy"]);
 
-type UnreadableAnswer = { readonly kind: "answer"; readonly because: string };
+type UnreadableAnswer = { readonly kind: "answer"; readonly message: string };
 
 export class RaftSender {
   readonly #options: RaftSenderOptions;
@@ -49,7 +49,7 @@ export class RaftSender {
     }
     const decoded = decodeEnvelope(answer.ok);
     if (decoded.kind === "refused") {
-      return this.#report(to, message, { kind: "answer", because: decoded.reason });
+      return this.#report(to, message, { kind: "answer", message: decoded.reason });
     }
     this.#reported.delete(`${to} ${message.kind}`);
     post({ kind: "received", at: clock.now(), envelope: decoded.envelope, request: null });
@@ -86,7 +86,7 @@ export class RaftSender {
     if (this.#reported.get(key) === failed) return;
     if (this.#reported.size >= reportedMax) this.#reported.clear();
     this.#reported.set(key, failed);
-    this.#options.log.write("warning", `Cannot send "${kind}" to ${to}: ${failure.because}`, {});
+    this.#options.log.write("warning", `Cannot send "${kind}" to ${to}: ${failure.message}`, {});
   }
 
   #timeoutMs(message: Message): Millis {

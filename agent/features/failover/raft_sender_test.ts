@@ -10,7 +10,7 @@ import type { CallResult } from "../../base/schemas/calls.ts";
 const b = "b:8801" as NodeId;
 const resign: Message = { kind: "resign", term: 1 };
 const takeover: Message = { kind: "takeover", term: 1 };
-const timeout = { failed: { kind: "timeout", because: "it is silent" } } as const;
+const timeout = { failed: { kind: "timeout", message: "it is silent" } } as const;
 
 class Fixture {
   readonly logged: string[] = [];
@@ -38,7 +38,7 @@ class Fixture {
 }
 
 const tooLarge = {
-  failed: { kind: "decode", because: "Call has 9 bytes, the most is 8" },
+  failed: { kind: "decode", message: "Call has 9 bytes, the most is 8" },
 } as const;
 const good = {
   ok: encodeEnvelope({ cluster: null, from: b, member: "m", to: b, message: resign }),
@@ -62,7 +62,7 @@ Deno.test("a message that cannot be sent is logged once, until it gets through a
 Deno.test("a different failure of the same peer is logged too, including an unreadable answer", async () => {
   const fixture = new Fixture();
   await fixture.send(resign, tooLarge);
-  const params = { kind: "rpc", name: "invalidParams", because: "held is too long" } as const;
+  const params = { kind: "rpc", name: "invalidParams", message: "held is too long" } as const;
   await fixture.send(resign, { failed: params });
   await fixture.send(resign, { ok: { version: 99 } });
   await fixture.send(resign, { ok: { version: 99 } });
@@ -72,9 +72,9 @@ Deno.test("a different failure of the same peer is logged too, including an unre
 Deno.test("an unreachable or busy peer is not logged", async () => {
   const fixture = new Fixture();
   for (const kind of ["timeout", "unreachable", "canceled", "refused"] as const) {
-    await fixture.send(resign, { failed: { kind, because: "nobody answers" } });
+    await fixture.send(resign, { failed: { kind, message: "nobody answers" } });
   }
-  const busy = { kind: "rpc", name: "busy", because: "too many calls" } as const;
+  const busy = { kind: "rpc", name: "busy", message: "too many calls" } as const;
   await fixture.send(resign, { failed: busy });
   assert.deepEqual(fixture.logged, []);
   assert.deepEqual(fixture.posted.map(({ kind }) => kind), ["peerGone"]);

@@ -2,10 +2,14 @@ import assert from "node:assert/strict";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { State } from "../../../raft/state.ts";
 import { HistorySync } from "./history_sync.ts";
-import type { HistoryEvent, LeadershipRecord } from "../../base/schemas/history.ts";
+import {
+  encodeRecord,
+  type HistoryEvent,
+  type LeadershipRecord,
+} from "../../base/schemas/history.ts";
 import type { CallResult } from "../../base/schemas/calls.ts";
 
-const won = {
+const won: LeadershipRecord = {
   kind: "won",
   cluster: "c",
   term: 5,
@@ -14,7 +18,7 @@ const won = {
   revision: 1,
   before: null,
   stood: "silence",
-  silentMs: null,
+  unreachableMs: null,
   votes: [],
   steps: [],
   openMs: 1,
@@ -37,9 +41,9 @@ Deno.test("the other members' history is fetched after each change, and then per
   const taken: (LeadershipRecord | HistoryEvent)[] = [];
   const event = { at: won.at, node: "b", kind: "read_only", message: "cutover" };
   const answers: Record<string, CallResult> = {
-    b: { ok: { parts: [won, { kind: "of a later version" }], events: [event] } },
+    b: { ok: { parts: [encodeRecord(won), { kind: "of a later version" }], events: [event] } },
     // An agent of an earlier version.
-    old: { failed: { kind: "rpc", name: "refused", because: "Node old knows no method" } },
+    old: { failed: { kind: "rpc", name: "refused", message: "Node old knows no method" } },
   };
   const rounds = new HistorySync({
     self: "a",

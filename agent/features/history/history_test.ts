@@ -46,7 +46,7 @@ function won(term: number, more: Partial<LeadershipRecord> = {}): LeadershipReco
     revision: 1,
     before: null,
   } as const;
-  const rest = { stood: "silence", silentMs: null, votes: [], steps: [], openMs: 1 } as const;
+  const rest = { stood: "silence", unreachableMs: null, votes: [], steps: [], openMs: 1 } as const;
   return { ...told, ...rest, ...more } as LeadershipRecord;
 }
 
@@ -88,7 +88,7 @@ Deno.test("the history is bounded, and keeps the latest revision of the newest r
   assert.equal(history.parts[0]?.term, 500);
   history.add([won(500, { revision: 3 }), won(500, { revision: 2 })]);
   assert.equal(history.parts[0]?.revision, 3);
-  const steps = [{ name: "open", sentence: "x".repeat(300_000), ms: 1 }];
+  const steps = [{ name: "open", message: "x".repeat(300_000), ms: 1 }];
   history.add([won(501, { steps }), won(502, { steps })]);
   assert.ok(JSON.stringify(history.parts).length < 420_000);
   assert.equal(history.parts[0]?.term, 502);
@@ -103,17 +103,17 @@ Deno.test("a leader that left no record is reconstructed from its predecessor an
     at: "2026-08-01T00:00:02.500Z",
     revision: 1,
     reasons: [{ name: "handed_over", node: "a" }],
-    sentence: "handed over to a",
+    message: "handed over to a",
     opened: true,
-    awayMs: 120,
+    downtimeMs: 120,
     givenUp: "",
     pendingRequest: null,
   } as const;
   const later = won(4, { node: "c", before: { id: "a", term: 3 } });
   const changes = changesOf([later, handedOver, won(2)], "c");
   assert.deepEqual(changes.map(({ term, leader }) => `${term} ${leader}`), ["4 c", "3 a", "2 b"]);
-  const { before, cause, writesAway, opened, at } = changes[1] ?? {};
-  assert.deepEqual([before, cause?.name, writesAway, opened, at], [
+  const { before, cause, downtime, opened, at } = changes[1] ?? {};
+  assert.deepEqual([before, cause?.name, downtime, opened, at], [
     "b",
     "handed_over",
     { ms: 120, atMost: false },
@@ -134,22 +134,22 @@ Deno.test("write downtime lasts until the successor of an interim leader is writ
   };
   const died = {
     ...rest,
-    ...{ term: 2, node: "a", opened: true, awayMs: 900 },
+    ...{ term: 2, node: "a", opened: true, downtimeMs: 900 },
     kind: "lost",
     reasons: [{ name: "server_unavailable", health: "dead" }],
-    sentence: "my server is dead",
+    message: "my server is dead",
   } as const;
   const handedOver = {
     ...rest,
-    ...{ term: 3, node: "b", opened: false, awayMs: 90 },
+    ...{ term: 3, node: "b", opened: false, downtimeMs: 90 },
     kind: "lost",
     reasons: [{ name: "handed_over", node: "c" }],
-    sentence: "handed over to c",
+    message: "handed over to c",
   } as const;
   const interim = won(3, { node: "b", before: { id: "a", term: 2 }, openMs: null });
   const next = won(4, { node: "c", before: { id: "b", term: 3 } });
   const changes = changesOf([next, handedOver, interim, died], "c");
-  assert.deepEqual(changes.map(({ term, opened, writesAway }) => [term, opened, writesAway?.ms]), [
+  assert.deepEqual(changes.map(({ term, opened, downtime }) => [term, opened, downtime?.ms]), [
     [4, true, undefined],
     [3, false, 900],
   ]);

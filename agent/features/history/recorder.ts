@@ -109,9 +109,9 @@ export class Recorder {
       at: date(),
       revision: 0,
       reasons: [why],
-      sentence: reasonMessage(why),
+      message: reasonMessage(why),
       opened: true,
-      awayMs: null,
+      downtimeMs: null,
       givenUp: "",
       pendingRequest: null,
     };
@@ -166,7 +166,7 @@ export class Recorder {
       before,
       stood: before === null ? "founding" : this.#campaign.stood,
       ...forced ? { forced } : {},
-      silentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
+      unreachableMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
       ...this.#service.at === null ? {} : { downMs: Math.round(at - this.#service.at) },
       votes: granted.map(([node, vote]) => {
         return { node, granted: vote.granted, held: truncateSet(vote.position) };
@@ -202,9 +202,9 @@ export class Recorder {
       at: begun.date,
       revision: 0,
       reasons: truncateReasons(chain(why)),
-      sentence: truncateMessage(reasonMessage(why)),
+      message: truncateMessage(reasonMessage(why)),
       opened: former.stage === "leading",
-      awayMs: null,
+      downtimeMs: null,
       givenUp: "",
       pendingRequest: former.server.healthWarning === "binlog_missing"
         ? "binlog_missing"
@@ -224,7 +224,7 @@ export class Recorder {
       if (writableTerm <= term) continue;
       this.#downSince.delete(term);
       const lost = this.#recordedLost(this.#lost?.cluster, term);
-      if (lost !== undefined) this.#recordLost({ ...lost, awayMs: Math.round(at - since) });
+      if (lost !== undefined) this.#recordLost({ ...lost, downtimeMs: Math.round(at - since) });
     }
   }
 
@@ -239,7 +239,7 @@ export class Recorder {
     if (campaign === null) return;
     campaign.steps.push({
       name,
-      sentence: truncateMessage(message),
+      message: truncateMessage(message),
       ms: Math.round(at - campaign.at),
     });
   }

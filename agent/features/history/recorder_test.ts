@@ -67,7 +67,7 @@ Deno.test("the elected node records the cause, the votes, each step and the prom
   const [change] = changesOf(parts(), "c");
   assert.deepEqual(change?.cause, {
     name: "silence",
-    sentence: "a was unreachable for 3.0 s",
+    message: "a was unreachable for 3.0 s",
     reasons: [],
   });
   assert.deepEqual(change?.steps.map(({ name, ms }) => [name, ms]), [
@@ -80,7 +80,7 @@ Deno.test("the elected node records the cause, the votes, each step and the prom
   assert.deepEqual(change?.votes, [{ node: "c", granted: "yes", held: `${uuid}:1-9` }]);
   assert.deepEqual([change?.leader, change?.before, change?.opened], ["b", "a", true]);
   // From a's last heartbeat until b is writable.
-  assert.deepEqual(change?.writesAway, { ms: 3_250, atMost: true });
+  assert.deepEqual(change?.downtime, { ms: 3_250, atMost: true });
 });
 
 Deno.test("an election is timed from the winning round and keeps the first round's cause", () => {
@@ -96,7 +96,7 @@ Deno.test("an election is timed from the winning round and keeps the first round
   assert.equal(change?.cause.name, "agent_gone");
   assert.deepEqual(change?.steps.map(({ name, ms }) => [name, ms])[0], ["asking", 0]);
   assert.equal(change?.steps.filter(({ name }) => name === "asking").length, 1);
-  assert.deepEqual(change?.writesAway, { ms: 3_250, atMost: true });
+  assert.deepEqual(change?.downtime, { ms: 3_250, atMost: true });
 });
 
 Deno.test("the previous leader records the cause and measures the write downtime", () => {
@@ -113,8 +113,8 @@ Deno.test("the previous leader records the cause and measures the write downtime
   elects(other.recorder, { transferGranted: true });
   const [change] = changesOf(mergeRecords(one.parts(), other.parts()), "c");
   assert.equal(change?.cause.name, "server_unavailable");
-  assert.equal(change?.cause.sentence, "MySQL on a was down");
-  assert.deepEqual(change?.writesAway, { ms: 400, atMost: false });
+  assert.equal(change?.cause.message, "MySQL on a was down");
+  assert.deepEqual(change?.downtime, { ms: 400, atMost: false });
   assert.equal(change?.givenUp, `${uuid}:8-9`);
 });
 
@@ -146,7 +146,7 @@ Deno.test("downtime begins at the last commit, or at the last response of an idl
   for (const [name, [serverAt, ms]] of Object.entries(cases)) {
     const { recorder, parts } = resigned(serverAt);
     recorder.changed(state("follower", 5, { leader: { term: 5, writable: true } }), 40_300);
-    assert.equal(parts().find((part) => part.kind === "lost")?.awayMs, ms, name);
+    assert.equal(parts().find((part) => part.kind === "lost")?.downtimeMs, ms, name);
   }
 });
 
@@ -163,8 +163,8 @@ Deno.test("an outage over several terms is reported once, and in full", () => {
   }
   recorder.changed(state("leader", 6, { stage: "leading" }), 46_000);
   const [changes, whole] = [changesOf(parts(), "c"), { ms: 36_000, atMost: false }];
-  assert.deepEqual(changes.map(({ writesAway }) => writesAway), [null, whole]);
-  assert.deepEqual(lastChange(changes)?.writesAway, whole);
+  assert.deepEqual(changes.map(({ downtime }) => downtime), [null, whole]);
+  assert.deepEqual(lastChange(changes)?.downtime, whole);
 });
 
 Deno.test("the bound for a lost host includes an earlier stall, but not its late return", () => {
@@ -179,7 +179,7 @@ Deno.test("the bound for a lost host includes an earlier stall, but not its late
   late.recorder.changed(state("follower", 5, { leader: { term: 5, writable: true } }), 100_000);
   for (const known of [parts(), mergeRecords(parts(), late.parts())]) {
     const [change] = changesOf(readRecords(known.map(encodeRecord)), "c");
-    assert.deepEqual(change?.writesAway, { ms: 14_450, atMost: true });
+    assert.deepEqual(change?.downtime, { ms: 14_450, atMost: true });
   }
 });
 
@@ -193,7 +193,7 @@ Deno.test("a switchover is timed from the demotion", () => {
   recorder.changed(state("follower", 5, { leader: { term: 5, writable: true } }), 350);
   const [part] = parts();
   assert.ok(part?.kind === "lost");
-  assert.deepEqual([part.reasons[0]?.name, part.awayMs], ["handed_over", 150]);
+  assert.deepEqual([part.reasons[0]?.name, part.downtimeMs], ["handed_over", 150]);
 });
 
 Deno.test("an aborted switchover is not recorded", () => {
@@ -211,7 +211,7 @@ Deno.test("after a host crash, the agent records the rewind once it is back", ()
   recorder.rewound(position(`${uuid}:1-9`), position(`${uuid}:1-8`));
   const [part] = parts();
   assert.ok(part?.kind === "lost");
-  assert.deepEqual([part.term, part.givenUp, part.awayMs], [4, `${uuid}:9`, null]);
+  assert.deepEqual([part.term, part.givenUp, part.downtimeMs], [4, `${uuid}:9`, null]);
   // After another restart, the same record is updated.
   const again = member("a", parts());
   again.recorder.changed(state("follower", 5, { lastLeader: a }), 10);

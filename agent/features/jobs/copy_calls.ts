@@ -147,7 +147,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       deadlineMs: callMs,
     });
     if ("ok" in answer) return answer.ok;
-    throw new Error(`${id} refused the clone request: ${answer.failed.because}`);
+    throw new Error(`${id} refused the clone request: ${answer.failed.message}`);
   };
   const scan = async <M extends "copy.size" | "copy.inventory">(
     id: string,
@@ -178,7 +178,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
     size: async (donor, control) => {
       const answer = await scan(donor, "copy.size", control);
       if ("ok" in answer) return answer.ok.bytes;
-      control.report(`Cannot measure the data of ${donor}: ${answer.failed.because}`);
+      control.report(`Cannot measure the data of ${donor}: ${answer.failed.message}`);
       return null;
     },
     settings: async (donor) => {
@@ -193,7 +193,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       const answer = await scan(donor, "copy.inventory", control);
       if ("ok" in answer) return answer.ok;
       if (isError(answer.failed, "methodNotFound")) return null;
-      throw new Error(`Cannot list the tables of ${donor}: ${answer.failed.because}`);
+      throw new Error(`Cannot list the tables of ${donor}: ${answer.failed.message}`);
     },
     position: async (leader) => {
       const { executed, owned } = await call(leader, "copy.position");

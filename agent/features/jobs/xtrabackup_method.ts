@@ -90,7 +90,7 @@ async function check(
   const own = here === null
     ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
     : versionProblems(here, donor.version);
-  if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.because}`];
+  if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.message}`];
   const { problems, toolVersion } = answer.ok;
   const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);
   return [...own, ...[...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`)];
@@ -123,7 +123,7 @@ async function copy(
     deadlineMs: callMs,
   });
   if ("failed" in begun) {
-    throw new Error(`Donor ${donor.id} did not start the transfer: ${begun.failed.because}`);
+    throw new Error(`Donor ${donor.id} did not start the transfer: ${begun.failed.message}`);
   }
   control.report(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
   try {
@@ -169,9 +169,9 @@ async function follow(
 /** Null if the donor is unreachable, which may be temporary. */
 function readProgress(answer: CallResult<Result<"backup.sent">>, donor: string): Sent | null {
   if ("ok" in answer) return answer.ok;
-  const { kind, because } = answer.failed;
+  const { kind, message } = answer.failed;
   if (kind === "rpc" || kind === "decode") {
-    throw new Error(`The transfer failed on donor ${donor}: ${because}`);
+    throw new Error(`The transfer failed on donor ${donor}: ${message}`);
   }
   return null;
 }

@@ -68,7 +68,7 @@ function open(stage: Stage) {
   const peers: Peers = {
     call: async (_, { method, params }, { deadlineMs, signal }) => {
       if (frozen()) await silence(clock, deadlineMs, signal);
-      if (frozen() || away()) return { failed: { kind: "timeout", because: "no answer" } };
+      if (frozen() || away()) return { failed: { kind: "timeout", message: "no answer" } };
       const context = {
         from: null,
         cluster: null,
@@ -81,7 +81,7 @@ function open(stage: Stage) {
         return { ok: await run(params, context) };
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
-        return { failed: { kind: "rpc", name: "refused", because: error.message } };
+        return { failed: { kind: "rpc", name: "refused", message: error.message } };
       }
     },
   };

@@ -144,6 +144,6 @@ export class SwitchoverScheduler {
     log.write("info", `Starting the scheduled switchover to ${successor.id}`, {});
     const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
     const answer = await callPeer(peers, successor.id, call);
-    return "ok" in answer ? null : answer.failed.because;
+    return "ok" in answer ? null : answer.failed.message;
   }
 }

@@ -103,7 +103,7 @@ Deno.test("the leader switches over at the scheduled time, also after an agent r
 Deno.test("a failure stays in the status until the switchover is cancelled", async () => {
   const stage = new Stage();
   const leader = await stage.start();
-  stage.answer = { failed: { kind: "rpc", name: "refused", because: "month end runs" } };
+  stage.answer = { failed: { kind: "rpc", name: "refused", message: "month end runs" } };
   await leader.order(minute);
   await stage.clock.advance(10 * minute);
   assert.equal(stage.asked.length, 1, "asked once");

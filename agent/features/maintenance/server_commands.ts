@@ -227,7 +227,7 @@ export class ServerCommands {
       if ("ok" in answer) {
         if (await this.#until(switchoverMs, () => !leadership.leads())) return true;
         reason = "the switchover timed out";
-      } else reason = answer.failed.because;
+      } else reason = answer.failed.message;
     }
     if (force) return false;
     throw new Error(

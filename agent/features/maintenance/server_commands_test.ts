@@ -209,7 +209,7 @@ Deno.test("a leader switches over before its server is touched", async () => {
 Deno.test("a leader without a successor refuses a shutdown unless it is forced", async () => {
   const failures: readonly (readonly [World["candidate"], CallResult])[] = [
     [{ reason: "b does not answer" }, { ok: { sentences: [] } }],
-    [{ id: "b" }, { failed: { kind: "rpc", name: "refused", because: "my applier stopped" } }],
+    [{ id: "b" }, { failed: { kind: "rpc", name: "refused", message: "my applier stopped" } }],
   ];
   for (const [candidate, takeover] of failures) {
     const world = new World();
@@ -434,7 +434,7 @@ Deno.test("a package upgrade's stop ends with the process, but an earlier stop o
 Deno.test("a stop by systemd fences a primary whose switchover is refused", async () => {
   const world = new World();
   world.leads = true;
-  world.takeover = { failed: { kind: "timeout", because: "no answer" } };
+  world.takeover = { failed: { kind: "timeout", message: "no answer" } };
   await (await world.commands())("mysql.prestop", { pid: 7 });
   assert.deepEqual(world.done.slice(1), ["leave", "fence"]);
 });

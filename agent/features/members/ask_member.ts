@@ -22,9 +22,9 @@ export async function askMember(options: AskOptions, envelope: Envelope): Promis
   const question = { method: "raft.message", params: encodeEnvelope(envelope) };
   const answer = await peers.call(envelope.to, question, { deadlineMs });
   if ("failed" in answer) {
-    const { kind, because } = answer.failed;
+    const { kind, message } = answer.failed;
     const name = "name" in answer.failed ? String(answer.failed.name) : kind;
-    return { reason: because, name: silences.has(kind) ? null : name };
+    return { reason: message, name: silences.has(kind) ? null : name };
   }
   const decoded = decodeEnvelope(answer.ok);
   return decoded.kind === "refused"

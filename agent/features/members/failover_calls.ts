@@ -296,7 +296,7 @@ function repliesOf(answers: ReadonlyMap<NodeId, MemberReply>): ReadonlyMap<NodeI
 function refuseUnclear(answers: ReadonlyMap<NodeId, MemberReply>): void {
   const errors = [...answers].flatMap(([node, answer]) =>
     "reason" in answer && answer.name !== null && answer.name !== "wrongCluster"
-      ? [{ node, because: answer.reason, reason: answer.name }]
+      ? [{ node, cause: answer.reason, reason: answer.name }]
       : []
   );
   const outdated = errors.filter(({ reason }) => reason === "invalidParams");

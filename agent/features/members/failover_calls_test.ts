@@ -29,9 +29,9 @@ const membership = {
   members: [a, b, c, d, e].map((id) => ({ id, member: `member-${id}`, kind: "voter" })),
 } as unknown as Membership;
 
-const silent: CallResult = { failed: { kind: "timeout", because: "no answer" } };
+const silent: CallResult = { failed: { kind: "timeout", message: "no answer" } };
 const outdated = {
-  failed: { kind: "rpc", name: "invalidParams", because: 'Cannot read the message as "kind" ...' },
+  failed: { kind: "rpc", name: "invalidParams", message: 'Cannot read the message as "kind" ...' },
 } as CallResult;
 
 function inventory(changes: Partial<InventoryReply> = {}): InventoryReply {
@@ -139,7 +139,7 @@ Deno.test("nothing is stored if the operator confirmed other evictions", async (
 });
 
 Deno.test("an agent that answers with an error is not evicted", async () => {
-  const busy = { failed: { kind: "rpc", name: "busy", because: "too many calls" } } as CallResult;
+  const busy = { failed: { kind: "rpc", name: "busy", message: "too many calls" } } as CallResult;
   const named = new Named({ [d]: busy });
   await assert.rejects(
     named.call("cluster.survey"),

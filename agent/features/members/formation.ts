@@ -162,9 +162,9 @@ async function joinThrough(
   const answer = await callPeer(options.peers, member.id, { method, params, deadlineMs: joinMs });
   const where = `${member.id} belongs to cluster ${member.cluster}`;
   if ("failed" in answer) {
-    const { because } = answer.failed;
-    if (isError(answer.failed, "busy")) return { kind: "pending", reason: [because] };
-    const [first = because, ...others] = reasonsOf(answer.failed);
+    const { message } = answer.failed;
+    if (isError(answer.failed, "busy")) return { kind: "pending", reason: [message] };
+    const [first = message, ...others] = reasonsOf(answer.failed);
     return {
       kind: "refused",
       reason: [`${where}, which ${options.self} cannot join: ${first}`, ...others],

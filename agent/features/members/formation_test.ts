@@ -196,7 +196,7 @@ Deno.test("a failed preflight blocks a bootstrap or join, and names nodes that n
 Deno.test("a refused connection suggests /etc/hosts for a host name, but not for an address", async () => {
   const reason = "Node refused the connection: no agent runs there";
   const refusals = await Promise.all(["db2:8801", "10.0.0.2:8801"].map(async (id) => {
-    const call = () => Promise.resolve({ failed: { kind: "refused", because: reason } } as const);
+    const call = () => Promise.resolve({ failed: { kind: "refused", message: reason } } as const);
     const formed = await addMembers({ ...options([introduction("a:1")]), peers: { call } }, [id]);
     return formed.kind === "refused" ? formed.reason.join() : "";
   }));

@@ -145,5 +145,5 @@ export class LogTransfer {
 
 function valueOf<T>(result: CallResult<T>): T {
   if ("ok" in result) return result.ok;
-  throw new Error(result.failed.because);
+  throw new Error(result.failed.message);
 }

@@ -246,9 +246,9 @@ export class MembershipCalls {
       deadlineMs: 2 * deadlineMs,
     });
     if ("failed" in answer) {
-      const { kind, because } = answer.failed;
+      const { kind, message } = answer.failed;
       return {
-        reason: because,
+        reason: message,
         lost: leaderUnreachable.has(kind) || isError(answer.failed, "busy"),
       };
     }

@@ -116,7 +116,7 @@ class Leader {
           return () => {};
         },
       },
-      peers: { call: () => Promise.resolve({ failed: { kind: "timeout", because: "silent" } }) },
+      peers: { call: () => Promise.resolve({ failed: { kind: "timeout", message: "silent" } }) },
       nodeInfo: () => {
         if (this.asked.length > 0) {
           return { members: this.members, idle: [] } as unknown as NodeInfo;

@@ -38,7 +38,7 @@ async function readNode({ peers }: Caller, id: string): Promise<NodeReplication>
   });
   if ("ok" in answer) return answer.ok;
   const error = !isError(answer.failed, "methodNotFound")
-    ? answer.failed.because
+    ? answer.failed.message
     : "its agent is too old: upgrade it";
   return { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
 }
@@ -55,8 +55,8 @@ export async function runStep(
     deadlineMs: stepMs,
   });
   if ("ok" in answer) return answer.ok;
-  const { because } = answer.failed;
-  throw new (isError(answer.failed, "busy") ? NotCaughtUp : Error)(`${id}: ${because}`);
+  const { message } = answer.failed;
+  throw new (isError(answer.failed, "busy") ? NotCaughtUp : Error)(`${id}: ${message}`);
 }
 
 /**

@@ -97,7 +97,7 @@ async function ask<M extends MethodName, Own>(
     if (id === self) return await own();
     const answer = await callPeer(peers, id, call);
     if ("ok" in answer) return answer.ok;
-    if (!isError(answer.failed, "methodNotFound")) errors.push([id, answer.failed.because]);
+    if (!isError(answer.failed, "methodNotFound")) errors.push([id, answer.failed.message]);
   } catch (error) {
     errors.push([id, messageOf(error)]);
   }

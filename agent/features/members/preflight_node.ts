@@ -80,7 +80,7 @@ export class PreflightCalls {
   async #call(id: string): Promise<string | null> {
     const call = { method: "node.ping", params: {}, deadlineMs: loginProbeMs } as const;
     const answer = await callPeer(this.#options.peers, id, call);
-    return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.because;
+    return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.message;
   }
 
   async #login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {

@@ -10,7 +10,7 @@ import type { CallResult } from "../../base/schemas/calls.ts";
 const ids = ["10.0.0.1:8801", "10.0.0.2:8801", "10.0.0.3:8801"] as const;
 const [first, second, third] = ids;
 const unknownMethod: CallResult = {
-  failed: { kind: "rpc", name: "methodNotFound", because: "unknown" },
+  failed: { kind: "rpc", name: "methodNotFound", message: "unknown" },
 };
 
 /** Fake hosts with injectable faults. */
@@ -51,7 +51,7 @@ class Hosts {
     } catch (error) {
       // Other errors appear only in the remote log.
       const reason = error instanceof RpcError ? error.message : `Node ${id} has a fault`;
-      return { failed: { kind: "rpc", name: "refused", because: reason } } as const;
+      return { failed: { kind: "rpc", name: "refused", message: reason } } as const;
     }
   };
 

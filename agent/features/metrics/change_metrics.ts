@@ -71,7 +71,7 @@ export function lastChangeMetrics(changes: readonly Change[]): readonly Metric[]
   const last = changes.find(({ opened }) => opened);
   if (last === undefined) return [];
   const { at, steps } = last;
-  const writesAway = lastChange(changes.slice(changes.indexOf(last)))?.writesAway ?? null;
+  const downtime = lastChange(changes.slice(changes.indexOf(last)))?.downtime ?? null;
   return [
     gauge(
       "xenon_last_change_timestamp_seconds",
@@ -91,12 +91,12 @@ export function lastChangeMetrics(changes: readonly Change[]): readonly Metric[]
     gauge(
       "xenon_writes_away_last_seconds",
       "Write downtime of the last leadership change, from the last completed commit.",
-      writesAway === null ? null : writesAway.ms / 1_000,
+      downtime === null ? null : downtime.ms / 1_000,
     ),
     gauge(
       "xenon_writes_away_last_is_bound",
       "1 if that downtime is an upper bound.",
-      writesAway === null ? null : Number(writesAway.atMost),
+      downtime === null ? null : Number(downtime.atMost),
     ),
   ];
 }

@@ -9,9 +9,9 @@ function change(term: number, cause: string, more: Partial<Change> = {}): Change
     at: "2026-07-31T15:58:00.000Z",
     leader: "b:1",
     before: "a:1",
-    cause: { name: cause, sentence: "", reasons: [] },
+    cause: { name: cause, message: "", reasons: [] },
     opened: true,
-    writesAway: { ms: 400, atMost: false },
+    downtime: { ms: 400, atMost: false },
     votes: [],
     steps: [],
     givenUp: "",
@@ -59,7 +59,7 @@ Deno.test("the terms of a different cluster are counted separately", () => {
 });
 
 Deno.test("the last change reports the duration of each step", () => {
-  const step = (name: string, ms: number) => ({ name, ms, sentence: "" });
+  const step = (name: string, ms: number) => ({ name, ms, message: "" });
   const steps = [
     step("asking", 0),
     step("voting", 10),

@@ -316,7 +316,7 @@ export class BinlogPurger {
       params: {},
       deadlineMs: statusMs,
     });
-    if ("failed" in answer) return unknown(answer.failed.because);
+    if ("failed" in answer) return unknown(answer.failed.message);
     const { mysql, backup, role } = answer.ok;
     const copying = backup.state !== "NONE" && backup.state !== "";
     if (mysql.state !== "ALIVE") return { ...unknown("its MySQL does not answer"), copying };

@@ -63,7 +63,7 @@ class World {
 
   #answer(id: string): CallResult {
     const last = this.executed[id] ?? null;
-    if (last === null) return { failed: { kind: "timeout", because: "no answer" } };
+    if (last === null) return { failed: { kind: "timeout", message: "no answer" } };
     const status = statusOf(id, { executed: `${uuid}:1-${last}`, backup: this.backup });
     return { ok: { ...status, mysql: { ...status.mysql, receiverRunning: id !== this.stopped } } };
   }

@@ -32,6 +32,7 @@ import type { Security } from "../../transport/tls/security.ts";
 import { checkFiles } from "./check_files.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { serialQueue } from "../../../lib/serial_queue.ts";
+import { toReleased } from "../../base/schemas/released_keys.ts";
 
 export interface ReloadParts {
   readonly path: string;
@@ -76,7 +77,7 @@ export class Reload {
     if (valid === null) {
       const why = "The configuration has problems: the agent keeps the previous settings";
       logger.write("warning", why, {});
-      return { path, findings, changes: [] };
+      return { path, findings: toReleased(findings), changes: [] };
     }
     valid.applySecurity?.();
     const changes = [...config.compare(valid.written), ...this.#newSecrets(valid)];
@@ -88,7 +89,7 @@ export class Reload {
       await logger.flush(flushMs);
       logger.reopen();
     }
-    return { path, findings, changes };
+    return { path, findings: toReleased(findings), changes };
   }
 
   async #read(): Promise<
@@ -100,7 +101,7 @@ export class Reload {
       line: 0,
       column: 0,
       key: "",
-      sentence: message,
+      message,
     });
     try {
       const text = decodeFileText(await Deno.readFile(path));

@@ -216,7 +216,7 @@ class ClusterRestart {
     const params = encodeSubmitParams(restartKinds.server, this.#serverRequest);
     const call = { method: "jobs.submit", params, deadlineMs: restartCallMs } as const;
     const answer = await callPeer(this.#options.cluster, node, call);
-    if ("failed" in answer) throw new Error(`${node}: ${answer.failed.because}`);
+    if ("failed" in answer) throw new Error(`${node}: ${answer.failed.message}`);
     return answer.ok.number;
   }
 
@@ -256,7 +256,7 @@ class ClusterRestart {
       const answer = await callPeer(cluster, node, { ...call, deadlineMs: restartCallMs });
       if ("failed" in answer) {
         if (clock.now() - answeredAt < faultMsMax) continue;
-        throw new Error(answer.failed.because);
+        throw new Error(answer.failed.message);
       }
       const { job, lines } = answer.ok;
       [from, answeredAt] = [answer.ok.from + lines.length, clock.now()];
@@ -292,7 +292,7 @@ class ClusterRestart {
   }
 
   async #verdict(): Promise<string> {
-    return assessCluster(await gatherCluster(this.#options.cluster, restartCallMs)).sentence;
+    return assessCluster(await gatherCluster(this.#options.cluster, restartCallMs)).message;
   }
 }
 

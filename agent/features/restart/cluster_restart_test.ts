@@ -34,7 +34,7 @@ class Agents {
     }
     return Promise.resolve(
       change === "unreachable"
-        ? { failed: { kind: "refused", because: "connection refused" } }
+        ? { failed: { kind: "refused", message: "connection refused" } }
         : change === "older" && method === "restart.inspect"
         ? errorResult("methodNotFound", method)
         : { ok: this.#answer(id, method, change === "older" ? {} : change) },

@@ -103,7 +103,7 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
     mysqld: { ...alive.mysqld, restarting },
   });
   const clock = new FakeClock();
-  const late = { failed: { kind: "timeout", because: "no answer" } } as const;
+  const late = { failed: { kind: "timeout", message: "no answer" } } as const;
   let logged = alive.mysql.executed;
   let ofB: unknown = dead(true);
   const rewind = new Rewind({

@@ -106,7 +106,7 @@ export class PositionTracker {
     this.#calledAt.set(address, clock.now());
     if (this.#leader === address) this.#leader = null;
     if ("failed" in reply || reply.ok.cluster !== cluster) {
-      const reason = "failed" in reply ? reply.failed.because : "it belongs to another cluster";
+      const reason = "failed" in reply ? reply.failed.message : "it belongs to another cluster";
       return void this.#failures.set(address, `${address}: ${reason}`);
     }
     this.#failures.delete(address);

@@ -3,7 +3,7 @@ import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { CallResult } from "../../base/schemas/calls.ts";
 import { PositionTracker } from "./position.ts";
 
-const refused: CallResult = { failed: { kind: "refused", because: "connection refused" } };
+const refused: CallResult = { failed: { kind: "refused", message: "connection refused" } };
 
 function leads(host: string, term: number, cluster = "east"): CallResult {
   const primary = { term, source: { host, port: 3306 }, committed: "", origins: [] };

@@ -96,7 +96,7 @@ export async function call<M extends MethodName>(
 ): Promise<Result<M>> {
   const answer = await callPeer(peers, id, { deadlineMs: changeMs, ...request });
   if ("ok" in answer) return answer.ok;
-  throw new Error(`${id}: ${answer.failed.because}`);
+  throw new Error(`${id}: ${answer.failed.message}`);
 }
 
 /** Rejects unless every member responds. A witness has no `serverId`. */
@@ -109,7 +109,7 @@ export async function readMembers(peers: Peers, ids: readonly string[]) {
   return await Promise.all(answers.map(async (answer) => {
     if ("failed" in answer) {
       throw new Error(
-        `Cannot check the member ${answer.id}: ${answer.failed.because}; start or remove it`,
+        `Cannot check the member ${answer.id}: ${answer.failed.message}; start or remove it`,
       );
     }
     if (answer.ok.role === "WITNESS") return { ...answer.ok, serverId: null };

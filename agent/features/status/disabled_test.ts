@@ -65,7 +65,7 @@ async function warned(
       asked.push(id);
       return Promise.resolve(
         facts === undefined
-          ? { failed: { kind: "timeout", because: "no answer" } }
+          ? { failed: { kind: "timeout", message: "no answer" } }
           : { ok: answerOf(id, ids, facts) },
       );
     },

@@ -97,10 +97,10 @@ export const leaveFirst = 'if that is a mistake, run "xenon cluster leave" on it
 /** An agent in a cluster refuses calls from members of other clusters. */
 function describeFailure(
   id: string,
-  failed: { readonly kind: string; readonly because: string },
+  failed: { readonly kind: string; readonly message: string },
 ): string {
   if ("name" in failed && failed.name === "wrongCluster") {
-    return `${id} belongs to another cluster: ${failed.because}; ${leaveFirst}`;
+    return `${id} belongs to another cluster: ${failed.message}; ${leaveFirst}`;
   }
   const { host } = parseEndpoint(id) ?? { host: "" };
   // Debian's installer maps the host name to 127.0.1.1, and an agent listens on its name.
@@ -108,5 +108,5 @@ function describeFailure(
     ? `; if an agent runs there, its /etc/hosts may map ${host} to 127.0.1.1: map it to the ` +
       "network address, then restart the agent"
     : "";
-  return `${id} is unavailable: ${failed.because}${local}`;
+  return `${id} is unavailable: ${failed.message}${local}`;
 }

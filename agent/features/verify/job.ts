@@ -303,7 +303,7 @@ export class VerifyJob {
       const call = { method: "site.verified", params: summary, deadlineMs: callMs } as const;
       const answer = await callPeer(this.#options.cluster, report.primary, call);
       if ("failed" in answer) {
-        this.#task.report(`Cannot store the result: ${answer.failed.because}`);
+        this.#task.report(`Cannot store the result: ${answer.failed.message}`);
       }
       return;
     }
@@ -316,7 +316,7 @@ export class VerifyJob {
       const answer = await callPeer(this.#options.cluster, id, call);
       if ("ok" in answer || verdict === "unknown") return;
       this.#task.report(
-        `Cannot store the result on ${id}, so verify it again: ${answer.failed.because}`,
+        `Cannot store the result on ${id}, so verify it again: ${answer.failed.message}`,
       );
     }));
   }

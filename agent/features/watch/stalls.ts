@@ -127,7 +127,7 @@ export class Stalls {
     // During a pause no node would take over, and a restarted server would wait for the same disk.
     const stallMs = state().paused
       ? Infinity
-      : Math.max(config.mysql.stillMs, diskWorks ? config.mysql.busyMs : 0);
+      : Math.max(config.mysql.diskTimeoutMs, diskWorks ? config.mysql.busyMs : 0);
     const { stuck, news, waitedMs } = this.#binlog.see(poll.facts, {
       sending: poll.sendsBinlog === true,
       begun,

@@ -93,10 +93,10 @@ function ineligibility(facts: ServerFacts, own: Reason | null): Cause | null {
   const [first] = causes;
   if (first === undefined) return null;
   const reason = causes.length === 1 ? first : causes.map(reasonMessage).join("; ");
-  if (describeHolds(facts) !== null) return { name: "replication_held", because: reason };
+  if (describeHolds(facts) !== null) return { name: "replication_held", cause: reason };
   const { replication } = facts;
   if (replication !== null && applierHasFailed(replication) && relayLogLost(facts) === null) {
-    return { name: "applier_failed", because: reason };
+    return { name: "applier_failed", cause: reason };
   }
   // A delay counts as harmless for the failure tolerance, so it must be the only obstacle.
   const seconds = delaySecondsOf(facts);

@@ -10,6 +10,7 @@ import {
   seconds,
 } from "../../shared/cluster/changes.ts";
 import type { LeadershipRecord, Lost, Won } from "../../base/schemas/history.ts";
+import { type Released, toReleased } from "../../base/schemas/released_keys.ts";
 
 export interface WebhookEvent {
   /** The same for every retry. */
@@ -26,8 +27,8 @@ export interface WebhookEvent {
   /** Null if there is no leader. */
   readonly leader: string | null;
   readonly before: string | null;
-  readonly cause: Pick<Cause, "name" | "sentence">;
-  readonly writesAway: Change["writesAway"];
+  readonly cause: Released<Pick<Cause, "name" | "message">>;
+  readonly writesAway: Change["downtime"];
 }
 
 /** An event and when it is due, in Unix milliseconds. */
@@ -47,7 +48,7 @@ export interface Known {
 /** No member that this node reaches knows a writable primary. */
 export interface Outage {
   readonly cluster: string;
-  readonly cause: WebhookEvent["cause"];
+  readonly cause: Pick<Cause, "name" | "message">;
   /** It reaches no other member, so the cluster may be working without it. */
   readonly isolated: boolean;
 }
@@ -83,14 +84,14 @@ function observed({ self, parts, outage, leaderlessSinceMs: since }: Known): rea
       // A false report must not use up the id of a later outage in the same term.
       id: `${cluster}-${term}-missing${isolated ? `-${Math.round(since)}` : ""}`,
       type: "leader_missing",
-      text: `${self} knows no writable primary. ${cause.sentence}`,
+      text: `${self} knows no writable primary. ${cause.message}`,
       node: self,
       cluster,
       term,
       at: new Date(since).toISOString(),
       leader: null,
       before,
-      cause,
+      cause: toReleased(cause),
       writesAway: null,
     },
   }];
@@ -100,25 +101,25 @@ function changed({ parts }: Known, won: Won, openMs: number): Planned | null {
   const { cluster, term, at, node: leader } = won;
   const change = outageOf(parts, won);
   if (change === undefined) return null;
-  const { before, cause, writesAway } = change;
-  const isComplete = before === null || writesAway?.atMost === false;
-  const downtime = writesAway === null
+  const { before, cause, downtime: writeDowntime } = change;
+  const isComplete = before === null || writeDowntime?.atMost === false;
+  const downtime = writeDowntime === null
     ? ""
-    : `; write downtime: ${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
+    : `; write downtime: ${writeDowntime.atMost ? "at most " : ""}${seconds(writeDowntime.ms)}`;
   return {
     dueMs: Date.parse(at) + openMs + (isComplete ? 0 : recordWaitMs),
     event: {
       id: `${cluster}-${term}`,
       type: "leader_changed",
-      text: `${leader} is now the primary: ${cause.sentence}${downtime}`,
+      text: `${leader} is now the primary: ${cause.message}${downtime}`,
       node: leader,
       cluster,
       term,
       at,
       leader,
       before,
-      cause: { name: cause.name, sentence: cause.sentence },
-      writesAway,
+      cause: { name: cause.name, sentence: cause.message },
+      writesAway: writeDowntime,
     },
   };
 }
@@ -148,27 +149,27 @@ function missing(
   const isOver = parts.some((part) => part.cluster === cluster && part.term > term);
   const report = last.kind === "lost" ? whyLost(last) : whyReadOnly(parts, last);
   if (leaderlessSinceMs === null || isOver || report === null) return null;
-  const { what, before, cause: { name, sentence } } = report;
+  const { what, before, cause: { name, message } } = report;
   return {
     dueMs: Math.max(leaderlessSinceMs, Date.parse(at)) + missingMs,
     event: {
       id: `${cluster}-${term}-missing`,
       type: "leader_missing",
-      text: `${self} ${what}: ${sentence}`,
+      text: `${self} ${what}: ${message}`,
       node: self,
       cluster,
       term,
       at,
       leader: null,
       before,
-      cause: { name, sentence },
+      cause: { name, sentence: message },
       writesAway: null,
     },
   };
 }
 
 function whyLost(lost: Lost) {
-  if (lost.awayMs !== null) return null;
+  if (lost.downtimeMs !== null) return null;
   const what = "is no longer the leader, and no other leader is known";
   return { what, before: lost.node, cause: describeCause(lost) };
 }

@@ -13,9 +13,9 @@ const won: Won = {
   revision: 2,
   before: { id: "a:1", term: 6 },
   stood: "named",
-  silentMs: 200,
+  unreachableMs: 200,
   votes: [],
-  steps: [{ name: "elected", sentence: "elected", ms: 10 }],
+  steps: [{ name: "elected", message: "elected", ms: 10 }],
   openMs: 250,
 };
 const lost: Lost = {
@@ -26,9 +26,9 @@ const lost: Lost = {
   at: new Date(start - 100).toISOString(),
   revision: 1,
   reasons: [{ name: "server_unavailable", health: "dead" }],
-  sentence: "my server is dead",
+  message: "my server is dead",
   opened: true,
-  awayMs: 320,
+  downtimeMs: 320,
   givenUp: "",
   pendingRequest: null,
 };
@@ -44,6 +44,7 @@ Deno.test("the elected node reports a change as soon as it has the former leader
   assert.deepEqual([told?.dueMs, more], [start + 250, []]);
   const { text, id, leader, before, cause, writesAway } = told?.event ?? {};
   assert.deepEqual([id, leader, before, cause?.name], ["c-7", "b:1", "a:1", "server_unavailable"]);
+  assert.deepEqual(cause, { name: "server_unavailable", sentence: "MySQL on a:1 was down" });
   assert.deepEqual(writesAway, { ms: 320, atMost: false });
   assert.equal(text, "b:1 is now the primary: MySQL on a:1 was down; write downtime: 0.3 s");
   assert.deepEqual(planned("a:1", [won, lost]), [], "nobody else tells it");
@@ -52,7 +53,7 @@ Deno.test("the elected node reports a change as soon as it has the former leader
 });
 
 Deno.test("a former leader reports a missing leader while there is none", () => {
-  const alone = { ...lost, awayMs: null };
+  const alone = { ...lost, downtimeMs: null };
   const [told] = planned("a:1", [alone], start);
   assert.equal(told?.dueMs, start + 30_000);
   assert.deepEqual([told?.event.type, told?.event.leader], ["leader_missing", null]);
@@ -69,13 +70,19 @@ const between: Won = {
   ...won,
   node: "p:1",
   stood: "silence",
-  silentMs: 1_200,
-  steps: [{ name: "elected", sentence: "elected", ms: 100 }],
+  unreachableMs: 1_200,
+  steps: [{ name: "elected", message: "elected", ms: 100 }],
   openMs: null,
 };
 const handedOn: Lost = {
   ...lost,
-  ...{ term: 7, node: "p:1", at: new Date(start + 500).toISOString(), opened: false, awayMs: 90 },
+  ...{
+    term: 7,
+    node: "p:1",
+    at: new Date(start + 500).toISOString(),
+    opened: false,
+    downtimeMs: 90,
+  },
   reasons: [{ name: "handed_over", node: "b:1" }],
 };
 const next: Won = {

@@ -46,7 +46,13 @@ class Stage {
 
   win(term: number, webhooks?: Webhooks, before: string | null = null): void {
     const at = new Date(this.date()).toISOString();
-    const more = { stood: "founding", silentMs: null, votes: [], steps: [], openMs: 0 } as const;
+    const more = {
+      stood: "founding",
+      unreachableMs: null,
+      votes: [],
+      steps: [],
+      openMs: 0,
+    } as const;
     const told = { cluster: "c", term, node: "b:1", at, revision: 1 };
     const last = before === null ? null : { id: before, term: term - 1 };
     this.parts = [...this.parts, { kind: "won", ...told, before: last, ...more }];
@@ -137,7 +143,7 @@ Deno.test("after a reboot, an outage is posted once the members have confirmed i
   await stage.clock.advance(10);
   await stage.open();
   await stage.clock.advance(60_000);
-  stage.outage = { cluster: "c", cause: { name: "leader_missing", sentence: "" }, isolated: false };
+  stage.outage = { cluster: "c", cause: { name: "leader_missing", message: "" }, isolated: false };
   await stage.clock.advance(20_000);
   assert.deepEqual(stage.posted, []);
   await stage.clock.advance(60_000);

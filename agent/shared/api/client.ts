@@ -130,7 +130,7 @@ export async function relayCall(
     if (!(error instanceof ApiError)) throw error;
     const reason = error.message;
     return error.status === null
-      ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", because: reason } }
+      ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", message: reason } }
       : errorResult("refused", reason);
   }
 }

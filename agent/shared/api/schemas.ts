@@ -222,14 +222,14 @@ export const rpcAnswerSchema = v.variant("kind", [
 
 export function encodeRelayed(result: CallResult): Body<typeof rpcAnswerSchema> {
   if ("ok" in result) return { kind: "answered", result: result.ok };
-  const { failed, failed: { kind, because } } = result;
-  if (kind === "refused") return { kind: "silent", because, gone: true };
-  if (kind === "timeout") return { kind: "silent", because, late: true };
-  if (isUnreachable(failed)) return { kind: "silent", because };
-  if (kind === "denied") return { kind: "refused", because, denied: true };
-  if (isError(failed, "busy")) return { kind: "refused", because, busy: true };
+  const { failed, failed: { kind, message } } = result;
+  if (kind === "refused") return { kind: "silent", because: message, gone: true };
+  if (kind === "timeout") return { kind: "silent", because: message, late: true };
+  if (isUnreachable(failed)) return { kind: "silent", because: message };
+  if (kind === "denied") return { kind: "refused", because: message, denied: true };
+  if (isError(failed, "busy")) return { kind: "refused", because: message, busy: true };
   const reasons = reasonsOf(failed);
-  return { kind: "refused", because, ...reasons.length > 0 && { reasons } };
+  return { kind: "refused", because: message, ...reasons.length > 0 && { reasons } };
 }
 
 /** Of the names of errors, the API carries only "busy". */
@@ -238,9 +238,9 @@ export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
   const { because } = body;
   if (body.kind === "silent") {
     const kind = body.gone ? "refused" : body.late ? "timeout" : "unreachable";
-    return { failed: { kind, because } };
+    return { failed: { kind, message: because } };
   }
-  if (body.denied) return { failed: { kind: "denied", because } };
+  if (body.denied) return { failed: { kind: "denied", message: because } };
   return errorResult(body.busy ? "busy" : "refused", because, body.reasons);
 }
 

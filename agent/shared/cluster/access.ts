@@ -25,7 +25,7 @@ export async function setAccess(
   const { view, nodes } = seen;
   const cannot = `Cannot make the cluster ${params.readOnly ? "read-only" : "writable"}`;
   if (view?.role !== "LEADER") {
-    throw new Refusal(`${cannot}. ${assessCluster(seen).sentence}`, {
+    throw new Refusal(`${cannot}. ${assessCluster(seen).message}`, {
       next: "run xenon why, and repeat the command once there is a primary",
     });
   }
@@ -41,7 +41,7 @@ export async function setAccess(
     deadlineMs,
   });
   if ("failed" in answer) {
-    throw new Refusal(`${cannot}: ${answer.failed.because}`, {
+    throw new Refusal(`${cannot}: ${answer.failed.message}`, {
       next: "check xenon cluster status",
     });
   }

@@ -1,9 +1,9 @@
-/** What an operator should do, as data. The keys appear in JSON output. */
+/** What an operator should do, as data. The keys appear in JSON output, through `toReleased`. */
 export interface Advice {
   readonly node: string;
   /** The name of the reason or health warning. */
   readonly name: string;
-  readonly sentence: string;
+  readonly message: string;
   /** The command that the message recommends, if there is one. */
   readonly fix?: string;
   /** The statements that it recommends instead, separated by semicolons. */
@@ -16,5 +16,5 @@ export type Remedy = Omit<Advice, "node" | "name">;
 
 /** "what: command". */
 export function remedy(what: string, fix: string): Remedy {
-  return { sentence: `${what}: ${fix}`, fix };
+  return { message: `${what}: ${fix}`, fix };
 }

@@ -57,15 +57,15 @@ Deno.test("the verdict and rating of a standby show its upstream, lag and state"
     const upstream = { cluster: null, addresses: ["old:3306"], channel };
     const view = statusOf(primary, { upstream, readOnlyPrimary: true });
     assert.equal(rateUpstream(upstream).level, level);
-    assert.match(assessCluster({ nodes: [{ id: primary, ok: view }], view }).sentence, message);
+    assert.match(assessCluster({ nodes: [{ id: primary, ok: view }], view }).message, message);
   }
 });
 
 Deno.test("a site that was replaced is told to follow, not to accept writes", () => {
   const readOnly = { reason: "", replacedBy: "west" };
   const view = statusOf(primary, { readOnly, readOnlyPrimary: true });
-  const { sentence } = assessCluster({ nodes: [{ id: primary, ok: view }], view });
-  assert.match(sentence, /READ-ONLY; "xenon cluster follow"/);
+  const { message } = assessCluster({ nodes: [{ id: primary, ok: view }], view });
+  assert.match(message, /READ-ONLY; "xenon cluster follow"/);
 });
 
 Deno.test("failures on a standby are explained by their effect on replication", () => {

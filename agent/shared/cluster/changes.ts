@@ -9,8 +9,8 @@ import type {
 } from "../../base/schemas/history.ts";
 
 /**
- * One election, with its cause, steps and outcome. The keys appear in JSON output and must not
- * change.
+ * One election, with its cause, steps and outcome. The keys appear in JSON output, through
+ * `toReleased`.
  */
 export interface Change {
   readonly term: number;
@@ -23,7 +23,7 @@ export interface Change {
   /** Whether its server became writable. */
   readonly opened: boolean;
   /** An outage that spans several terms is reported once; see `lastChange`. */
-  readonly writesAway: ChangeDowntime | null;
+  readonly downtime: ChangeDowntime | null;
   readonly votes: readonly GivenVote[];
   readonly steps: readonly HistoryStep[];
   /** The previous leader's rewound GTIDs. */
@@ -35,7 +35,7 @@ export interface Change {
 export interface Cause {
   /** The name of the outermost reason, or of the campaign cause. */
   readonly name: string;
-  readonly sentence: string;
+  readonly message: string;
   readonly reasons: readonly Link[];
 }
 
@@ -53,7 +53,7 @@ const looksIdle = new Set<unknown>(["handed_over", "replicas_unconnected"]);
 
 const forcedCause: Cause = {
   name: "forced_failover",
-  sentence:
+  message:
     "an operator forced a failover without a majority, which may have lost acknowledged writes",
   reasons: [],
 };
@@ -76,7 +76,7 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
       before: before?.id ?? null,
       cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : describeCause(end),
       opened: won.openMs !== null,
-      writesAway: downtimeOf(won, end, own),
+      downtime: downtimeOf(won, end, own),
       votes: won.votes,
       steps: won.steps,
       givenUp: end?.givenUp ?? "",
@@ -87,18 +87,18 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
     right.term - left.term
   );
   return changes.map((change, index) =>
-    earlierDowntime(changes.slice(index + 1)) === null ? change : { ...change, writesAway: null }
+    earlierDowntime(changes.slice(index + 1)) === null ? change : { ...change, downtime: null }
   );
 }
 
 /** The newest change, with the write downtime of the whole outage that it ended. */
 export function lastChange([last, ...earlier]: readonly Change[]): Change | null {
-  return last ? { ...last, writesAway: earlierDowntime(earlier) ?? last.writesAway } : null;
+  return last ? { ...last, downtime: earlierDowntime(earlier) ?? last.downtime } : null;
 }
 
 /** The outage began earlier if the previous leader ended without becoming writable. */
 function earlierDowntime(earlier: readonly Change[]): ChangeDowntime | null {
-  return earlier[0]?.ended && !earlier[0].opened ? lastChange(earlier)?.writesAway ?? null : null;
+  return earlier[0]?.ended && !earlier[0].opened ? lastChange(earlier)?.downtime ?? null : null;
 }
 
 /**
@@ -114,17 +114,17 @@ function reconstructed(won: readonly Won[], lost: readonly Lost[]): readonly Cha
     const own = lost.find((part) => part.node === leader.id && part.term === leader.term);
     const former = lost.filter(({ term }) => term < leader.term)
       .reduce<Lost | null>((last, one) => last !== null && last.term > one.term ? last : one, null);
-    const downtimeMs = former?.awayMs ?? null;
+    const downtimeMs = former?.downtimeMs ?? null;
     return [{
       term: leader.term,
       at: former?.at ?? next.at,
       leader: leader.id,
       before: former?.node ?? null,
       cause: former === null
-        ? { name: "unknown", sentence: `${leader.id} left no record of the cause`, reasons: [] }
+        ? { name: "unknown", message: `${leader.id} left no record of the cause`, reasons: [] }
         : describeCause(former),
       opened: downtimeMs !== null,
-      writesAway: downtimeMs === null ? null : { ms: downtimeMs, atMost: false },
+      downtime: downtimeMs === null ? null : { ms: downtimeMs, atMost: false },
       votes: [],
       steps: [],
       givenUp: former?.givenUp ?? "",
@@ -135,9 +135,9 @@ function reconstructed(won: readonly Won[], lost: readonly Lost[]): readonly Cha
 
 /** The cause according to the previous leader's own record. */
 export function describeCause(lost: Lost): Cause {
-  const { reasons, node, sentence } = lost;
+  const { reasons, node, message } = lost;
   const name = reasons[0]?.name ?? "unknown";
-  return { name, sentence: commonCause(lost) ?? `${node}: ${sentence}`, reasons };
+  return { name, message: commonCause(lost) ?? `${node}: ${message}`, reasons };
 }
 
 /** Rewords common reasons around the node's name. Null for the others. */
@@ -168,9 +168,9 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
 }
 
 /** The cause as the elected node saw it, if the previous leader left no record. */
-function seenCause({ before, stood, silentMs }: Won): Cause {
+function seenCause({ before, stood, unreachableMs }: Won): Cause {
   const who = before?.id ?? "the previous leader";
-  const silence = silentMs === null ? "" : ` for ${seconds(silentMs)}`;
+  const silence = unreachableMs === null ? "" : ` for ${seconds(unreachableMs)}`;
   const messages = {
     founding: "the cluster was bootstrapped",
     named: `${who} resigned and named its successor`,
@@ -178,16 +178,16 @@ function seenCause({ before, stood, silentMs }: Won): Cause {
     agent_gone: `the agent on ${who} was down`,
     silence: `${who} was unreachable${silence}`,
   };
-  return { name: stood, sentence: messages[stood], reasons: [] };
+  return { name: stood, message: messages[stood], reasons: [] };
 }
 
 function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): ChangeDowntime | null {
-  const { silentMs, steps, before, stood } = won;
+  const { unreachableMs, steps, before, stood } = won;
   if (before === null) return null;
   // The record and the heartbeats of a leader that was never writable cover only part of the outage.
   const isPartial = end?.opened === false;
-  const measuredMs = isPartial ? null : end?.awayMs ?? null;
-  const downMs = won.downMs ?? (isPartial ? null : silentMs);
+  const measuredMs = isPartial ? null : end?.downtimeMs ?? null;
+  const downMs = won.downMs ?? (isPartial ? null : unreachableMs);
   const elected = steps.find(({ name }) => name === "elected");
   const openMs = won.openMs ?? othersOpenMs(won, own);
   const boundMs = downMs === null || openMs === null || !elected
@@ -205,8 +205,8 @@ function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): Cha
 
 /** For a leader that never became writable: the time from its campaign until another one did. */
 function othersOpenMs({ at }: Won, own: Lost | undefined): number | null {
-  if (own === undefined || own.opened || own.awayMs === null) return null;
-  return Date.parse(own.at) + own.awayMs - Date.parse(at);
+  if (own === undefined || own.opened || own.downtimeMs === null) return null;
+  return Date.parse(own.at) + own.downtimeMs - Date.parse(at);
 }
 
 /** "0.4 s", "12 s", "3 min 5 s". */

@@ -162,7 +162,7 @@ function replicate(ids: readonly string[], { nodes, view }: Gathered): string | 
 
 /** Why a member is not healthy under the leader that `view` names; null if it is. */
 export function unhealthy(node: StatusResult, view: NodeStatus): string | null {
-  if ("failed" in node) return `${node.id} is unreachable (${oneLine(node.failed.because)})`;
+  if ("failed" in node) return `${node.id} is unreachable (${oneLine(node.failed.message)})`;
   const { id, ok: status } = node;
   const healthy: readonly NodeStatus["role"][] = ["LEADER", "FOLLOWER", "WITNESS"];
   const idle = status.role === "IDLE" && view.idle.includes(id);

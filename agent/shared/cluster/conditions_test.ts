@@ -18,7 +18,7 @@ function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> 
   const nodes = guideNodes.map((id): StatusResult => {
     const change = id in changes ? changes[id] : {};
     if (change === null) {
-      return { id, failed: { kind: "unreachable", because: "no answer within 1.5 s" } };
+      return { id, failed: { kind: "unreachable", message: "no answer within 1.5 s" } };
     }
     return { id, ok: statusOf(id, change) };
   });

@@ -19,6 +19,7 @@ import {
 } from "./next_loss.ts";
 import { describeChange, type Line, oneLine, type Section, statusMessage, timeOf } from "./text.ts";
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
+import { toReleased } from "../../base/schemas/released_keys.ts";
 
 export interface Explained<V = Verdict> {
   readonly verdict: V;
@@ -37,12 +38,12 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
     : nodes;
   const statuses = {
     title: "Node status",
-    lines: shown.map((node) => ({ node: node.id, sentence: statusMessage(node) })),
+    lines: shown.map((node) => ({ node: node.id, message: statusMessage(node) })),
   };
   const remedies = { title: "What to do", lines: remedyLines(advice, verdict) };
   const changed = {
     title: "Last change of primary",
-    lines: lastChangeLines(last && view?.upstream ? { ...last, writesAway: null } : last),
+    lines: lastChangeLines(last && view?.upstream ? { ...last, downtime: null } : last),
   };
   const zones = zoneLosses(seen);
   const common = {
@@ -56,7 +57,7 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
     lastChange: last,
   };
   if (view === null || view.cluster === null) {
-    const value = { ...common, next: null, losses: [] };
+    const value = toReleased({ ...common, next: null, losses: [] });
     return { verdict, sections: [statuses, changed, remedies], value };
   }
   const leads = view.role === "LEADER";
@@ -72,59 +73,59 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
       { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, seen)) },
       {
         title: "Zones",
-        lines: zoneLines(seen).map((message) => ({ node: "", sentence: message })),
+        lines: zoneLines(seen).map((message) => ({ node: "", message })),
       },
       remedies,
     ],
-    value: { ...common, leader: leads ? view.id : null, term: view.term, next, losses },
+    value: toReleased({ ...common, leader: leads ? view.id : null, term: view.term, next, losses }),
   };
 }
 
 function remedyLines(advice: readonly Advice[], { name }: Verdict): readonly Line[] {
-  if (advice.length > 0) return advice.map(({ node, sentence }) => ({ node, sentence }));
+  if (advice.length > 0) return advice;
   const electing = name === "leader_missing" || name === "leader_opening";
   return [{
     node: "",
-    sentence: `${electing ? "Wait a few seconds" : "Nothing"}: all nodes are healthy`,
+    message: `${electing ? "Wait a few seconds" : "Nothing"}: all nodes are healthy`,
   }];
 }
 
 function lastChangeLines(last: Change | null): readonly Line[] {
   if (last === null) return [];
   const { ended, leader } = last;
-  const began = { node: "", sentence: describeChange(last) };
+  const began = { node: "", message: describeChange(last) };
   if (ended === null) return [began];
-  const message = `${leader} stepped down at ${timeOf(ended.at)}: ${oneLine(ended.sentence)}`;
-  return [{ node: "", sentence: message }, began];
+  const message = `${leader} stepped down at ${timeOf(ended.at)}: ${oneLine(ended.message)}`;
+  return [{ node: "", message }, began];
 }
 
 function outlookLines({ winner, chances, votes, needed }: Outlook): readonly Line[] {
   const lines = chances.map((candidate) => candidateLine(candidate, winner));
   if (votes >= needed) return lines;
   const message = `None: an election needs ${plural(needed, "vote")}, with only ${votes} available`;
-  return [{ node: "", sentence: message }, ...lines];
+  return [{ node: "", message }, ...lines];
 }
 
 function candidateLine(
-  { id, hindrance, ...policy }: CandidateOutlook,
+  { id, blocker, ...policy }: CandidateOutlook,
   winner: string | null,
 ): Line {
-  if (hindrance !== null) return { node: id, sentence: `not eligible: ${hindrance.sentence}` };
-  if (winner === null) return { node: id, sentence: "eligible, given enough votes" };
+  if (blocker !== null) return { node: id, message: `not eligible: ${blocker.message}` };
+  if (winner === null) return { node: id, message: "eligible, given enough votes" };
   const rank = id === winner ? "would be promoted" : "also eligible";
-  return { node: id, sentence: `${rank}${describePolicy(policy)}` };
+  return { node: id, message: `${rank}${describePolicy(policy)}` };
 }
 
-function lossLine({ node, then, successor, doubt, ...loss }: Loss, seen: ClusterView): Line {
+function lossLine({ node, then, successor, warning, ...loss }: Loss, seen: ClusterView): Line {
   if (then === "another_leads") {
-    const message = doubt === undefined
+    const message = warning === undefined
       ? `${successor} takes over within seconds${describeDependency(loss)}`
-      : `${successor} may take over, but has a health warning: ${doubt}`;
-    return { node, sentence: message };
+      : `${successor} may take over, but has a health warning: ${warning}`;
+    return { node, message };
   }
   const voter = seen.view !== null && unavailableVoters(seen) !== 0 ? "it or another voter" : "it";
   const until = then === "writes_go_on" ? describeDependency(loss) : ` until ${voter} is back`;
-  return { node, sentence: lossImpacts(seen)[then] + until };
+  return { node, message: lossImpacts(seen)[then] + until };
 }
 
 /** One element of `nodes` in the JSON output. */
@@ -140,7 +141,7 @@ function nodeJson(node: StatusResult): Readonly<Record<string, unknown>> {
 /** The names appear in JSON output and must not change. */
 interface NodeVerdict {
   readonly name: "node_silent" | "node_leads" | "node_well" | "node_unwell" | "node_unfit";
-  readonly sentence: string;
+  readonly message: string;
 }
 
 /** `xenon why NODE`: one node's state, whether it could be promoted, and what to do about it. */
@@ -150,51 +151,49 @@ export function explainNode(seen: ClusterView, node: StatusResult): Explained<No
   const losses = seen.view === null ? [] : nextLosses(seen);
   const own = losses.filter((loss) => loss.node === node.id);
   const whole = assessCluster(seen);
-  const remedies = advice.length === 0
-    ? [{ node: "", sentence: "Nothing: it is healthy" }]
-    : advice;
+  const remedies = advice.length === 0 ? [{ node: "", message: "Nothing: it is healthy" }] : advice;
   return {
     verdict,
     sections: [
-      { title: "Status", lines: [{ node: "", sentence: statusMessage(node) }] },
+      { title: "Status", lines: [{ node: "", message: statusMessage(node) }] },
       {
         title: "If it fails",
         lines: own.map((loss) => ({ ...lossLine(loss, seen), node: "" })),
       },
-      { title: "Cluster", lines: [{ node: "", sentence: whole.sentence }] },
-      { title: "What to do", lines: remedies.map(({ sentence }) => ({ node: "", sentence })) },
+      { title: "Cluster", lines: [{ node: "", message: whole.message }] },
+      { title: "What to do", lines: remedies.map(({ message }) => ({ node: "", message })) },
     ],
-    value: { verdict, cluster: whole, advice, nodes: [nodeJson(node)], losses: own },
+    value: toReleased({ verdict, cluster: whole, advice, nodes: [nodeJson(node)], losses: own }),
   };
 }
 
 function assessNode(seen: ClusterView, node: StatusResult): NodeVerdict {
   const { id } = node;
   if ("failed" in node || seen.view === null) {
-    const reason = "failed" in node ? oneLine(node.failed.because) : "";
-    return { name: "node_silent", sentence: `${id} is unreachable: ${reason}` };
+    const reason = "failed" in node ? oneLine(node.failed.message) : "";
+    return { name: "node_silent", message: `${id} is unreachable: ${reason}` };
   }
   const { view } = seen;
   if (id === view.id && view.role === "LEADER") {
-    return { name: "node_leads", sentence: assessCluster(seen).sentence };
+    return { name: "node_leads", message: assessCluster(seen).message };
   }
   const leads = view.role === "LEADER";
   const { rating, advice } = assessMember(seen, node);
-  const unhealthy = { name: "node_unwell", sentence: `${id}: ${rating.message}` } as const;
+  const unhealthy = { name: "node_unwell", message: `${id}: ${rating.message}` } as const;
   if (id === view.witness) {
     return advice.length > 0
       ? unhealthy
-      : { name: "node_well", sentence: `${id} is a voting witness` };
+      : { name: "node_well", message: `${id} is a voting witness` };
   }
   if (leads && rateReplication(seen, node).level === "bad") return unhealthy;
   const { chances } = nextLeader(seen, leads ? [view.id] : []);
-  const blocker = chances.find((chance) => chance.id === id)?.hindrance ?? null;
+  const blocker = chances.find((chance) => chance.id === id)?.blocker ?? null;
   const role = leads ? `is a replica of ${view.id}` : "has no primary to replicate from";
   if (blocker !== null) {
-    const message = `${id} ${role} and cannot be promoted: ${blocker.sentence}`;
-    return { name: "node_unfit", sentence: message };
+    const message = `${id} ${role} and cannot be promoted: ${blocker.message}`;
+    return { name: "node_unfit", message };
   }
   if (advice.length > 0) return unhealthy;
   const votes = view.voters.includes(id) ? "can be promoted" : "is not a voter";
-  return { name: "node_well", sentence: `${id} ${role} and ${votes}` };
+  return { name: "node_well", message: `${id} ${role} and ${votes}` };
 }

@@ -62,9 +62,9 @@ export async function askAudit(
   { deadlineMs, ...params }: AuditQuery & { readonly deadlineMs: number },
 ): Promise<ClusterAudit> {
   const replies = await Promise.all(nodes.map(async (node) => {
-    if ("failed" in node) return { id: node.id, reason: node.failed.because };
+    if ("failed" in node) return { id: node.id, reason: node.failed.message };
     const answer = await callPeer(cluster, node.id, { method: "audit.read", params, deadlineMs });
-    return "ok" in answer ? answer.ok : { id: node.id, reason: answer.failed.because };
+    return "ok" in answer ? answer.ok : { id: node.id, reason: answer.failed.message };
   }));
   return {
     entries: newest(

@@ -15,6 +15,7 @@ import {
 import { type ClusterView, failureName, type Gathered, type StatusResult } from "./gather.ts";
 import { isLastAcknowledger } from "./next_loss.ts";
 import { oneLine } from "./text.ts";
+import { fromReleased } from "../../base/schemas/released_keys.ts";
 
 export interface Problem extends Omit<Advice, "node"> {
   /** Replaces the member's usual state, such as "Read-only", in its rating. */
@@ -36,8 +37,8 @@ export const startFailures: readonly string[] = ["option_invalid", "start_failed
 
 const unreachable = {
   gone: remedy("start the agent on that host", "systemctl start xenon"),
-  late: { sentence: "check that its host is up and its agent is not frozen or overloaded" },
-  unreachable: { sentence: "restore its host or the network to it, then start its agent" },
+  late: { message: "check that its host is up and its agent is not frozen or overloaded" },
+  unreachable: { message: "restore its host or the network to it, then start its agent" },
 } as const;
 
 /** The other reasons have their remedy in the node's own status message. */
@@ -51,18 +52,18 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     transactions_extra: rebuild,
     transactions_skipped: rebuild,
     committed_missing: {
-      sentence: "bring back MySQL on the former primary, which has those transactions",
+      message: "bring back MySQL on the former primary, which has those transactions",
     },
     replication_held: remedy(
       "when the maintenance is done, resume replication",
       "xenon mysql release",
     ),
     transactions_uncertain: {
-      sentence:
+      message:
         "its vote counts again once it has caught up with a primary, or all voters are reachable",
     },
     transactions_lost: {
-      sentence: "it has lost transactions: bring back the members that have them",
+      message: "it has lost transactions: bring back the members that have them",
     },
     state_file_new: {
       ...remedy(
@@ -79,7 +80,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
       `xenon mysql rebuildme --from=${on} --force`,
     ),
     successor_awaited: {
-      sentence:
+      message:
         "bring back a node that may be writable, or set [raft] priority above 0 here and restart the agent",
     },
   };
@@ -90,7 +91,7 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   if ("failed" in node) {
     const [how, state] = [failureName(node.failed), ["bad", "Agent unreachable"] as const];
     return how === "refused"
-      ? [{ name: "agent_refuses", sentence: oneLine(node.failed.because), state }]
+      ? [{ name: "agent_refuses", message: oneLine(node.failed.message), state }]
       : [{ name: `agent_${how}`, ...unreachable[how], state }];
   }
   const { ok: status } = node;
@@ -122,8 +123,8 @@ function warningsOf({ troubles, role }: NodeStatus, view: NodeStatus): readonly 
       return { name, ...remedy(what, "xenon cluster switchover") };
     }
     return sourceFails && ["transactions_out_of_reach", "receiver_failed"].includes(name)
-      ? { name, sentence: `it needs no rebuild: ${view.id} cannot send its binary log` }
-      : { ...warning, sentence: message };
+      ? { name, message: `it needs no rebuild: ${view.id} cannot send its binary log` }
+      : { ...fromReleased(warning), message };
   });
 }
 
@@ -146,7 +147,7 @@ function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
     const what = "it was evicted; add it again, from a member";
     remedies.left_out = { ...remedy(what, `xenon cluster add ${id}`), on: view.id };
   } else if (!eviction?.transactions) {
-    remedies.left_out = { sentence: "it was evicted; readmit it as its status message describes" };
+    remedies.left_out = { message: "it was evicted; readmit it as its status message describes" };
   }
   return [...names].flatMap((name) => remedies[name] ? [{ name, ...remedies[name] }] : []);
 }
@@ -155,7 +156,7 @@ function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
 function whenSafe(problem: Problem, id: string, cluster: Gathered): Problem {
   const { fix, ...rest } = problem;
   if (!fix?.includes("rebuild")) return problem;
-  const after = (condition: string) => ({ ...rest, sentence: `${condition}: ${rest.sentence}` });
+  const after = (condition: string) => ({ ...rest, message: `${condition}: ${rest.message}` });
   if (["", id].includes(cluster.view.leader)) {
     // These messages name the condition themselves.
     const complete = ["diverged", "server_crashing"].includes(problem.name);
@@ -169,7 +170,7 @@ function whenSafe(problem: Problem, id: string, cluster: Gathered): Problem {
 type Symptom = Problem & Required<Pick<Problem, "state">>;
 
 function symptom(name: string, state: Symptom["state"], advice: Remedy | string): Symptom {
-  return { name, state, ...typeof advice === "string" ? { sentence: advice } : advice };
+  return { name, state, ...typeof advice === "string" ? { message: advice } : advice };
 }
 
 function serverProblem({ id, witness, role, mysql, mysqld }: NodeStatus): Symptom | null {
@@ -201,7 +202,7 @@ function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
       return symptom("writes_wait", blocked, "commits wait until more replicas acknowledge them");
     }
     if (!status.margin.reasons.some(({ name }) => name === "semi_sync_loose")) return null;
-    const repair = { sentence: status.margin.sentence, fix: "xenon raft enablechecksemisync" };
+    const repair = { message: status.margin.sentence, fix: "xenon raft enablechecksemisync" };
     return symptom("semi_sync_loose", ["bad", "Writes are not safe"], repair);
   }
   if (mysql.option === "READWRITE") {
@@ -235,23 +236,23 @@ function failoverProblem(status: NodeStatus, view: NodeStatus): Problem | null {
   }
   const mayLead = role !== "WITNESS" && view.voters.includes(id);
   if (unfit !== null && mayLead && !isIntended(name)) {
-    return { name, sentence: `fix this: ${oneLine(unfit.sentence)}` };
+    return { name, message: `fix this: ${oneLine(unfit.sentence)}` };
   }
   // Without a leader, no member is expected to replicate.
   if (view.leader === "") return null;
   if (role === "FOLLOWER" && !mysql.applierRunning) {
     const message = oneLine(mysql.lastError) || "the agent is starting the applier";
-    return { name: "applier_stopped", sentence: message };
+    return { name: "applier_stopped", message };
   }
   const uncounted = view.margin.reasons.find(({ node, name }) => node === id && !isIntended(name));
   const message = unhealthy({ id, ok: status }, view) ??
     (uncounted && `the primary does not count it for the failure tolerance (${uncounted.name})`);
   if (message) {
-    return { name: uncounted?.name ?? "replica_not_ready", sentence: oneLine(message) };
+    return { name: uncounted?.name ?? "replica_not_ready", message: oneLine(message) };
   }
   if (isDelayed(status) || Number(mysql.secondsBehind) < lagWarningSeconds) return null;
   return {
     name: "replica_lagging",
-    sentence: `it is ${mysql.secondsBehind} s behind, which lengthens a failover`,
+    message: `it is ${mysql.secondsBehind} s behind, which lengthens a failover`,
   };
 }

@@ -17,14 +17,14 @@ import { oneLine } from "./text.ts";
 /** Why a node would not be elected. */
 export interface Blocker {
   readonly name: string;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 /** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook {
   readonly id: string;
   /** Null if it is eligible. */
-  readonly hindrance: Blocker | null;
+  readonly blocker: Blocker | null;
   readonly priority: number;
   readonly zone: string;
 }
@@ -81,7 +81,7 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
     winner: enough && first?.blocker === null ? first.node.id : null,
     chances: chances.map(({ node, blocker }) => {
       const { priority = PRIORITY_MAX, zone = "" } = preferenceOf(node);
-      return { id: node.id, hindrance: blocker, priority, zone };
+      return { id: node.id, blocker, priority, zone };
     }),
     votes: voting.length,
     needed: quorum.q,
@@ -130,17 +130,17 @@ interface Others {
 }
 
 function blockerOf(node: StatusResult, { voting, view }: Others): Blocker | null {
-  if ("failed" in node) return { name: "silent", sentence: "it is unreachable" };
+  if ("failed" in node) return { name: "silent", message: "it is unreachable" };
   const { unfit, role, mysql } = node.ok;
   if (mysql.state !== "ALIVE") {
-    return { name: "server_unavailable", sentence: "its MySQL is not available" };
+    return { name: "server_unavailable", message: "its MySQL is not available" };
   }
   if (unfit !== null) {
-    return { name: unfit.reasons[0]?.name ?? "server_unfit", sentence: oneLine(unfit.sentence) };
+    return { name: unfit.reasons[0]?.name ?? "server_unfit", message: oneLine(unfit.sentence) };
   }
   // An older agent does not report a reason.
   if (role !== "LEADER" && role !== "FOLLOWER" && role !== "CANDIDATE") {
-    return { name: "server_unfit", sentence: `it is ${role}` };
+    return { name: "server_unfit", message: `it is ${role}` };
   }
   // A replica of a running primary lacks only the transactions in transit.
   if (view.role === "LEADER" && mysql.receiverRunning) return null;
@@ -168,7 +168,7 @@ function missingTransactions(
   const lacking = Number(count(parse(gtidPositions.subtract(first.promised, candidate))));
   return {
     name: first.refused.name,
-    sentence: `it lacks ${plural(lacking, "transaction")} that ${first.voter} has`,
+    message: `it lacks ${plural(lacking, "transaction")} that ${first.voter} has`,
   };
 }
 

@@ -14,7 +14,7 @@ export interface Loss {
   readonly then: "writes_go_on" | "another_leads" | "writes_wait" | "writes_down";
   readonly successor: string | null;
   /** The successor's first health warning, which might keep it from taking over. */
-  readonly doubt?: string;
+  readonly warning?: string;
   /** Writes would need these members, which the failure tolerance counts as failed. */
   readonly dependsOn?: readonly string[];
 }
@@ -73,7 +73,7 @@ function outcomeOf(gathered: Gathered, lost: readonly string[]): Omit<Loss, "nod
   if (successor === null) return { then: "writes_down", successor };
   if (!canCommit(successor)) return { then: "writes_wait", successor };
   const warning = statusesOf(nodes).find(({ id }) => id === successor)?.troubles[0];
-  return { then: "another_leads", successor, ...warning && { doubt: warning.name } };
+  return { then: "another_leads", successor, ...warning && { warning: warning.name } };
 }
 
 /** The number of voters that cannot vote now. */
@@ -141,11 +141,11 @@ export function lossImpacts({ view }: ClusterView) {
 
 /** One line for each zone. */
 export function zoneLines(seen: ClusterView): readonly string[] {
-  return zoneLosses(seen).map(({ zone, then, successor, doubt, lossless, ...loss }) => {
+  return zoneLosses(seen).map(({ zone, then, successor, warning, lossless, ...loss }) => {
     const writes = {
       ...lossImpacts(seen),
       another_leads: `${successor} ${
-        doubt === undefined ? "takes over" : `may take over (${doubt})`
+        warning === undefined ? "takes over" : `may take over (${warning})`
       }`,
     };
     const data = lossless ? "no data is lost" : "ACKNOWLEDGED WRITES MAY BE LOST";
@@ -162,7 +162,7 @@ export function zoneAdvice(seen: ClusterView): readonly Advice[] {
   return losses.filter(({ lossless }) => !lossless).map(({ zone }) => ({
     node: view.id,
     name: "zone_loses_writes",
-    sentence: `acknowledged writes may exist only in zone ${zone}: spread the voters so that ` +
+    message: `acknowledged writes may exist only in zone ${zone}: spread the voters so that ` +
       `the primary's zone has at most ${view.quorum.k} of them`,
   }));
 }

@@ -132,7 +132,7 @@ function lastResorts({ nodes }: Gathered, target: NodeStatus, name: string): rea
     ...lost.map((node) => ({
       node,
       name: "host_replacement",
-      sentence: "if its host is permanently lost, replace it once writes are back, which copies " +
+      message: "if its host is permanently lost, replace it once writes are back, which copies " +
         `all data: run "xenon invite HOST" on a member, and "xenon join --replace ${node}" on ` +
         "the new host (without --replace once it is evicted)",
     })),

@@ -31,11 +31,11 @@ export interface PauseResult {
   readonly paused: boolean;
   readonly until: string | null;
   readonly reason: string;
-  readonly sentence: string;
+  readonly message: string;
   /** The members that stored it. */
   readonly told: readonly string[];
   /** The members that did not. */
-  readonly silent: readonly string[];
+  readonly unreachable: readonly string[];
 }
 
 const repeat = "check xenon cluster status, then repeat the command";
@@ -48,7 +48,7 @@ export async function startPause(
 ): Promise<PauseResult> {
   if (seen.view === null || seen.view.role !== "LEADER" || primaryServesClients(seen) !== null) {
     throw new Refusal(
-      `Cannot pause failovers without a writable primary. ${assessCluster(seen).sentence}`,
+      `Cannot pause failovers without a writable primary. ${assessCluster(seen).message}`,
       {
         next: "run xenon why, and pause them once there is a primary",
       },
@@ -62,7 +62,7 @@ export async function startPause(
       timeOf(until)
     }: ` +
     `${seen.view.id} remains the primary, and no replica is promoted automatically`;
-  return { paused: true, until, reason, sentence: message, ...stored };
+  return { paused: true, until, reason, message, ...stored };
 }
 
 /** Ends a pause or a cooldown. If there is no primary, an election follows. */
@@ -79,14 +79,14 @@ export async function endPause(
     : seen.view?.cooldown
     ? `The cooldown ${ends}: a slow primary is replaced as usual`
     : "Failovers were not paused";
-  return { paused: false, until: null, reason: "", sentence: message, ...stored };
+  return { paused: false, until: null, reason: "", message, ...stored };
 }
 
-export function pauseLines({ sentence, silent }: PauseResult): readonly string[] {
-  if (silent.length === 0) return [sentence];
+export function pauseLines({ message, unreachable }: PauseResult): readonly string[] {
+  if (unreachable.length === 0) return [message];
   return [
-    sentence,
-    `${listed(silent, "and")} did not respond, and will learn of it from the leader`,
+    message,
+    `${listed(unreachable, "and")} did not respond, and will learn of it from the leader`,
   ];
 }
 
@@ -109,11 +109,11 @@ async function store(
   cluster: Cluster,
   seen: ClusterView,
   { forMs, reason, date, deadlineMs, dryRun }: Pause,
-): Promise<Pick<PauseResult, "told" | "silent">> {
+): Promise<Pick<PauseResult, "told" | "unreachable">> {
   const { nodes, view } = seen;
   const cannot = `Cannot ${forMs === 0 ? "resume" : "pause"} failovers`;
   if (view === null) {
-    throw new Refusal(`${cannot}: ${assessCluster(seen).sentence}`, { next: repeat });
+    throw new Refusal(`${cannot}: ${assessCluster(seen).message}`, { next: repeat });
   }
   const reachable = statusesOf(nodes);
   const old = reachable.filter(({ pause }) => pause === undefined).map(({ id }) => id);
@@ -128,12 +128,12 @@ async function store(
   const answers = await Promise.all(reachable.map(async ({ id }) => {
     if (dryRun) return { id, reason: null };
     const answer = await callPeer(cluster, id, { method: "raft.pause", params, deadlineMs });
-    return { id, reason: "ok" in answer ? null : answer.failed.because };
+    return { id, reason: "ok" in answer ? null : answer.failed.message };
   }));
   const told = answers.filter(({ reason }) => reason === null).map(({ id }) => id);
   const unreachable = nodes.map(({ id }) => id).filter((id) => !told.includes(id));
   const voters = told.filter((id) => view.voters.includes(id)).length;
-  if (voters >= view.quorum.q) return { told, silent: unreachable };
+  if (voters >= view.quorum.q) return { told, unreachable };
   const details = answers.flatMap(({ id, reason }) => reason === null ? [] : `${id}: ${reason}`);
   throw new Refusal(
     `${cannot} on the whole cluster: ${voters} of ${view.voters.length} voters ${

@@ -45,7 +45,7 @@ export async function planRestart(
 ): Promise<RestartPlan> {
   const seen = await gatherCluster(cluster, restartCallMs);
   if (seen.view === null || primaryServesClients(seen) !== null) {
-    const message = `Cannot restart the cluster without a primary. ${assessCluster(seen).sentence}`;
+    const message = `Cannot restart the cluster without a primary. ${assessCluster(seen).message}`;
     throw new Refusal(message, { next: "run xenon why, or xenon mysql restart for one server" });
   }
   const { members, witness, id: primary } = seen.view;
@@ -91,7 +91,7 @@ async function inspect(
     if ("ok" in answer) return [];
     return isError(answer.failed, "methodNotFound")
       ? `${id}: its agent is of an older release: upgrade xenon there first`
-      : `${id}: ${oneLine(answer.failed.because)}; to continue without it, pass --skip ${id}`;
+      : `${id}: ${oneLine(answer.failed.message)}; to continue without it, pass --skip ${id}`;
   }));
   return new Map(answers.flatMap((answer) => "ok" in answer ? [[answer.id, answer.ok]] : []));
 }

@@ -11,10 +11,11 @@ import { askHistory } from "./history.ts";
 import { describePolicy } from "./next_leader.ts";
 import { type Line, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
-import { describe, fromJson, switchoverBlocker } from "../../base/schemas/checks.ts";
+import { describe, switchoverBlocker } from "../../base/schemas/checks.ts";
 import { assessMember } from "./assessment.ts";
 import { callPeer, isError, isUnreachable } from "../../base/schemas/calls.ts";
 import { pollUntil } from "../../../lib/clock.ts";
+import { fromReleased } from "../../base/schemas/released_keys.ts";
 
 export interface Candidates extends Readonly<SuccessorsAnswer> {
   readonly leader: string;
@@ -25,7 +26,7 @@ export interface SwitchoverPlan extends Candidates {
   readonly to: string;
   /** The cluster accepts no writes, so none are interrupted. */
   readonly readOnly?: true;
-  readonly doubts: readonly SuccessorWarning[];
+  readonly warnings: readonly SuccessorWarning[];
 }
 
 export interface Timing {
@@ -43,7 +44,7 @@ const candidatesMs = 10_000;
 export async function askCandidates(cluster: Cluster, seen: ClusterView): Promise<Candidates> {
   if (seen.view === null || seen.view.role !== "LEADER" || primaryServesClients(seen) !== null) {
     throw new Refusal(
-      `Cannot switch over without a writable primary. ${assessCluster(seen).sentence}`,
+      `Cannot switch over without a writable primary. ${assessCluster(seen).message}`,
       {
         next: "run xenon why",
       },
@@ -53,7 +54,7 @@ export async function askCandidates(cluster: Cluster, seen: ClusterView): Promis
   const call = { method: "raft.successors", params: {}, deadlineMs: candidatesMs } as const;
   const answer = await callPeer(cluster, leader, call);
   if ("ok" in answer) return { leader, term, ...answer.ok };
-  throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.failed.because}`, {
+  throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.failed.message}`, {
     next: isUnreachable(answer.failed)
       ? "run xenon why, then try again"
       : "upgrade its agent, or run xenon raft trytoleader on the node to promote",
@@ -79,7 +80,7 @@ export async function planSwitchover(
       ...advice,
       ...onHost.filter((own) => !advice.some(({ name }) => name === own.name)),
     ];
-    warnings.set(id, all.map(({ name, sentence }) => ({ name, sentence })));
+    warnings.set(id, all.map(({ name, message }) => ({ name, message })));
     // The leader knows only that an applier is slow.
     const blocker = switchoverBlocker(all) ??
       all.find(({ name }) => refused && name === "applier_blocked");
@@ -93,15 +94,19 @@ export async function planSwitchover(
     return {
       ...successor,
       refused: {
-        sentence: blocker.sentence,
+        sentence: blocker.message,
         reasons: [...refused?.reasons ?? [], { name: blocker.name }],
       },
     };
   }));
   const candidates = { ...answer, successors };
   const to = choose(candidates, target);
-  const doubts = warnings.get(to) ?? [];
-  return { ...candidates, to, doubts, ...seen.view?.readOnly && { readOnly: true } };
+  return {
+    ...candidates,
+    to,
+    warnings: warnings.get(to) ?? [],
+    ...seen.view?.readOnly && { readOnly: true },
+  };
 }
 
 /** For a dry run: the checks that the target makes when a switchover begins. */
@@ -110,7 +115,7 @@ export async function askTarget(cluster: Cluster, { to }: SwitchoverPlan): Promi
   const answer = await callPeer(cluster, to, call);
   if ("ok" in answer || !isError(answer.failed, "refused")) return;
   const next = "fix the cause, or name another node";
-  throw new Refusal(`Cannot switch over to ${to}: ${answer.failed.because}`, { next });
+  throw new Refusal(`Cannot switch over to ${to}: ${answer.failed.message}`, { next });
 }
 
 function choose({ leader, successors, busy }: Candidates, to: string | undefined): string {
@@ -149,12 +154,12 @@ export function describePlan(
 ): { readonly message: string; readonly lines: readonly Line[] } {
   const lines = successors.map(({ id, refused, unapplied, unappliedMs, ...policy }) => {
     if (refused !== null) {
-      return { node: id, sentence: `not eligible: ${oneLine(refused.sentence)}` };
+      return { node: id, message: `not eligible: ${oneLine(refused.sentence)}` };
     }
     const time = unappliedMs > 0 ? `, about ${seconds(unappliedMs)}` : "";
     const lag = unapplied === 0 ? "caught up" : `${unapplied} transactions to apply first${time}`;
     const rank = id === to ? "would be promoted" : "also eligible";
-    return { node: id, sentence: `${rank}: ${lag}${describePolicy(policy)}` };
+    return { node: id, message: `${rank}: ${lag}${describePolicy(policy)}` };
   });
   return {
     message: `Dry run: ${to} would replace ${leader} as the primary. Nothing was changed.`,
@@ -175,9 +180,9 @@ export async function runSwitchover(
     deadlineMs,
   });
   if ("failed" in answer) {
-    const { sentence } = assessCluster(await gatherCluster(cluster, roundDeadlineMs));
+    const { message } = assessCluster(await gatherCluster(cluster, roundDeadlineMs));
     throw new Refusal(
-      `Switchover from ${leader} to ${to} failed: ${answer.failed.because}. Now: ${sentence}`,
+      `Switchover from ${leader} to ${to} failed: ${answer.failed.message}. Now: ${message}`,
       {
         next: "run xenon why, then try again",
       },
@@ -199,7 +204,7 @@ async function measuredDowntime(
   return await pollUntil({ now, sleep }, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
     const seen = await gatherCluster(cluster, roundDeadlineMs);
     const { changes: [last] } = await askHistory(cluster, seen, roundDeadlineMs);
-    const downtime = last !== undefined && last.term > term ? last.writesAway : null;
+    const downtime = last !== undefined && last.term > term ? last.downtime : null;
     return downtime?.atMost === false && downtime.ms;
   });
 }
@@ -207,7 +212,7 @@ async function measuredDowntime(
 export interface SuccessorWarning {
   /** The name of the health warning or doctor finding. */
   readonly name: string;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 const diagnosticsMs = 5_000;
@@ -221,5 +226,5 @@ async function hostWarnings(
   const answer = await callPeer(cluster, id, call);
   return ("ok" in answer ? answer.ok.findings : []).filter(({ name, severity }) =>
     severity === "error" || unapplied > 0 && name === "keyless_tables" && severity !== "good"
-  ).map((finding) => ({ name: finding.name, sentence: oneLine(describe(fromJson(finding))) }));
+  ).map((finding) => ({ name: finding.name, message: oneLine(describe(fromReleased(finding))) }));
 }

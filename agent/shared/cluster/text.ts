@@ -8,7 +8,7 @@ import type { UpstreamStatus } from "../../base/schemas/standby.ts";
 export interface Line {
   /** The node or time that the line is about; empty for the whole cluster. */
   readonly node: string;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 export interface Section {
@@ -33,23 +33,23 @@ export function timeOf(iso: string): string {
 
 /** A node's status message, or why there is none. */
 export function statusMessage(node: StatusResult): string {
-  if ("failed" in node) return `no status: ${oneLine(node.failed.because)}`;
+  if ("failed" in node) return `no status: ${oneLine(node.failed.message)}`;
   return oneLine(node.ok.sentence) || "no status message";
 }
 
 /** The write downtime of a failover; empty if it is unknown. */
-export function downtimeOf({ writesAway }: Change): string {
-  if (writesAway === null) return "";
-  return `${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
+export function downtimeOf({ downtime }: Change): string {
+  if (downtime === null) return "";
+  return `${downtime.atMost ? "at most " : ""}${seconds(downtime.ms)}`;
 }
 
 /** One failover or switchover on one line. */
 export function describeChange(change: Change): string {
   const { term, at, leader, cause, opened } = change;
   const what = opened ? "became the primary" : "was elected but did not become writable";
-  const downtime = change.writesAway === null ? "" : `. Write downtime: ${downtimeOf(change)}`;
+  const downtime = change.downtime === null ? "" : `. Write downtime: ${downtimeOf(change)}`;
   return `${leader} ${what} in term ${term} at ${timeOf(at)}. Cause: ${
-    oneLine(cause.sentence)
+    oneLine(cause.message)
   }${downtime}`;
 }
 

@@ -32,23 +32,23 @@ export const verdictNames = [
 export interface Verdict {
   readonly name: typeof verdictNames[number];
   /** One or more full sentences. */
-  readonly sentence: string;
+  readonly message: string;
 }
 
 export function verdictOf(gathered: Gathered): string {
-  return assessCluster(gathered).sentence;
+  return assessCluster(gathered).message;
 }
 
 export function assessCluster(seen: ClusterView): Verdict {
-  const { name, sentence } = assessWrites(seen);
+  const { name, message } = assessWrites(seen);
   const cooldown = oneLine(seen.view?.cooldown?.sentence ?? "");
   const parts = [
     describePause(seen.nodes),
-    sentence,
+    message,
     describeSchedule(seen.view),
     cooldown.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
   ];
-  return { name, sentence: `${parts.filter((part) => part !== "").join(". ")}.` };
+  return { name, message: `${parts.filter((part) => part !== "").join(". ")}.` };
 }
 
 function describePause(nodes: readonly StatusResult[]): string {
@@ -79,39 +79,39 @@ function assessWrites(seen: ClusterView): Verdict {
   if (view === null) {
     const message = "No agent is reachable, so the state of the primary is unknown. " +
       `Check ${listed(seen.voters, "and")}`;
-    return { name: "nobody_answers", sentence: message };
+    return { name: "nobody_answers", message };
   }
   if (view.cluster === null) {
     const message =
       `${view.id} is in no cluster: its agent only observes, and there is no failover`;
-    return { name: "no_cluster", sentence: message };
+    return { name: "no_cluster", message };
   }
   if (view.role !== "LEADER") return withoutLeader(seen);
   if (hasLostQuorum(view)) {
     const message = `No quorum: the primary ${view.id} cannot reach enough voters, ` +
       "and is fenced within seconds unless they return";
-    return { name: "majority_silent", sentence: message };
+    return { name: "majority_silent", message };
   }
   if (view.mysqld.overloaded) {
     const message = `${view.id} is the primary, but its MySQL is overloaded and writes may be slow`;
-    return { name: "writes_wait", sentence: message };
+    return { name: "writes_wait", message };
   }
   const waiting = primaryServesClients(seen);
   if (waiting !== null) {
     const cause = lacksServers(seen) ? "; too few servers are reachable to acknowledge writes" : "";
-    return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}${cause}` };
+    return { name: "leader_opening", message: `Writes are not possible yet: ${waiting}${cause}` };
   }
   if (view.readOnlyPrimary) {
     return {
       name: "read_only",
-      sentence: `${describeReadOnly(view)}. ${oneLine(view.margin.sentence)}`,
+      message: `${describeReadOnly(view)}. ${oneLine(view.margin.sentence)}`,
     };
   }
   const lock = readLockOf(view);
   if (lock !== null) {
     return {
       name: "writes_wait",
-      sentence: `${view.id} is the primary, but WRITES ARE BLOCKED. ${lock}`,
+      message: `${view.id} is the primary, but WRITES ARE BLOCKED. ${lock}`,
     };
   }
   const blocked = commitsWait(view);
@@ -121,7 +121,7 @@ function assessWrites(seen: ClusterView): Verdict {
     ? ", but WRITES ARE BLOCKED until more replicas acknowledge them"
     : ` and writable${full ? ", but WRITES MAY FAIL because its disk is nearly full" : ""}`;
   const message = `${view.id} is the primary${state}. ${oneLine(view.margin.sentence)}`;
-  return { name: blocked ? "writes_wait" : "writes_open", sentence: message };
+  return { name: blocked ? "writes_wait" : "writes_open", message };
 }
 
 function describeReadOnly({ id, readOnly, pause, upstream }: NodeStatus): string {
@@ -150,7 +150,7 @@ function withoutLeader(gathered: Gathered): Verdict {
     const message =
       `Other members report ${followed.id} as the primary, but it is unreachable from here, ` +
       "so it may or may not be writable. Check its agent and the network";
-    return { name: "leader_silent", sentence: message };
+    return { name: "leader_silent", message };
   }
   const missing = nodes.filter((node) => "failed" in node && voters.includes(node.id))
     .map(({ id }) => id);
@@ -158,7 +158,7 @@ function withoutLeader(gathered: Gathered): Verdict {
   const count = `${reachable}/${voters.length} voters reachable`;
   if (reachable >= quorum.q) {
     const message = `No primary: writes are down. ${count}; ${expectedElection(gathered)}`;
-    return { name: "leader_missing", sentence: message };
+    return { name: "leader_missing", message };
   }
   const needed = quorum.q - reachable;
   const which = needed === missing.length
@@ -167,7 +167,7 @@ function withoutLeader(gathered: Gathered): Verdict {
     ? listed(missing, "or")
     : `${needed} of ${listed(missing, "and")}`;
   const message = `No quorum: ${writesWithoutQuorum(gathered)}. ${count}; bring back ${which}`;
-  return { name: "majority_silent", sentence: message };
+  return { name: "majority_silent", message };
 }
 
 /** The unreachable voters may be running, and have a quorum on the other side of a partition. */
@@ -184,10 +184,10 @@ function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): str
 function expectedElection(gathered: Gathered): string {
   const { winner, chances, votes, needed } = nextLeader(gathered);
   if (winner !== null) return `${winner} should be promoted within seconds`;
-  const readOnly = chances.find(({ hindrance }) =>
-    hindrance !== null && isNeverWritable({ ineligibleName: hindrance.name })
+  const readOnly = chances.find(({ blocker }) =>
+    blocker !== null && isNeverWritable({ ineligibleName: blocker.name })
   );
-  const behind = chances.find(({ hindrance }) => hindrance?.name.startsWith("candidate_"));
+  const behind = chances.find(({ blocker }) => blocker?.name.startsWith("candidate_"));
   if (votes >= needed && readOnly !== undefined && behind !== undefined) {
     return `${behind.id} should be promoted within seconds, once it has received the transactions that only ${readOnly.id} has`;
   }
@@ -199,6 +199,6 @@ function expectedElection(gathered: Gathered): string {
       votes === 0 ? "none" : `only ${votes}`
     } of them can vote, because voting needs a running MySQL`;
   }
-  const blocked = chances.find(({ hindrance }) => hindrance !== null);
-  return `none of them can be promoted: ${blocked?.id}: ${blocked?.hindrance?.sentence}`;
+  const blocked = chances.find(({ blocker }) => blocker !== null);
+  return `none of them can be promoted: ${blocked?.id}: ${blocked?.blocker?.message}`;
 }

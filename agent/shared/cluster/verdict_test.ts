@@ -18,7 +18,7 @@ function seen(
   const quorum = { n: voters.length, q, k: voters.length - q };
   return {
     nodes: voters.map((id) =>
-      silent.includes(id) ? { id, failed: { kind: "unreachable", because: "no answer" } } : {
+      silent.includes(id) ? { id, failed: { kind: "unreachable", message: "no answer" } } : {
         id,
         ok: statusOf(id, { leader: led, ...id === teller ? changes : {} }),
       }
@@ -99,7 +99,7 @@ Deno.test("verdictOf() reports that writes are down only if that is certain", ()
     const nodes = guideNodes.map((id) =>
       id === first
         ? { id, ok: statusOf(id, { leader: "", mysql }) } as const
-        : { id, failed: { kind, because: "no answer" } } as const
+        : { id, failed: { kind, message: "no answer" } } as const
     );
     return { nodes, view };
   };
@@ -121,7 +121,7 @@ Deno.test("verdictOf() predicts the next primary if there is a quorum, or names 
   const asked = (changes: Partial<NodeStatus>): Gathered => ({
     nodes: guideNodes.map((id) =>
       id === leader
-        ? { id, failed: { kind: "refused", because: "no answer" } }
+        ? { id, failed: { kind: "refused", message: "no answer" } }
         : { id, ok: stopped(id, changes) }
     ),
     view: stopped(first),

@@ -21,7 +21,7 @@ export function remoteServer(
     while (!closed) {
       signal?.throwIfAborted();
       const answer = await callPeer(cluster, id, { method, params, deadlineMs: callMs });
-      if ("failed" in answer) throw new Error(`${id}: ${answer.failed.because}`);
+      if ("failed" in answer) throw new Error(`${id}: ${answer.failed.message}`);
       if (answer.ok !== null) return answer.ok.value as ReturnType<Operations[Name]>;
     }
     throw new Error(`The comparison of ${id} has ended`);

@@ -2,7 +2,7 @@
 import { Secret } from "../../base/config/secret.ts";
 import { otherSecretsIn } from "../../base/credentials/secret_ring.ts";
 import { decodeNodeStatus, type NodeStatus } from "../../base/schemas/status.ts";
-import type { CallFailure } from "../../base/schemas/calls.ts";
+import type { CallFailure as Failure } from "../../base/schemas/calls.ts";
 import { createPeers } from "./peers.ts";
 
 const usualMs = 1_500;
@@ -37,6 +37,12 @@ export interface Client extends Disposable {
    */
   call(agent: string, method: string, options?: CallOptions): Promise<unknown>;
 }
+
+type WithReleasedKey<T> = T extends unknown ? Omit<T, "message"> & { readonly because: string }
+  : never;
+
+/** Why a call failed. `because` is the message. */
+export type CallFailure = WithReleasedKey<Failure>;
 
 /** A failed call. */
 export class CallError extends Error {
@@ -79,8 +85,11 @@ export function createClient({ secret, tls, deadlineMs = usualMs }: ClientOption
     const { params = {}, confidential = false, ...limits } = options;
     const question = { method, params, confidential };
     const result = await peers.call(agent, question, { deadlineMs, ...limits });
-    if ("failed" in result) throw new CallError(result.failed);
-    return result.ok;
+    if ("ok" in result) return result.ok;
+    const fields = Object.entries(result.failed).map((
+      [key, value],
+    ) => [key === "message" ? "because" : key, value]);
+    throw new CallError(Object.fromEntries(fields));
   };
   return {
     call,

@@ -265,7 +265,7 @@ function resultOf({ endpoint, id }: Attempt, received: Received): CallResult {
   const decoded = decodeAnswer(text, id);
   if (decoded.kind === "result") return { ok: decoded.result };
   if (decoded.kind === "error") return { failed: { ...decoded, kind: "rpc" } };
-  const reason = status === 200 ? decoded.because : reasonIn(text, endpoint, status);
+  const reason = status === 200 ? decoded.message : reasonIn(text, endpoint, status);
   return failed("decode", `Cannot read the answer of node ${endpoint}: ${reason}`);
 }
 
@@ -306,7 +306,7 @@ function canceled(endpoint: string): CallResult {
 }
 
 function failed(kind: Exclude<CallFailure["kind"], "rpc">, reason: string): CallResult {
-  return { failed: { kind, because: reason } };
+  return { failed: { kind, message: reason } };
 }
 
 /** Random, because a clock or a counter could repeat after a restart. */

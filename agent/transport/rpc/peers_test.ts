@@ -8,5 +8,5 @@ Deno.test("a port that does not speak HTTP is reported as used by another progra
   const question = { method: "node.ping", params: {} };
   const result = await peers.call("127.0.0.1:5001", question, { deadlineMs: 2_000 });
   assert.ok("failed" in result && result.failed.kind === "unreachable");
-  assert.match(result.failed.because, /another program uses the port/);
+  assert.match(result.failed.message, /another program uses the port/);
 });

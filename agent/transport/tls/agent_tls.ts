@@ -134,7 +134,7 @@ export class AgentTls {
       const call = { method: "tls.hello", params: {}, deadlineMs: probeMs } as const;
       const answer = await callPeer(peers, id, call);
       if ("failed" in answer) {
-        return { id, result: answer.failed.kind, problem: answer.failed.because };
+        return { id, result: answer.failed.kind, problem: answer.failed.message };
       }
       return files?.required === true && !answer.ok.verified
         ? { id, result: "denied", problem: `Node ${id} does not trust this certificate` }

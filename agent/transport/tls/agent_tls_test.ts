@@ -5,8 +5,8 @@ import { AgentTls } from "./agent_tls.ts";
 import { createAuthority, issueCertificate } from "./authority.ts";
 
 const accepts = { ok: { verified: true } };
-const down = { failed: { kind: "refused", because: "no agent runs there" } } as const;
-const late = { failed: { kind: "timeout", because: "did not answer" } } as const;
+const down = { failed: { kind: "refused", message: "no agent runs there" } } as const;
+const late = { failed: { kind: "timeout", message: "did not answer" } } as const;
 
 /** Turns TLS on. Each other member gives a pair of answers: without TLS, and with it. */
 async function enable(...members: readonly (readonly [CallResult, CallResult])[]): Promise<void> {

@@ -9,6 +9,7 @@ import type { Change } from "../../../agent/shared/cluster/changes.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { Prometheus, prometheusIsThere } from "../support/prometheus.ts";
 import { skippable, whyMissing } from "../../programs.ts";
+import type { Released } from "../../../agent/base/schemas/released_keys.ts";
 
 const leadMs = 60_000;
 const toldMs = 30_000;
@@ -195,10 +196,10 @@ async function writtenDown(
   }, () => `${node.id} does not remember ${wanted}`);
 }
 
-async function changes(node: ClusterNode): Promise<readonly Change[]> {
+async function changes(node: ClusterNode): Promise<readonly Released<Change>[]> {
   const { stdoutTail, stderrTail } = await node.xenon(["history", "-o", "json"]);
   assert.notEqual(stdoutTail, "", stderrTail);
-  return (JSON.parse(stdoutTail) as { readonly changes: readonly Change[] }).changes;
+  return (JSON.parse(stdoutTail) as { readonly changes: readonly Released<Change>[] }).changes;
 }
 
 async function terms(node: ClusterNode): Promise<readonly number[]> {
@@ -209,8 +210,8 @@ async function terms(node: ClusterNode): Promise<readonly number[]> {
 async function remembered(
   cluster: Cluster,
   leader: ClusterNode,
-  fits: (change: Change) => boolean,
-): Promise<Change> {
+  fits: (change: Released<Change>) => boolean,
+): Promise<Released<Change>> {
   const other = cluster.nodes.find((node) => node !== leader && node.agentAlive) ?? leader;
   return await waitFor(
     async () => (await changes(other)).find(fits) ?? null,

@@ -89,7 +89,7 @@ class Seen implements Disposable {
       startBlocker: () => Promise.resolve(null),
       config: fakeConfig(() => ({
         raft: { heartbeatMs: 50 },
-        mysql: { hungMs, stillMs: 0, busyMs: hungMs, monitored: false },
+        mysql: { hungMs, diskTimeoutMs: 0, busyMs: hungMs, monitored: false },
       })),
       clock: createClock(),
       database: { poll: (ms, onLate) => node.database.poll(ms, onLate) } as Partial<

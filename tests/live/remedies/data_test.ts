@@ -13,7 +13,7 @@ const steps: Steps = {
   async "applier_stopped by a duplicate, repaired by hand"({ primary, replica, advised }) {
     await writeOnReplica(replica, unlogged, "INSERT shop.t VALUES (1000, 1)");
     await primary.sql("INSERT shop.t VALUES (1000, 2)");
-    assert.match((await advised(replica, "applier_stopped")).sentence, /run START REPLICA,/);
+    assert.match((await advised(replica, "applier_stopped")).message, /run START REPLICA,/);
     await writeOnReplica(replica, unlogged, "DELETE FROM shop.t WHERE id = 1000");
     await replica.sql("START REPLICA");
   },
@@ -37,8 +37,8 @@ const steps: Steps = {
   },
   async "replica_skips_changes and data_suspect"({ replica, advised, follow }) {
     await replica.sql("SET GLOBAL replica_exec_mode = IDEMPOTENT");
-    const { sentence } = await advised(replica, "replica_skips_changes");
-    await replica.sql(sentence.replace(/.* run /, ""));
+    const { message } = await advised(replica, "replica_skips_changes");
+    await replica.sql(message.replace(/.* run /, ""));
     await follow(replica, "data_suspect");
   },
   async "data_suspect after a verification"({ replica, follow }) {

@@ -84,8 +84,8 @@ const steps: Steps<NamespaceNode> = {
     ]);
     replica.configureServer("skip_name_resolve = OFF\nhost_cache_size = 0");
     await restartServer(replica);
-    const { sentence } = await advised(other, "login_slow");
-    replica.configureServer(/skip_name_resolve = ON/.exec(sentence)?.[0] ?? "");
+    const { message } = await advised(other, "login_slow");
+    replica.configureServer(/skip_name_resolve = ON/.exec(message)?.[0] ?? "");
     await restartServer(replica);
     await on(replica, "nft delete table inet test");
   },

@@ -62,8 +62,8 @@ async function strandLastWrite({ primary, replica, other }: Scene): Promise<void
 
 async function forceWithoutFetch(scene: Scene): Promise<void> {
   await strandLastWrite(scene);
-  const { fix, sentence } = await scene.advised(scene.replica, "forced_failover");
-  assert.match(sentence, /loses the last writes, if they cannot be fetched/);
+  const { fix, message } = await scene.advised(scene.replica, "forced_failover");
+  assert.match(message, /loses the last writes, if they cannot be fetched/);
   assert.match(await runCommand(scene.replica, fix), /Given up: /);
   await scene.write();
 }

@@ -31,9 +31,9 @@ await testWithHosts("the advice repairs a host", async (test) => {
       await on(replica, "ip link add spare type bridge");
       await restartWith("spare");
       await on(replica, "ip link delete spare");
-      const { sentence } = await advised(replica, "virtual_address");
+      const { message } = await advised(replica, "virtual_address");
       await primary.waitForStatus(({ margin }) => margin.losses === 0);
-      await restartWith(sentence.split(" ").at(-1) ?? "");
+      await restartWith(message.split(" ").at(-1) ?? "");
       await cluster.waitHealthy();
       await primary.xenonOk("switchover", "--to", replica.id);
     },

@@ -23,8 +23,8 @@ const steps: Steps = {
     await breakApplier(replica, primary);
     await other.kill();
     await write();
-    const { fix, sentence } = await advised(replica, "applier_stopped");
-    assert.deepEqual([fix, /would block all writes/.test(sentence)], [undefined, true]);
+    const { fix, message } = await advised(replica, "applier_stopped");
+    assert.deepEqual([fix, /would block all writes/.test(message)], [undefined, true]);
     await assert.rejects(replica.xenonOk("mysql", "rebuildme"), /bring .* back/);
     await write();
 
@@ -44,7 +44,7 @@ const steps: Steps = {
   async option_invalid({ primary, replica, advised, follow }) {
     const undo = replica.configureServer("innodb_bufer_pool = s3cret");
     await replica.signalServer("SIGKILL");
-    assert.match((await advised(replica, "option_invalid")).sentence, /innodb_bufer_pool\)/);
+    assert.match((await advised(replica, "option_invalid")).message, /innodb_bufer_pool\)/);
     const errors = (await doctor(primary)).filter(({ severity }) => severity === "error");
     assert.deepEqual(errors.map(({ name }) => name), ["option_invalid"]);
     await replica.xenonOk("mysql", "stop");
@@ -54,7 +54,7 @@ const steps: Steps = {
   async start_failed({ replica, advised, follow }) {
     const undo = replica.configureServer("default_storage_engine = none");
     await replica.signalServer("SIGKILL");
-    assert.match((await advised(replica, "start_failed")).sentence, /storage engine/);
+    assert.match((await advised(replica, "start_failed")).message, /storage engine/);
     await replica.xenonOk("mysql", "stop");
     undo();
     await follow(replica, "start_failed");

@@ -7,7 +7,7 @@ const steps: Steps = {
   async command_missing({ cluster, primary, replica, advised }) {
     const script = `${cluster.directory}/start.sh`;
     await configure(replica, "raft", `leader-start-command = "${script} s3cret"`);
-    assert.doesNotMatch((await advised(replica, "command_missing")).sentence, /s3cret/);
+    assert.doesNotMatch((await advised(replica, "command_missing")).message, /s3cret/);
     await primary.waitForStatus(({ margin }) => margin.losses === 0);
     for (
       const command of [

@@ -33,7 +33,7 @@ Deno.test("join --replace continues once writes are back", async () => {
   await Promise.all([primary.kill(), other.kill()]);
   const { fix } = await advised(cluster, replica, "forced_failover");
   assert.ok(
-    (await advised(cluster, primary, "host_replacement")).sentence.includes(
+    (await advised(cluster, primary, "host_replacement")).message.includes(
       `join --replace ${primary.id}`,
     ),
   );

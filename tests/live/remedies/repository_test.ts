@@ -35,7 +35,7 @@ const steps: Steps = {
       Deno.removeSync(path, { recursive: true });
       Deno.writeTextFileSync(path, "");
       await primary.xenon(["backup", verb]);
-      assert.ok((await advised(primary, name)).sentence.endsWith(`xenon backup ${verb}`));
+      assert.ok((await advised(primary, name)).message.endsWith(`xenon backup ${verb}`));
       Deno.removeSync(path);
       await primary.xenonOk("backup", verb);
     }

@@ -20,7 +20,7 @@ const steps: Steps = {
   async replica_filtered({ replica, advised, follow }) {
     const undo = replica.configureServer("replicate-ignore-db = other");
     await restartServer(replica);
-    assert.match((await advised(replica, "replica_filtered")).sentence, /and restart/);
+    assert.match((await advised(replica, "replica_filtered")).message, /and restart/);
     await restartServer(replica, undo);
     if ((await replica.status())?.suspect) await follow(replica, "data_suspect");
   },
@@ -75,8 +75,8 @@ const steps: Steps = {
   async events_disabled({ primary, replica, advised }) {
     await primary.sql("CREATE EVENT shop.e ON SCHEDULE EVERY 1 DAY DISABLE ON REPLICA DO DO 1");
     await primary.xenonOk("switchover", "--to", replica.id);
-    const { sentence } = await advised(replica, "events_disabled");
-    await replica.sql(/ALTER EVENT .* ENABLE/.exec(sentence)?.[0] ?? "");
+    const { message } = await advised(replica, "events_disabled");
+    await replica.sql(/ALTER EVENT .* ENABLE/.exec(message)?.[0] ?? "");
   },
   async agent_login_failed({ primary, replica, advised }) {
     await using session = await primary.root();

@@ -23,7 +23,7 @@ Deno.test("the advice repairs a standby", async (test) => {
       "CREATE TABLE shop.t (id SERIAL)",
       "INSERT shop.t VALUES (1)",
     );
-    assert.match((await advised(west, standby, "upstream_failed")).sentence, /follow" again/);
+    assert.match((await advised(west, standby, "upstream_failed")).message, /follow" again/);
     west.writeSecret("standby.password", "Another-1");
     await standby.xenonOk(...follow);
     await cleared();
@@ -49,7 +49,7 @@ Deno.test("the advice repairs a standby", async (test) => {
         gaps.map((gap) => `${gap - 2n}-${gap - 1n}`).join(":")
       }'`,
     );
-    assert.match((await advised(west, standby, "gtid_set_large")).sentence, /empty transactions/);
+    assert.match((await advised(west, standby, "gtid_set_large")).message, /empty transactions/);
     await standby.sql(
       ...gaps.slice(0, 100).flatMap((
         gap,

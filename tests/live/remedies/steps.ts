@@ -6,6 +6,7 @@ import { newestOf, type StatusResult } from "../../../agent/shared/cluster/gathe
 import type { Cluster, Roles } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { fromReleased, type Released } from "../../../agent/base/schemas/released_keys.ts";
 
 export const limit = { deadlineMs: 60_000 };
 
@@ -68,7 +69,7 @@ async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
     const [{ id }, ok] = [node, await node.status()];
     return ok
       ? { id, ok }
-      : { id, failed: { kind: node.agentAlive ? "timeout" : "refused", because: "" } };
+      : { id, failed: { kind: node.agentAlive ? "timeout" : "refused", message: "" } };
   }));
   return assess({ nodes, view: newestOf(nodes) }).advice;
 }
@@ -80,7 +81,7 @@ export function advised(cluster: Cluster, node: ClusterNode, name: string): Prom
       if (!(await adviceOf(cluster)).some(matches)) return null;
       const host = await cluster.primary() ?? node;
       const { advice } = JSON.parse((await host.xenon(["why", "-o", "json"])).stdoutTail);
-      return (advice as Advice[]).find(matches) ?? null;
+      return fromReleased(advice as Released<Advice>[]).find(matches) ?? null;
     },
     `no advice ${name} for ${node.id}`,
     60_000,
@@ -88,9 +89,9 @@ export function advised(cluster: Cluster, node: ClusterNode, name: string): Prom
 }
 
 async function run(cluster: Cluster, advice: Advice): Promise<Advice> {
-  const { node, on = node, fix, sql, sentence } = advice;
+  const { node, on = node, fix, sql, message } = advice;
   const host = cluster.nodes.find(({ id }) => id === on);
-  assert.ok(host && (fix || sql), `nothing to run: ${sentence}`);
+  assert.ok(host && (fix || sql), `nothing to run: ${message}`);
   if (sql) await host.sql(...sql.split("; "));
   for (const command of fix?.split(" && ") ?? []) {
     await runCommand(host, command);

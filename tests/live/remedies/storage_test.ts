@@ -96,7 +96,7 @@ Deno.test(skippable("the advice repairs a repository", whyMissing("age")), async
         node,
         archive,
         advised: async (node, name) =>
-          (await advised(cluster, node, name)).sentence.split("run: ")[1],
+          (await advised(cluster, node, name)).message.split("run: ")[1],
       });
       await node.waitForStatus(({ troubles }) => troubles.length === 0);
       await writeArchived(node, "INSERT shop.t () VALUES ()");

@@ -58,7 +58,7 @@ const steps: Readonly<Record<string, Step>> = {
       { ca_key_single: /xenon tls share/ },
       (command) => runCommand(replica, command),
     );
-    assert.match((await advised(cluster, replica, "certificate_expiry")).sentence, /issue --force/);
+    assert.match((await advised(cluster, replica, "certificate_expiry")).message, /issue --force/);
     for (const node of cluster.nodes) await issue(node, "--force");
   },
 };

@@ -134,7 +134,7 @@ async function sendNestedCall(cluster: Cluster, leader: ClusterNode): Promise<st
   const question = { method: "node.ping", params: {} };
   const result = await peers.call(leader.id, question, { deadlineMs: 30_000 });
   http.close();
-  return "failed" in result ? result.failed.because : "accepted";
+  return "failed" in result ? result.failed.message : "accepted";
 }
 
 async function inParallel(count: number, work: (index: number) => Promise<void>): Promise<void> {
