@@ -15,6 +15,7 @@ import {
   succeeded,
 } from "../lib/process.ts";
 import { Connection, type Row } from "../mysql/client/client.ts";
+import { DatabaseError } from "../mysql/client/client_error.ts";
 import type { ServerProcess } from "../mysql/server/server_process.ts";
 import { AgentClient } from "./agent_client.ts";
 import { AgentProcess } from "./agent_process.ts";
@@ -174,6 +175,14 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
   async signalServer(signal: Deno.Signal): Promise<void> {
     const process = await this.serverProcess();
     if (process !== null) Deno.kill(process.pid, signal);
+  }
+
+  /** Runs SHUTDOWN. The agent may kill a primary before that has replied. */
+  async sendShutdown(): Promise<void> {
+    await using connection = await this.root();
+    await connection.query("SHUTDOWN", limit).catch((error) => {
+      if (!(error instanceof DatabaseError && error.kind === "lost")) throw error;
+    });
   }
 
   /** True if the server exits in time. */

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 
-const statementMs = 5_000;
 /**
  * A command that a frozen agent had already started may renew the virtual IP for one more lease.
  */
@@ -106,10 +105,7 @@ export const processFaults: readonly Fault[] = [
     hosts: 3,
     lasts: "a moment",
     expect: { leader: "another", writes: "return" },
-    make: async ({ leader }) => {
-      await using connection = await leader.root();
-      await connection.query("SHUTDOWN", { deadlineMs: statementMs });
-    },
+    make: ({ leader }) => leader.sendShutdown(),
     heal: nothing,
   },
   {

@@ -1,11 +1,12 @@
 /** The primary stalls and crashes while both replicas apply a long ALTER. */
 import assert from "node:assert/strict";
+import { readMeter } from "../../../bench/process_use.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { pause } from "../../../lib/real_clock.ts";
 
 const digest = "SHA2(REPEAT(id, 2000000), 512)";
-const alterMs = 35_000;
+const alterMs = 30_000;
 
 Deno.test("a failover is better than waiting", async (test) => {
   await using cluster = await startCluster();
@@ -62,7 +63,7 @@ Deno.test("a failover is better than waiting", async (test) => {
   await cluster.assertNothingLost();
 });
 
-/** Adds rows for about `alterMs` of hashing on this machine, and then a column with those hashes. */
+/** Adds rows for about `alterMs` of CPU time in hashing, and then a column with those hashes. */
 async function runLongAlter(primary: ClusterNode): Promise<void> {
   await using root = await primary.root();
   const run = (sql: string) => root.query(sql, { deadlineMs: 10 * alterMs });
@@ -70,8 +71,9 @@ async function runLongAlter(primary: ClusterNode): Promise<void> {
   await run("CREATE TABLE xenon_demo.t (n SERIAL PRIMARY KEY, id CHAR(4) DEFAULT 'abcd')");
   const sample = 20;
   await insert(sample);
-  const begun = performance.now();
+  const { pid } = (await primary.serverProcess())!;
+  const before = readMeter(pid).processorMs;
   await run(`SELECT ${digest} FROM xenon_demo.t`);
-  await insert(Math.ceil(sample * alterMs / (performance.now() - begun)));
+  await insert(Math.ceil(sample * alterMs / (readMeter(pid).processorMs - before)));
   await run(`ALTER TABLE xenon_demo.t ADD digest CHAR(128) AS (${digest}) STORED`);
 }

@@ -24,7 +24,7 @@ Deno.test("a shutdown of the primary confirms no waiting commit", async (t) => {
       const { troubles } = await primary.waitForStatus(({ mysql }) => mysql.semiSync.clients === 0);
       assert.ok(troubles.every(({ name }) => name !== "outsider_acknowledges"));
 
-      await (paused ? primary.signalServer("SIGTERM") : primary.sql("SHUTDOWN"));
+      await (paused ? primary.signalServer("SIGTERM") : primary.sendShutdown());
       const confirmed = (await commits).filter(({ status }) => status === "fulfilled");
       assertSafe(confirmed.length === 0, `${confirmed.length} commits were confirmed`);
 
