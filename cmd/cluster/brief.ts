@@ -3,6 +3,7 @@ import { assessMember } from "../../agent/shared/cluster/assessment.ts";
 import {
   type ClusterView,
   type Gathered,
+  statusesOf,
   type StatusResult,
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
@@ -33,11 +34,19 @@ export function statusBrief(gathered: Gathered, columns: number): string {
     ...repositoryLines(gathered.view),
     ...verificationLines(gathered),
     ...pendingRestartLines(gathered),
+    ...mixedVersionLines(gathered),
   ].flatMap(
     (line) => wrap(line, columns),
   );
   return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...below]
     .map((line) => `${line}\n`).join("");
+}
+
+/** Empty if all reachable agents have the same version. */
+export function mixedVersionLines({ nodes }: Gathered): readonly string[] {
+  const versions = [...Map.groupBy(statusesOf(nodes), ({ agentVersion }) => agentVersion)]
+    .map(([version, members]) => `${version} on ${members.map(({ id }) => id).join(", ")}`);
+  return versions.length > 1 ? [`Mixed xenon versions: ${versions.join("; ")}`] : [];
 }
 
 /** The leader first, then unhealthy nodes, then the rest. */

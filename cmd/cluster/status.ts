@@ -27,7 +27,7 @@ import { type Outcome, success, withFailure } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
 import { render, watch } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { statusBrief } from "./brief.ts";
+import { mixedVersionLines, statusBrief } from "./brief.ts";
 import {
   extraKeys,
   gtidColumns,
@@ -269,6 +269,7 @@ function summary(gathered: Gathered): string {
     ...repositoryLines(view),
     ...verificationLines({ nodes, view }),
     ...pendingRestartLines({ nodes, view }),
+    ...mixedVersionLines(gathered),
   ]
     .map((line) => `${line}\n`).join("");
 }

@@ -184,3 +184,14 @@ Deno.test("clusterGtid() lists the primary last and keeps the order of the other
   const { gtid } = JSON.parse(result.stdout);
   assert.deepEqual(gtid.map((row: { id: string }) => row.id), [first, second, leader]);
 });
+
+Deno.test("clusterStatus() shows mixed versions", async () => {
+  for (const format of ["table", "brief"] as const) {
+    const status = statusOf(first, { agentVersion: "0.5.0" });
+    const cluster = createFakeCluster({ ...healthy(), [first]: { kind: "up", status } });
+    const { result } = await cluster.finish(print(format, clusterStatus(cluster, deadlineMs)));
+    const line = `Mixed xenon versions: 0.5.0 on ${first}; 0.1.0 on ${second}, ${leader}`;
+    assert.ok(result.stdout.replaceAll("\n", " ").includes(line), result.stdout);
+    assert.equal(result.code, exitCodes.ok);
+  }
+});
