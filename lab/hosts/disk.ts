@@ -29,7 +29,7 @@ export class HostDisk {
   static async open(name: string, megabytes = 2_048): Promise<HostDisk> {
     const directory = `${disksDirectory}/${name}`;
     Deno.mkdirSync(directory, { mode: 0o700 });
-    const image = await imageFor(directory);
+    const image = await imageFor(directory, megabytes);
     try {
       using file = Deno.openSync(image, { create: true, write: true, mode: 0o600 });
       file.truncateSync(megabytes * 1_048_576);
@@ -125,9 +125,10 @@ export class HostDisk {
 }
 
 /** Prefers memory, because syncs on one shared disk would dominate all timings. */
-async function imageFor(directory: string): Promise<string> {
+async function imageFor(directory: string, megabytes: number): Promise<string> {
   const { inMemory, beside } = imagesOf(directory);
   // Not every machine has this directory.
   const free = await freeBytes(memoryDirectory).catch(() => 0);
-  return Math.min(free, Deno.systemMemoryInfo().available) >= plentyBytes ? inMemory : beside;
+  const needed = Math.max(plentyBytes, 4 * megabytes * 2 ** 20);
+  return Math.min(free, Deno.systemMemoryInfo().available) >= needed ? inMemory : beside;
 }

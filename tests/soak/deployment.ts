@@ -1,22 +1,30 @@
 /**
  * The system under the soak test: three Debian hosts that are set up as in the manual, with TLS, a
- * virtual IP and an encrypted S3 repository, HAProxy on a client host, and one spare host.
+ * virtual IP and an encrypted S3 repository, HAProxy on a client host, and one spare host. The
+ * cluster has a gigabyte of data and 1,000 idle connections.
  */
 import assert from "node:assert/strict";
 import type { Target } from "../../bench/clients/loads.ts";
 import { AgentClient } from "../../lab/agent_client.ts";
 import { newSecret } from "../../lab/cluster.ts";
+import { openIdleConnections } from "../../lab/profile/idle_connections.ts";
 import { findS3Server, S3Server } from "../../lab/s3_server.ts";
 import { waitFor } from "../../lab/wait.ts";
 import { workloadSchema } from "../../lab/workload.ts";
 import { type Haproxy, haproxyUserFlags, startHaproxy } from "../live/clients/client_steps.ts";
 import { type DebianHost, DebianHosts } from "../live/install/debian_hosts.ts";
+import { loadData } from "./heavy_load.ts";
+
+const idleConnections = 1_000;
+/** The data, its binary logs, and the copies that an ALTER, a backup and a restore make. */
+const diskMegabytes = 10_240;
 
 export class Deployment {
   members: readonly DebianHost[];
   /** HAProxy's write port, and the application's account. */
   readonly target: Target;
   #proxy: Haproxy | null = null;
+  #idle: AsyncDisposable | null = null;
 
   private constructor(readonly hosts: DebianHosts, readonly s3: S3Server) {
     this.members = hosts.all.slice(0, 3);
@@ -24,19 +32,21 @@ export class Deployment {
     this.target = { host, port: 3306, user: "writer", password: newSecret() };
   }
 
-  /** Everything is removed when `stack` is disposed of. */
+  /** Boots the hosts. Everything is removed when `stack` is disposed of. */
   static async start(stack: AsyncDisposableStack): Promise<Deployment> {
     const { program, missing } = await findS3Server("seaweedfs");
     assert.ok(missing === null, `${missing}`);
-    const hosts = stack.use(await DebianHosts.open(4));
+    const hosts = stack.use(await DebianHosts.open(4, undefined, diskMegabytes));
     const s3 = stack.use(await S3Server.start(program, "seaweedfs", hosts.network.ownAddress));
-    const deployment = new Deployment(hosts, s3);
-    await deployment.#install();
-    await deployment.#addRepository();
-    deployment.#proxy = stack.use(
-      startHaproxy(await deployment.#proxyConfig(), hosts.network.client),
-    );
-    return deployment;
+    return new Deployment(hosts, s3);
+  }
+
+  async setUp(stack: AsyncDisposableStack): Promise<void> {
+    await this.#install();
+    await loadData((await this.primary()).host, this);
+    await this.#addRepository();
+    this.#proxy = stack.use(startHaproxy(await this.#proxyConfig(), this.hosts.network.client));
+    stack.defer(() => this.#idle?.[Symbol.asyncDispose]());
   }
 
   /** No event restarts the agent of this member, so that a memory leak can show. */
@@ -58,6 +68,18 @@ export class Deployment {
       }
       return null;
     }, "there is no primary");
+  }
+
+  /** Opens the idle connections through the virtual IP, unless the primary still has them. */
+  async restoreConnections(): Promise<void> {
+    const { host } = await this.primary();
+    const [row] = await host.sql(
+      `SELECT COUNT(*) AS n FROM performance_schema.threads WHERE PROCESSLIST_USER = '${this.target.user}'`,
+    );
+    if (Number(row?.["n"]) >= idleConnections) return;
+    await this.#idle?.[Symbol.asyncDispose]();
+    const login = { ...this.target, host: this.hosts.network.virtual.four };
+    this.#idle = await openIdleConnections(login, idleConnections);
   }
 
   /** The spare takes the place of the host that created the cluster and its CA. */
@@ -92,6 +114,7 @@ export class Deployment {
     const { host } = await this.primary();
     writePrivate(host, "/root/schema.sql", workloadSchema(this.target).join(";\n"));
     await host.must("mysql <schema.sql");
+    await this.xenon("cluster set max_connections=2500 innodb_redo_log_capacity=256M");
   }
 
   async #addRepository(): Promise<void> {

@@ -3,12 +3,14 @@ import { kinds } from "../../bench/disturbances/list.ts";
 import { pause } from "../../lib/real_clock.ts";
 import type { DebianHost } from "../live/install/debian_hosts.ts";
 import type { Deployment } from "./deployment.ts";
+import { largeTransaction, longAlter, overload } from "./heavy_load.ts";
 
 export interface SoakEvent {
   readonly name: string;
   /** When it may change the primary. Any other change is a needless failover. */
   readonly changesPrimary: "never" | "if it is the target" | "always";
   readonly restartsAgent?: boolean;
+  readonly needsPrimary?: boolean;
   run(target: DebianHost, deployment: Deployment): Promise<unknown>;
 }
 
@@ -53,6 +55,9 @@ export const events: readonly SoakEvent[] = [
   command("xenon cluster verify", "never"),
   command("xenon backup now", "never"),
   command("xenon backup drill", "never"),
+  { name: "large transaction", changesPrimary: "never", needsPrimary: true, run: largeTransaction },
+  { name: "long ALTER", changesPrimary: "never", needsPrimary: true, run: longAlter },
+  { name: "overload", changesPrimary: "never", needsPrimary: true, run: overload },
   {
     name: "reboot",
     changesPrimary: "if it is the target",
@@ -87,10 +92,22 @@ export const replacement: SoakEvent = {
   run: (_, deployment) => deployment.replaceFirstHost(),
 };
 
+/** It runs last, because it also restarts the agent whose memory is watched. */
+export const powerFailure: SoakEvent = {
+  name: "power failure of all hosts",
+  changesPrimary: "always",
+  async run(_, { members }) {
+    await Promise.all(members.map((host) => host.powerOff()));
+    for (const host of shuffled(members)) await host.powerOn();
+  },
+};
+
 /** Every event once in random order, and then again. */
-export function* shuffledEvents(): Generator<SoakEvent> {
-  while (true) {
-    const left = [...events];
-    while (left.length > 0) yield* left.splice(Math.floor(Math.random() * left.length), 1);
-  }
+export function* shuffledEvents(chosen: readonly SoakEvent[]): Generator<SoakEvent> {
+  while (true) yield* shuffled(chosen);
+}
+
+function* shuffled<T>(items: readonly T[]): Generator<T> {
+  const left = [...items];
+  while (left.length > 0) yield* left.splice(Math.floor(Math.random() * left.length), 1);
 }

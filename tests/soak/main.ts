@@ -1,16 +1,15 @@
 /**
  * Runs random events under sysbench against a cluster with all features, then checks the data and a
- * restore. It fails on a lost write, a needless failover, a failed command, a manual intervention, or an
- * agent whose memory grows.
+ * restore. It fails on a lost write, a needless failover or kill, a failed command, a manual
+ * intervention, or an agent whose memory grows.
  *
- *     deno run -A tests/soak/main.ts [--minutes 60]
+ *     deno run -A tests/soak/main.ts [--minutes 60] [--only REGEXP]
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Results, sysbenchLoad } from "../../bench/clients/loads.ts";
 import { print } from "../../bench/measure.ts";
-import { residentMbIn } from "../../bench/process_use.ts";
 import { assertSafe } from "../../lab/safety.ts";
 import { waitFor } from "../../lab/wait.ts";
 import { probesName, tableName } from "../../lab/workload.ts";
@@ -21,8 +20,9 @@ import { type DebianHost, whyNoDebianHosts } from "../live/install/debian_hosts.
 import { clientFileIn } from "../live/recovery/repository_steps.ts";
 import { whyMissing } from "../programs.ts";
 import { agentOf, Deployment } from "./deployment.ts";
-import { replacement, shuffledEvents, type SoakEvent } from "./events.ts";
-import { describeUse, type Sample, usesOf } from "./resource_use.ts";
+import { events, powerFailure, replacement, shuffledEvents, type SoakEvent } from "./events.ts";
+import { jobMs, largeTable } from "./heavy_load.ts";
+import { describeUse, memoryOverTime, type Sample, usesOf } from "./resource_use.ts";
 
 const recoveryMs = 180_000;
 const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
@@ -35,9 +35,13 @@ interface Run {
   readonly deployment: Deployment;
   readonly results: Results;
   readonly samples: Sample[];
-  readonly counts: {
-    events: number;
-    needless: number;
+  /** The names of the events so far. */
+  readonly started: string[];
+  /** The agents' log lines about killed servers. */
+  readonly kills: Set<string>;
+  readonly failures: {
+    needlessFailovers: number;
+    needlessKills: number;
     failedCommands: number;
     interventions: number;
   };
@@ -48,10 +52,12 @@ if (import.meta.main) Deno.exit(await main());
 async function main(): Promise<number> {
   const { values } = parseArgs({
     args: Deno.args,
-    options: { minutes: { type: "string", default: "60" } },
+    options: { minutes: { type: "string", default: "60" }, only: { type: "string", default: "" } },
   });
   const minutes = Number(values.minutes);
   assert.ok(minutes > 0, "--minutes takes a positive number");
+  const chosen = events.filter(({ name }) => new RegExp(values.only).test(name));
+  assert.ok(chosen.length > 0, "--only matches no event of tests/soak/events.ts");
   const missing = whyNoDebianHosts() ?? whyMissing("sysbench") ?? whyMissing("haproxy") ??
     whyMissing("age");
   assert.ok(missing === null, `${missing}`);
@@ -65,48 +71,64 @@ async function main(): Promise<number> {
   });
   const deployment = await Deployment.start(stack);
   stack.defer(() => saveLogs(deployment));
-  return await Promise.race([interrupted, soak(deployment, minutes)]);
+  const finished = deployment.setUp(stack).then(() => soak(deployment, minutes, chosen));
+  return await Promise.race([interrupted, finished]);
 }
 
-async function soak(deployment: Deployment, minutes: number): Promise<number> {
+async function soak(
+  deployment: Deployment,
+  minutes: number,
+  chosen: readonly SoakEvent[],
+): Promise<number> {
   print(await deployment.xenon("version"));
-  await waitUntilArchived(deployment);
-  const { results, samples, counts } = await runEvents(deployment, minutes);
-  print(
-    `${counts.events} events, ${counts.needless} needless failovers, ` +
-      `${counts.failedCommands} failed commands, ${counts.interventions} manual interventions`,
-  );
-  const memoryGrows = reportMemory(samples);
+  // This includes the first backup.
+  await waitUntilArchived(deployment, jobMs);
+  const load = sysbenchLoad(deployment.target, writesPerSecond);
+  const { results } = load;
+  const failures = { needlessFailovers: 0, needlessKills: 0, failedCommands: 0, interventions: 0 };
+  const run: Run = { deployment, results, samples: [], started: [], kills: new Set(), failures };
+  let agentProcesses: number;
+  try {
+    await runEvents(run, minutes, chosen);
+    const own = run.samples.filter(({ id }) => id === deployment.longLived.name);
+    agentProcesses = new Set(own.map(({ pid }) => pid)).size;
+    await runEvent(run, powerFailure, (await deployment.primary()).host);
+  } finally {
+    await load[Symbol.asyncDispose]();
+    report(run);
+  }
   await checkWrites(deployment, results);
   await checkRestore(deployment);
   const { name } = deployment.longLived;
-  const pids = new Set(samples.filter(({ id }) => id === name).map(({ pid }) => pid));
-  assert.equal(pids.size, 1, `The agent of ${name} was restarted, which can hide a memory leak`);
-  return memoryGrows || counts.needless + counts.failedCommands + counts.interventions > 0 ? 1 : 0;
+  assert.equal(
+    agentProcesses,
+    1,
+    `The agent of ${name} was restarted, which can hide a memory leak`,
+  );
+  const memoryGrows = usesOf(run.samples).some(({ grows }) => grows);
+  return memoryGrows || Object.values(failures).some((count) => count > 0) ? 1 : 0;
 }
 
-async function runEvents(deployment: Deployment, minutes: number): Promise<Run> {
-  await using load = sysbenchLoad(deployment.target, writesPerSecond);
-  const counts = { events: 0, needless: 0, failedCommands: 0, interventions: 0 };
-  const run: Run = { deployment, results: load.results, samples: [], counts };
+async function runEvents(run: Run, minutes: number, chosen: readonly SoakEvent[]): Promise<void> {
+  const { deployment } = run;
   await recover(run);
+  run.failures.needlessKills += await collectKills(run);
   const startedAt = performance.now();
   const progress = () => (performance.now() - startedAt) / (60_000 * minutes);
   const first = deployment.hosts.host(1);
-  for (const event of shuffledEvents()) {
+  for (const event of shuffledEvents(chosen)) {
     await runEvent(run, event, await chooseTarget(deployment, event));
     if (progress() >= 0.5 && first.powered) await runEvent(run, replacement, first);
     if (progress() >= 1) break;
   }
-  return run;
 }
 
 /** The primary is twice as likely as a replica. */
 async function chooseTarget(
   deployment: Deployment,
-  { restartsAgent }: SoakEvent,
+  { restartsAgent, needsPrimary }: SoakEvent,
 ): Promise<DebianHost> {
-  const hosts = [(await deployment.primary()).host, ...deployment.members]
+  const hosts = [(await deployment.primary()).host, ...needsPrimary ? [] : deployment.members]
     .filter((host) => !restartsAgent || host !== deployment.longLived);
   const target = hosts[Math.floor(Math.random() * hosts.length)];
   assert.ok(target !== undefined);
@@ -114,7 +136,7 @@ async function chooseTarget(
 }
 
 async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise<void> {
-  const { deployment, results, counts } = run;
+  const { deployment, results, failures } = run;
   const before = await deployment.primary();
   const onPrimary = target === before.host;
   const [startedAt, errorsBefore] = [performance.now(), results.failed.length];
@@ -123,11 +145,11 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
       onPrimary ? "primary" : "replica"
     }): ${event.name}`,
   );
-  counts.events++;
+  run.started.push(event.name);
   try {
     await event.run(target, deployment);
   } catch (error) {
-    counts.failedCommands++;
+    failures.failedCommands++;
     print(`  FAILED: ${messageOf(error)}`);
   }
   await recover(run);
@@ -135,11 +157,15 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   const mayChange =
     { never: false, "if it is the target": onPrimary, always: true }[event.changesPrimary];
   if (after.term !== before.term && !mayChange) {
-    counts.needless++;
+    failures.needlessFailovers++;
     print(`  NEEDLESS FAILOVER from term ${before.term} to ${after.term}`);
   }
+  const kills = await collectKills(run);
+  const mayKill = event.changesPrimary === "if it is the target" && onPrimary;
+  if (!mayKill) failures.needlessKills += kills;
+  const seconds = Math.round((performance.now() - startedAt) / 1_000);
   print(
-    `  primary ${after.host.name}, longest stall ${
+    `  ${seconds} s, primary ${after.host.name}, longest stall ${
       Math.round(results.longestStallMs(startedAt))
     } ms, ` +
       `${results.failed.length - errorsBefore} client errors`,
@@ -147,12 +173,12 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
 }
 
 /** Waits for writes and a healthy cluster. It rebuilds a diverged member, as an operator would. */
-async function recover({ deployment, results, samples, counts }: Run): Promise<void> {
+async function recover({ deployment, results, samples, failures }: Run): Promise<void> {
   const wanted = results.succeeded.length + writesBetweenEvents;
   await waitFor(() => results.succeeded.length >= wanted, "writes have stopped", recoveryMs);
   const status = await deployment.longLived.run(waitUntilHealthy);
   if (!succeeded(status)) {
-    counts.interventions++;
+    failures.interventions++;
     print(`  MANUAL INTERVENTION:\n${status.stdoutTail}${status.stderrTail}`);
     for (const host of deployment.members) {
       const diverged = (await agentOf(host).status())?.role === "INVALID";
@@ -160,7 +186,23 @@ async function recover({ deployment, results, samples, counts }: Run): Promise<v
     }
     await deployment.longLived.must(waitUntilHealthy);
   }
+  await deployment.restoreConnections();
   for (const host of deployment.members) samples.push(await sampleAgent(host));
+}
+
+/** Prints and counts new kills. It runs after each event, because a power loss shortens the journal. */
+async function collectKills({ deployment, kills }: Run): Promise<number> {
+  const before = kills.size;
+  for (const host of deployment.members) {
+    const lines = await host.must(
+      "journalctl -u xenon -o short-precise >/run/agent.log\ngrep 'Killing the server' /run/agent.log | tail",
+    );
+    for (const line of lines.split("\n").filter((line) => line !== "" && !kills.has(line))) {
+      kills.add(line);
+      print(`  KILLED: ${line}`);
+    }
+  }
+  return kills.size - before;
 }
 
 async function sampleAgent(host: DebianHost): Promise<Sample> {
@@ -175,19 +217,16 @@ async function sampleAgent(host: DebianHost): Promise<Sample> {
   };
 }
 
-/** Returns true if the memory of an agent grows. */
-function reportMemory(samples: readonly Sample[]): boolean {
-  for (
-    const [when, some] of [["start", samples.slice(0, 3)], ["end", samples.slice(-3)]] as const
-  ) {
-    const sizes = some.map(({ id, statusText }) =>
-      `${id} ${residentMbIn(statusText).toFixed(0)} MB`
-    );
-    print(`Agent memory at the ${when}: ${sizes.join(", ")}`);
+function report({ started, kills, failures, samples }: Run): void {
+  print(
+    `${started.length} events, ${failures.needlessFailovers} needless failovers, ` +
+      `${kills.size} servers killed by xenon (${failures.needlessKills} needlessly), ` +
+      `${failures.failedCommands} failed commands, ${failures.interventions} manual interventions`,
+  );
+  for (const { name } of [...events, replacement, powerFailure]) {
+    if (!started.includes(name)) print(`NOT RUN: ${name}`);
   }
-  const uses = usesOf(samples);
-  for (const use of uses) print(describeUse(use));
-  return uses.some(({ grows }) => grows);
+  for (const line of [...memoryOverTime(samples), ...usesOf(samples).map(describeUse)]) print(line);
 }
 
 async function checkWrites({ target }: Deployment, results: Results): Promise<void> {
@@ -204,11 +243,11 @@ async function checkWrites({ target }: Deployment, results: Results): Promise<vo
 }
 
 async function checkRestore(deployment: Deployment): Promise<void> {
-  await waitUntilArchived(deployment);
+  await waitUntilArchived(deployment, recoveryMs);
   const { host: primary } = await deployment.primary();
   const executed = await primary.must("mysql --raw -Ne 'SELECT @@gtid_executed'");
   const login = clientFileIn(await deployment.xenon("restore --latest"));
-  const checksum = `CHECKSUM TABLE ${tableName}`;
+  const checksum = `CHECKSUM TABLE ${tableName}, ${largeTable}`;
   const restored = await deployment.longLived.must(
     `mysql --defaults-file=${login} -Ne '${checksum}'`,
   );
@@ -222,7 +261,7 @@ async function checkRestore(deployment: Deployment): Promise<void> {
 }
 
 /** Waits until this moment can be restored. Only a later transaction extends the listed range past it. */
-async function waitUntilArchived(deployment: Deployment): Promise<void> {
+async function waitUntilArchived(deployment: Deployment, deadlineMs: number): Promise<void> {
   const { host } = await deployment.primary();
   const now = Date.now();
   await waitFor(
@@ -233,7 +272,7 @@ async function waitUntilArchived(deployment: Deployment): Promise<void> {
       return Date.parse(ranges.at(-1)?.to) > now;
     },
     "the repository lacks the last transactions",
-    recoveryMs,
+    deadlineMs,
   );
 }
 

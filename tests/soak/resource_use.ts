@@ -43,6 +43,19 @@ export function describeUse({ id, minutes, memoryMb, processorPercent, grows }: 
     `core${grows ? "; it grows" : ""}`;
 }
 
+/** One line for every five minutes, with the largest sample of each host. */
+export function memoryOverTime(samples: readonly Sample[]): readonly string[] {
+  const startedAt = samples[0]?.at ?? 0;
+  const periods = Map.groupBy(samples, ({ at }) => 5 * Math.floor((at - startedAt) / 300_000));
+  return [...periods].map(([minute, period]) => {
+    const sizes = [...Map.groupBy(period, ({ id }) => id)].map(([id, own]) => {
+      const megabytes = Math.max(...own.map(({ statusText }) => residentMbIn(statusText)));
+      return `${id} ${megabytes.toFixed(0)} MB`;
+    });
+    return `Agent memory from minute ${minute}: ${sizes.join(", ")}`;
+  });
+}
+
 function useOf(all: readonly Sample[]): Use {
   const [first, last] = [all[0], all.at(-1)];
   const quarters = [0, 1, 2, 3].map((index) =>

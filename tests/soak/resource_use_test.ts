@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describeUse, type Sample, usesOf } from "./resource_use.ts";
+import { describeUse, memoryOverTime, type Sample, usesOf } from "./resource_use.ts";
 
 function sample(minute: number, kb: number): Sample {
   const ticks = 60 * minute;
@@ -29,4 +29,11 @@ Deno.test("usesOf() distinguishes a steady agent from a growing one", () => {
 
 Deno.test("usesOf() omits a process that is too short-lived to judge", () => {
   assert.deepEqual(usesOf([sample(0, 1), sample(7, 1)]), []);
+});
+
+Deno.test("memoryOverTime() has the largest sample of every five minutes", () => {
+  assert.deepEqual(memoryOverTime(minutes.map((minute) => sample(minute, 1_024 * minute))), [
+    "Agent memory from minute 0: a:1 4 MB",
+    "Agent memory from minute 5: a:1 8 MB",
+  ]);
 });

@@ -22,7 +22,7 @@ import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 const checkout = new URL("../../../", import.meta.url).pathname;
 const packages = "mysql-server,python3-apt,nftables,iputils-arping,zstd,age";
 /** A backup needs room for a copy of the data, and leaves 1 GiB free. */
-const diskMegabytes = 4_096;
+const defaultDiskMegabytes = 4_096;
 const bootstrapMs = 1_800_000;
 const session = "cd; export DEBIAN_FRONTEND=noninteractive; set -e\n";
 
@@ -55,7 +55,11 @@ export class DebianHosts implements AsyncDisposable {
   private constructor(readonly network: HostNetwork) {}
 
   /** Boots db1, db2 and so on. The first call on a machine downloads the system into `.cache`. */
-  static async open(count: number, deb = `${checkout}dist/xenon.deb`): Promise<DebianHosts> {
+  static async open(
+    count: number,
+    deb = `${checkout}dist/xenon.deb`,
+    diskMegabytes = defaultDiskMegabytes,
+  ): Promise<DebianHosts> {
     const packageName = basename(Deno.realPathSync(deb));
     const system = await outputOf([`${checkout}packaging/clean_root.sh`, "unstable", packages]);
     await using onFailure = new AsyncDisposableStack();
