@@ -12,6 +12,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   idle: ["idle.ts", "CPU and memory of idle agents"],
   jobs: ["jobs.ts", "Time and memory of rebuilds, backups and other jobs on large data"],
   production: ["production/main.ts", "Faults at production size; needs root"],
+  readme: ["production/readme.ts", "The table of the README; needs root and sysbench"],
   sites: ["sites.ts", "A site switch beside a switchover, and a standby beside a plain replica"],
   throughput: ["throughput.ts", "Write throughput beside Group Replication; needs sysbench"],
   verify: ["verify.ts", "cluster verify beside pt-table-checksum; needs XENON_MYSQLD of 8.0"],

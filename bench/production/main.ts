@@ -116,7 +116,10 @@ async function measure(row: Row, system: System): Promise<readonly (string | num
 }
 
 /** The number of acknowledged writes that any server lacks, and the result of the checksums. */
-async function verify({ all, resources }: System, ledger: Ledger): Promise<[number, string]> {
+export async function verify(
+  { all, resources }: System,
+  ledger: Ledger,
+): Promise<[number, string]> {
   // This ends the disk limit.
   await resources.disposeAsync();
   let checksums = "equal";

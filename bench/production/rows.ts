@@ -177,14 +177,14 @@ async function lostHost({ cluster, heal, note }: Scene): Promise<void> {
   note(`${listed.length} disturbances in the history`);
 }
 
-async function freeze(server: Sandbox, ms: number): Promise<void> {
+export async function freeze(server: Sandbox, ms: number): Promise<void> {
   const pid = await pidOf(server);
   Deno.kill(pid, "SIGSTOP");
   await pause(ms);
   signalOne(pid, "SIGCONT");
 }
 
-async function pidOf({ server }: Sandbox): Promise<number> {
+export async function pidOf({ server }: Sandbox): Promise<number> {
   return (await waitFor(() => server.identify())).pid;
 }
 

@@ -43,8 +43,12 @@ function serverLinesOf(profile: Profile): readonly string[] {
   ];
 }
 
-export async function startXenon(profile: Profile, stack: AsyncDisposableStack): Promise<System> {
-  const serverLines = serverLinesOf(profile);
+export async function startXenon(
+  profile: Profile,
+  stack: AsyncDisposableStack,
+  extraLines: readonly string[] = [],
+): Promise<System> {
+  const serverLines = [...serverLinesOf(profile), ...extraLines];
   const cluster = stack.use(await startCluster({ hosts: "namespace", profile, serverLines }));
   await cluster.warmLogins();
   const { primary } = await cluster.roles();
@@ -63,7 +67,11 @@ export async function startXenon(profile: Profile, stack: AsyncDisposableStack):
   };
 }
 
-export async function startGroup(profile: Profile, stack: AsyncDisposableStack): Promise<System> {
+export async function startGroup(
+  profile: Profile,
+  stack: AsyncDisposableStack,
+  extraLines: readonly string[] = [],
+): Promise<System> {
   const source = { mysqld: await findMysqld(), cacheDirectory };
   const template = await dataTemplate(profile, source);
   const network = stack.use(await HostNetwork.open(3));
@@ -72,7 +80,7 @@ export async function startGroup(profile: Profile, stack: AsyncDisposableStack):
     ...source,
     template,
     hosts: network.hosts,
-    serverLines: serverLinesOf(profile),
+    serverLines: [...serverLinesOf(profile), ...extraLines],
   };
   const group = stack.use(await GroupLab.open(options));
   const primary = await group.primary();

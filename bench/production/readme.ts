@@ -1,0 +1,237 @@
+/**
+ * Prints the table of the README. Every row runs on one cluster of xenon, and then on one of Group
+ * Replication. Eight writers have timeouts of 200 ms to connect and 500 ms to read. Needs root,
+ * sysbench and an idle machine.
+ *
+ * Options: [--runs 3] [--only REGEXP] [--with gigabytes,tables,readsPerSecond,connections]
+ *
+ * `--runs 1 --with connections=8` is a short trial. The exit code is 1 if a system did not finish,
+ * a write was lost or checksums differ.
+ */
+import { parseArgs } from "node:util";
+import { findMysqld } from "../../lab/checkout.ts";
+import { must } from "../../lab/hosts/cleanup.ts";
+import { Ledger, longestGap, median } from "../../lab/ledger.ts";
+import { FixedLocator } from "../../lab/locator.ts";
+import { type Login, openIdleConnections } from "../../lab/profile/idle_connections.ts";
+import { parseProfile, profileLines } from "../../lab/profile/profile.ts";
+import { catchUp, isWritable } from "../../lab/safety.ts";
+import type { Sandbox } from "../../lab/sandbox.ts";
+import { waitFor } from "../../lab/wait.ts";
+import { Workload } from "../../lab/workload.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
+import { messageOf } from "../../lib/text.ts";
+import { disturbancesMatching } from "../disturbances/list.ts";
+import { GroupLocator } from "../group_replication.ts";
+import { conditions, positiveInteger, print, table } from "../measure.ts";
+import { verify } from "./main.ts";
+import { freeze, pidOf, query } from "./rows.ts";
+import { deadlineMs, startGroup, startXenon, type System } from "./systems.ts";
+
+interface Trial {
+  readonly system: System;
+  readonly ledger: Ledger;
+  readonly connections: number;
+  idle: AsyncDisposable | null;
+}
+
+interface Row {
+  readonly title: string;
+  measure(trial: Trial): Promise<number>;
+  summarize(results: readonly number[]): string;
+}
+
+type Fault = (system: System, primary: Sandbox) => Promise<unknown>;
+
+const systems = { xenon: startXenon, "Group Replication": startGroup };
+const disturbances = disturbancesMatching(/:primary$/).filter(({ needsAgents }) => !needsAgents);
+/** At least three seconds of writes, in which a late failover can begin. */
+const writesAroundFault = 600;
+
+const rows: readonly Row[] = [
+  downtimeRow(
+    "after a mysqld crash",
+    async (_, primary) => Deno.kill(await pidOf(primary), "SIGKILL"),
+  ),
+  downtimeRow("after a lost host", ({ all, cluster, network }, primary) => {
+    const index = all.indexOf(primary);
+    return cluster?.nodes[index]?.losePower() ?? network.hosts[index]!.powerOff();
+  }),
+  downtimeRow("of a switchover", (system) => system.switchOver()),
+  {
+    title: "Needless failovers in disturbances of 2 s",
+    measure: disturb,
+    summarize: (results) => `${sum(results)} of ${results.length * disturbances.length}`,
+  },
+  {
+    title: "Failovers when mysqld freezes for 4 s",
+    measure: async (trial) =>
+      (await inject(trial, (_, primary) => freeze(primary, 4_000))).failovers,
+    summarize: (results) => `${sum(results)} of ${results.length}`,
+  },
+  {
+    title: "sysbench write transactions per second",
+    measure: throughput,
+    summarize: (results) => median(results).toFixed(0),
+  },
+];
+
+if (import.meta.main) await main(Deno.args);
+
+async function main(args: string[]): Promise<void> {
+  const options = {
+    runs: { type: "string", default: "3" },
+    only: { type: "string", default: "" },
+    with: { type: "string", default: "gigabytes,tables,readsPerSecond,connections" },
+  } as const;
+  const { values } = parseArgs({ args, options });
+  const runs = positiveInteger("--runs", values.runs);
+  const { connections = 0, ...profile } = parseProfile(values.with);
+  const chosen = rows.filter(({ title }) => new RegExp(values.only).test(title));
+  if (chosen.length === 0) throw new RangeError("--only matches the title of no row");
+  await must(["sysbench", "--version"]);
+  // Before the servers start, the load average shows whether the machine is idle.
+  const header = await conditions(await findMysqld(), `${runs} runs with ${values.with}`);
+  const columns: string[][] = [];
+  for (const [name, start] of Object.entries(systems)) {
+    const cells: string[] = [];
+    columns.push(cells);
+    try {
+      await using stack = new AsyncDisposableStack();
+      const system = await start(profile, stack, profileLines({ connections }));
+      const trial: Trial = { system, ledger: new Ledger(), connections, idle: null };
+      system.resources.defer(() => trial.idle?.[Symbol.asyncDispose]());
+      for (const { title, measure, summarize } of chosen) {
+        const results: number[] = [];
+        while (results.length < runs) {
+          results.push(await measure(trial));
+          print(`${name}: ${title}: ${results.at(-1)}`);
+        }
+        cells.push(summarize(results));
+      }
+      const [lost, checksums] = await verify(system, trial.ledger);
+      print(`${name}: ${lost} acknowledged writes lost; checksums: ${checksums}`);
+    } catch (error) {
+      print(`${name} FAILED: ${messageOf(error)}`);
+      Deno.exitCode = 1;
+    }
+  }
+  const lines = chosen.map((
+    { title },
+    index,
+  ) => [title, ...columns.map((cells) => cells[index] ?? "FAILED")]);
+  print(`\n${header}\n${table(["Medians and counts", ...Object.keys(systems)], lines)}`);
+  if (Deno.exitCode !== 0) print("The run FAILED; see above.");
+}
+
+function downtimeRow(title: string, fault: Fault): Row {
+  return {
+    title: `Write downtime ${title}`,
+    measure: async (trial) => (await inject(trial, fault)).seconds,
+    summarize: (results) => `${median(results).toFixed(2)} s`,
+  };
+}
+
+async function disturb(trial: Trial): Promise<number> {
+  let total = 0;
+  for (const { apply } of disturbances) {
+    const { failovers } = await inject(trial, async ({ all, network }, primary) => {
+      const member = {
+        host: network.hosts[all.indexOf(primary)]!,
+        serverPid: await pidOf(primary),
+      };
+      await apply(network, [member], 2_000);
+    });
+    total += failovers;
+  }
+  return total;
+}
+
+/** Applies a fault under writes, and brings every member back. */
+async function inject(trial: Trial, fault: Fault): Promise<{ seconds: number; failovers: number }> {
+  const { system, ledger, system: { all, cluster, network } } = trial;
+  const { primary, login: account } = await prepare(trial);
+  const electionsBefore = await system.failovers();
+  const locator = cluster ? new FixedLocator(cluster.vipEndpoint) : new GroupLocator(all);
+  await using workload = new Workload({
+    writers: 8,
+    everyMs: 40,
+    ledger,
+    locator,
+    account,
+    ownsLocator: true,
+  });
+  workload.start();
+  await workload.waitForWrites(writesAroundFault);
+  const fromAt = performance.now();
+  await fault(system, primary);
+  await workload.waitForWrites(writesAroundFault);
+  const { ms } = longestGap(ledger.acknowledged, { fromAt, untilAt: performance.now() });
+  // A restarted member of the group is writable until it rejoins.
+  await workload.stop();
+  for (const [index, host] of network.hosts.entries()) {
+    if (!host.powered) await (cluster?.nodes[index]?.returnPower() ?? host.powerOn());
+  }
+  await system.heal();
+  const elected = await system.failovers() !== electionsBefore ||
+    await primaryOf(system) !== primary;
+  return { seconds: Math.round(ms) / 1_000, failovers: Number(elected) };
+}
+
+/** The tables of sysbench exceed the buffer pool. */
+async function throughput(trial: Trial): Promise<number> {
+  const { primary, login } = await prepare(trial);
+  if ((await query(primary, "SHOW DATABASES LIKE 'sbtest'")).length === 0) {
+    await query(primary, "CREATE DATABASE sbtest");
+    await query(primary, `GRANT ALL ON sbtest.* TO ${login.user}`);
+    await sysbench(login, ["prepare"]);
+    await prepare(trial);
+  }
+  const output = await sysbench(login, ["--threads=16", "--time=20", "run"]);
+  return Number(/transactions:.*\(([\d.]+) per sec/.exec(output)?.[1]);
+}
+
+async function sysbench(
+  { host, port, user, password }: Login,
+  args: readonly string[],
+): Promise<string> {
+  const command = ["sysbench", "oltp_write_only", "--tables=4", "--table-size=200000"];
+  const login = [`--mysql-host=${host}`, `--mysql-port=${port}`, `--mysql-user=${user}`];
+  const result = await run([...command, ...login, ...args], {
+    deadlineMs,
+    env: { MYSQL_PWD: password },
+  });
+  if (!succeeded(result)) throw new Error(`${describeResult(result)}\n${result.stdoutTail}`);
+  return result.stdoutTail;
+}
+
+/** Lets the replicas catch up, and gives the current primary its idle connections. */
+async function prepare(trial: Trial): Promise<{ primary: Sandbox; login: Login }> {
+  const { system, connections, system: { all, cluster } } = trial;
+  const primary = await primaryOf(system);
+  await catchUp(primary, all, deadlineMs / 1_000);
+  await cluster?.warmLogins();
+  const login = cluster
+    ? system.login
+    : { ...system.login, host: primary.bindAddress, port: primary.port };
+  const [row] = await query(
+    primary,
+    `SELECT COUNT(*) AS n FROM performance_schema.threads WHERE PROCESSLIST_USER = '${login.user}'`,
+  );
+  if (Number(row?.["n"]) < connections) {
+    await trial.idle?.[Symbol.asyncDispose]();
+    trial.idle = await openIdleConnections(login, connections);
+  }
+  return { primary, login };
+}
+
+function primaryOf({ all }: System): Promise<Sandbox> {
+  return waitFor(
+    async () => all[(await Promise.all(all.map(isWritable))).indexOf(true)],
+    "there is no primary",
+  );
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}
