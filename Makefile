@@ -42,7 +42,8 @@ CALM ?= 0.5
 MIXED ?=
 
 .PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
-	proof soak release downloads packages servers bench
+	proof soak release downloads packages servers bench test-compiled test-xtrabackup \
+	ci-container ci-xtrabackup ci-draft-release
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
@@ -59,7 +60,7 @@ deb: dist/xenon.deb ## Build the Debian and Ubuntu package, dist/xenon_VERSION_C
 
 rpm: dist/xenon.rpm ## Build the RPM package, dist/xenon-VERSION-1.CPU.rpm; needs rpmbuild.
 
-release: $(DENO) ## Build dist/release, if make test-all has passed on this commit and no dependency is vulnerable.
+release: $(DENO) ## Build dist/release, if make test-all and npm audit pass; SKIP_AUDIT=1 omits the audit.
 	@packaging/release.sh
 
 try-deb: dist/xenon.deb ## Test the package on clean Debian 12 and 13; needs root, lintian and mmdebstrap.
@@ -87,6 +88,18 @@ test-integration test-all: $(DENO)
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
 	$(RUN_TESTS) --suite=$@ $(PARTS)
 
+test-compiled: compile downloads ## Run the lifecycle test on the result of make compile.
+	@export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon-compiled
+	$(RUN_TESTS) --results=.cache/test-results/compiled tests/live/failover/lifecycle_test.ts
+
+test-xtrabackup: dist/xenon ## Test copies over ssh with an installed Percona XtraBackup 8.0 or 8.4; needs root.
+	@series=$$(xtrabackup --version 2>&1 | grep -oP 'based on MySQL server \K\d+\.\d+') ||
+		{ echo "Percona XtraBackup is not on the PATH" >&2; exit 1; }
+	packaging/fetch_tools.sh
+	mysqld=$$(packaging/fetch_series.sh "$$series")
+	export XENON_MYSQLD=$$mysqld XENON_PROGRAM=$$PWD/dist/xenon
+	$(RUN_TESTS) --results=.cache/test-results/xtrabackup tests/live/backup/{backup,xtrabackup}_test.ts
+
 ok: $(DENO) ## Run the pre-commit checks: static checks, unit tests and simulation.
 	@packaging/fetch_tools.sh shellcheck
 	$(RUN_TESTS) tidy pure rest simulation
@@ -110,7 +123,7 @@ proof: $(DENO) ## Inject every fault and measure the results; FAULT=NAME RUNS=5 
 
 soak: dist/xenon.deb ## Run faults and routine jobs on Debian hosts with all features; needs root; MINUTES=60.
 	@packaging/fetch_tools.sh
-	$(DENO) run -A tests/soak/main.ts --minutes $(MINUTES)
+	$(DENO) run -A tests/soak/main.ts --minutes $(MINUTES) $(if $(ONLY),--only '$(ONLY)')
 
 bench: $(DENO) ## List the benchmarks; make bench-NAME runs one.
 	@$(DENO) run -A bench/main.ts
@@ -124,6 +137,21 @@ check: $(DENO)
 
 tidy: $(DENO)
 	@$(RUN_TESTS) tests/tidy_test.ts
+
+# The ci- targets are steps of .github/workflows. They change the system or publish files.
+ci-container:
+	chown -R root: .
+	apt-get update
+	apt-get install --yes --no-install-recommends rpm
+
+ci-xtrabackup:
+	@: "$${XTRABACKUP_DEB_URL:?set this repository variable to the URL of percona-xtrabackup-84 for Debian 13}"
+	curl --fail --location --proto =https --create-dirs --output .cache/xtrabackup.deb "$$XTRABACKUP_DEB_URL"
+	apt-get install --yes --no-install-recommends ./.cache/xtrabackup.deb
+
+ci-draft-release:
+	awk -v version="$${RELEASE_TAG#v}" '/^## / { wanted = $$2 == version; next } wanted' CHANGELOG.md |
+		gh release create "$$RELEASE_TAG" --draft --verify-tag --notes-file - dist/release/*
 
 # What `make test` needs. All of it goes into .cache.
 downloads: $(DENO)

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Builds the files of a release in dist/release: the executable, its SBOM, the packages and their checksums.
 # It refuses uncommitted changes, sources that have not passed the full suite, and vulnerable dependencies.
+# SKIP_AUDIT=1 omits the dependency audit, which xenon.audit.txt records. RELEASE_TAG must match the version.
 set -eu
 
 main() {
@@ -13,19 +14,27 @@ main() {
 $changes"
   grep -qxF "## $version" CHANGELOG.md ||
     refuse "CHANGELOG.md has no section for it; set the version with: npm version --no-git-tag-version VERSION"
+  [ "${RELEASE_TAG:-v$version}" = "v$version" ] || refuse "its tag must be v$version, not $RELEASE_TAG"
   command -v rpmbuild >/dev/null || refuse "rpmbuild is missing; run: apt-get install rpm"
   mysqld=$(packaging/fetch_mysql.sh)
   XENON_MYSQLD=$mysqld THOROUGH=1 node_modules/.bin/deno run -A tests/run.ts --check ||
     refuse "the full suite has not passed"
-  npm audit --omit=dev || refuse "npm audit found a vulnerability or could not run"
+  if [ "${SKIP_AUDIT:-}" = 1 ]; then
+    audit="SKIPPED with SKIP_AUDIT=1; the dependencies were not checked for vulnerabilities"
+  else
+    npm audit --omit=dev ||
+      refuse "npm audit found a vulnerability or could not run; if it is unavailable, run: make release SKIP_AUDIT=1"
+    audit=passed
+  fi
 
   make --no-print-directory packages
   rm -rf dist/release
   mkdir dist/release
   cp dist/xenon dist/xenon.cdx.json "$(readlink -f dist/xenon.deb)" "$(readlink -f dist/xenon.rpm)" dist/release
+  echo "Dependency audit: $audit" >dist/release/xenon.audit.txt
   write_sums dist/release
   echo "release: xenon $(build_version) is in dist/release"
-  cat dist/release/SHA256SUMS
+  cat dist/release/SHA256SUMS dist/release/xenon.audit.txt
 }
 
 refuse() {

@@ -1,7 +1,6 @@
 /**
  * End-to-end copies over ssh between namespace hosts: an xtrabackup rebuild under write load,
- * backups by both methods, and a restore on an empty host. xtrabackup is the stand-in of
- * tests/fixtures/xtrabackup.
+ * backups by both methods, and a restore on an empty host.
  */
 import assert from "node:assert/strict";
 import { verifyWrites } from "../../../lab/verdict.ts";
@@ -22,6 +21,8 @@ import { copyWriteEveryMs, thoroughStep } from "../support/thorough.ts";
 import { assertNothingTold } from "../support/secret_scan.ts";
 
 const jobMs = 180_000;
+/** The command line of Percona XtraBackup or its stand-in. */
+const toolProcess = /^xtrabackup\b|xtrabackup\/main/;
 
 await testWithHosts("copies of a running cluster", async (test) => {
   await using copies = await SshSetup.open();
@@ -37,7 +38,7 @@ await testWithHosts("copies of a running cluster", async (test) => {
   stop.abort();
   const seen = [...await commandLines];
   await test.step("no password was in a command line, a log, a table or an error", async () => {
-    assert.ok(seen.some((line) => line.includes("xtrabackup/main")), "the copies were seen");
+    assert.ok(seen.some((line) => toolProcess.test(line)), "the copies were seen");
     await assertNothingTold(cluster, seen);
   });
 }, await whyNoCopies());
@@ -187,7 +188,7 @@ async function quiet(cluster: NamespaceCluster): Promise<void> {
   await waitFor(async () => {
     const pids = await Promise.all(cluster.nodes.map(({ host }) => host.pids()));
     left = pids.flat().map(commandLineOf).filter((line) =>
-      /xtrabackup\/main|[xm]bstream/.test(line)
+      toolProcess.test(line) || /[xm]bstream/.test(line)
     );
     return left.length === 0;
   }, () => left.join("\n"));

@@ -9,7 +9,7 @@ import { waitFor } from "../../../lab/wait.ts";
 import { commandLineOf } from "../support/command_lines.ts";
 
 const statementMs = 5_000;
-const preparing = /xtrabackup\/main.* --prepare/;
+const preparing = /(^xtrabackup|xtrabackup\/main).* --prepare/;
 
 /** Holds a node's job in one step until it is disposed of. */
 type Hold = (joiner: NamespaceNode) => Promise<AsyncDisposable>;

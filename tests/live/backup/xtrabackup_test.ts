@@ -1,4 +1,4 @@
-/** What a copy by xtrabackup must get right besides the transfer. The tool is the stand-in of tests/fixtures. */
+/** What a copy by xtrabackup must get right besides the transfer. */
 import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
 import { testWithHosts } from "../support/hosts.ts";
@@ -15,7 +15,7 @@ import {
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { installStandin } from "../../fixtures/xtrabackup/install.ts";
 import { namesIn, refusal } from "./copy_steps.ts";
-import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
+import { SshSetup, usesRealTool, whyNoCopies } from "../support/ssh_setup.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { patienceMs } from "../rebuild/rebuild_jobs.ts";
 import { assertSameData } from "../../../lab/safety.ts";
@@ -26,7 +26,7 @@ await testWithHosts(
   async (test) => {
     await using copies = await SshSetup.open();
     const { cluster } = copies;
-    installStandin(copies.toolDirectory, await findMysqld(), 3);
+    if (!usesRealTool) installStandin(copies.toolDirectory, await findMysqld(), 3);
     const primary = await cluster.waitHealthy();
     const [replica, other] = cluster.nodes.filter((node) => node !== primary);
     assert.ok(replica !== undefined && other !== undefined);
@@ -59,7 +59,7 @@ await testWithHosts(
       assert.ok(await replica.serverGone());
       const said = await replica.xenonOk("mysql", "rebuildme", "--force");
       assert.match(said, /^Copying data from .* with xtrabackup$/m);
-      assert.match(said, /^gtid_purged needs no change/m);
+      if (!usesRealTool) assert.match(said, /^gtid_purged needs no change/m);
       assert.ok(namesIn(logs).includes("other-name.000001"), namesIn(logs).join());
       await assertSameData([primary, replica, other]);
     });

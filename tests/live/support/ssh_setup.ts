@@ -1,17 +1,24 @@
 /**
- * A cluster on namespace hosts that can copy over ssh: each has an sshd, keys and the xtrabackup
- * stand-in.
+ * A cluster on namespace hosts that can copy over ssh: each has an sshd, keys, and Percona XtraBackup
+ * if it is installed, or else its stand-in.
  */
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { findMysqld } from "../../../lab/checkout.ts";
 import type { NamespaceCluster, NetworkOptions } from "../../../lab/hosts/namespace_cluster.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
-import { installStandin, whyNoStandin } from "../../fixtures/xtrabackup/install.ts";
+import {
+  hasRealTool,
+  installRealTool,
+  installStandin,
+  whyNoStandin,
+} from "../../fixtures/xtrabackup/install.ts";
 import { Sshd, SshKeys, whyNoSshd } from "./hosts_sshd.ts";
+
+export const usesRealTool = await hasRealTool(await findMysqld());
 
 /** Why such a cluster cannot run here, or null. */
 export async function whyNoCopies(): Promise<string | null> {
-  return whyNoSshd() ?? await whyNoStandin();
+  return whyNoSshd() ?? (usesRealTool ? null : await whyNoStandin());
 }
 
 export class SshSetup implements AsyncDisposable {
@@ -37,7 +44,8 @@ export class SshSetup implements AsyncDisposable {
       serverLines: ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"],
     });
     try {
-      installStandin(toolDirectoryOf(cluster.directory), await findMysqld());
+      if (usesRealTool) installRealTool(toolDirectoryOf(cluster.directory));
+      else installStandin(toolDirectoryOf(cluster.directory), await findMysqld());
       const copies = new SshSetup(cluster, await SshKeys.make(`${cluster.directory}/keys`));
       await copies.#start();
       return copies;
