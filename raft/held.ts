@@ -15,7 +15,7 @@ import {
 } from "./types.ts";
 import { acknowledges, hasAnswered } from "./peer_status.ts";
 import { isNeverWritable } from "./priority.ts";
-import { ackers, quorum } from "./quorum.ts";
+import { ackers, otherVoters, quorum } from "./quorum.ts";
 
 /**
  * For this many election timeouts after an election, a reachable member counts as connected.
@@ -63,10 +63,9 @@ function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
 /** The wait protects no relay log once every held member acknowledges, and would only stop writes. */
 function awaitsConnections(config: Config, state: Leader, at: Millis): boolean {
   if (at - state.since >= connectingElections * config.electionMs) return false;
-  const held = Object.entries(state.replies).filter(([, reply]) =>
-    isHeldName(reply.ineligibleName)
-  );
-  return held.length === 0 || held.some(([id]) => !acknowledges(config, state, id));
+  const held = otherVoters(state.durable.membership, config.id)
+    .filter((id) => isHeldName(state.replies[id]?.ineligibleName));
+  return held.length === 0 || held.some((id) => !acknowledges(config, state, id));
 }
 
 function isHeldAndAcknowledges(reply: HeartbeatReply | undefined): boolean {
