@@ -1,8 +1,7 @@
 /**
- * Applications that never retry: a mysql2 pool, HikariCP and sysbench. Each request inserts a unique
+ * Applications that never retry: a mysql2 pool and sysbench. Each request inserts a unique
  * number, alternately with autocommit and in a transaction of five statements.
  */
-import { existsSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { createPool, type Pool } from "mysql2/promise";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
@@ -57,8 +56,6 @@ export interface Load extends AsyncDisposable {
 const numbersPerLoad = 10_000_000;
 let loadCount = 0;
 const directory = new URL(".", import.meta.url).pathname;
-const jars = ["HikariCP", "mariadb-java-client", "slf4j-api", "slf4j-nop"]
-  .map((name) => `/usr/share/java/${name}.jar`);
 
 /** By default, a pool of 16 connections that gets 50 requests a second. */
 export function mysql2Load(target: Target, everyMs = 20, connectionLimit = 16): Load {
@@ -129,17 +126,6 @@ async function request(pool: Pool, number: number): Promise<void> {
     connection.destroy();
     throw error;
   }
-}
-
-/** A pool of 16 connections at 50 requests a second. */
-export function hikariLoad({ host, port, user, password }: Target): Load {
-  if (!jars.every(existsSync)) {
-    throw new Error("Cannot run HikariCP; run: apt-get install libhikaricp-java libmariadb-java");
-  }
-  const first = String(++loadCount * numbersPerLoad);
-  const program = ["-XX:TieredStopAtLevel=1", "-cp", jars.join(":"), `${directory}PoolLoad.java`];
-  const args = [...program, `${host}:${port}`, tableName, first];
-  return spawnLoad("java", args, { LOAD_USER: user, LOAD_PASSWORD: password });
 }
 
 /** Eight connections at 200 requests a second. */

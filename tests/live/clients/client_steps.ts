@@ -56,12 +56,11 @@ export function startHaproxy(config: string, host: Host): Haproxy {
 /** Runs HAProxy on the client host, by default with the output of `xenon config haproxy`. */
 export async function haproxyOnClient(
   cluster: NamespaceCluster,
-  config?: string,
 ): Promise<Haproxy & { readonly target: Target }> {
   const { client } = cluster.network;
   const leader = await cluster.waitForPrimary();
   const words = ["config", "haproxy", ...haproxyUserFlags()];
-  const text = config ?? outputOf(await leader.xenon(words));
+  const text = outputOf(await leader.xenon(words));
   const proxy = startHaproxy(text, client);
   const target = { ...cluster.account, host: client.address, port: 3306 };
   await reaches(target, [await serverIdOf(leader)]);
