@@ -1,5 +1,5 @@
 /** Kills processes that outlived their agent and may still write to a job's directory. */
-import { argumentsOf, readStat } from "../mysql/server/server_process.ts";
+import { argumentsOf, processIds, readStat } from "../mysql/server/server_process.ts";
 import { pause } from "../lib/real_clock.ts";
 import { isReleased, type ProcessStat } from "../mysql/server/process_stat.ts";
 
@@ -18,7 +18,9 @@ export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promi
   const endsAt = performance.now() + endMs;
   let left: readonly ProcessStat[] = [];
   while (true) {
-    const found = find(are).flatMap((pid) => readStat(pid) ?? []);
+    const found = processIds().filter((pid) => are(argumentsOf(pid))).flatMap((pid) =>
+      readStat(pid) ?? []
+    );
     for (const { pid } of found) kill(pid);
     // A killed process loses its arguments before its last thread has closed the files.
     const exiting = left.filter(({ pid, startTime }) =>
@@ -32,14 +34,6 @@ export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promi
     }
     await pause(scanEveryMs);
   }
-}
-
-function find(are: OrphanProcesses["are"]): readonly number[] {
-  const pids: number[] = [];
-  for (const { name } of Deno.readDirSync("/proc")) {
-    if (/^\d+$/.test(name) && are(argumentsOf(Number(name)))) pids.push(Number(name));
-  }
-  return pids;
 }
 
 function kill(pid: number): void {

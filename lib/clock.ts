@@ -37,6 +37,8 @@ export function waitUnless(signal: AbortSignal, clock: Timers, ms: number): Prom
 export interface Polling {
   readonly everyMs: number;
   readonly limitMs: number;
+  /** Ends a pause on a `Clock` with its reason. */
+  readonly signal?: AbortSignal;
 }
 
 export type Probe<T> = (waitedMs: number) => T | null | false | Promise<T | null | false>;
@@ -47,7 +49,7 @@ export type Probe<T> = (waitedMs: number) => T | null | false | Promise<T | null
  */
 export async function pollUntil<T>(
   clock: Clock | { now(): number; sleep(ms: number): Promise<void> },
-  { everyMs, limitMs }: Polling,
+  { everyMs, limitMs, signal }: Polling,
   probe: Probe<T>,
 ): Promise<T | null> {
   const startedAt = clock.now();
@@ -55,7 +57,8 @@ export async function pollUntil<T>(
     const result = await probe(clock.now() - startedAt);
     if (result !== null && result !== false) return result;
     if (clock.now() - startedAt >= limitMs) return null;
-    await ("sleep" in clock ? clock.sleep(everyMs) : wait(clock, everyMs));
+    if ("sleep" in clock) await clock.sleep(everyMs);
+    else await (signal ? waitUnless(signal, clock, everyMs) : wait(clock, everyMs));
   }
 }
 

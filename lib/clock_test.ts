@@ -23,3 +23,11 @@ Deno.test("pollUntil probes after its last pause, then gives up", async () => {
   assert.equal(result, null);
   assert.deepEqual(times, [0, 40, 80, 120]);
 });
+
+Deno.test("pollUntil ends its pause when the signal is aborted", async () => {
+  const stop = new AbortController();
+  const clock = { now: () => 0, after: () => () => {} };
+  const polled = pollUntil(clock, { everyMs: 1, limitMs: 9, signal: stop.signal }, () => false);
+  stop.abort(new Error("canceled"));
+  await assert.rejects(polled, /canceled/);
+});

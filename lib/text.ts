@@ -27,3 +27,8 @@ export function quoteShell(argument: string): string {
 export function splitList(text: string): readonly string[] {
   return text.split(/[\s,;]+/).filter(Boolean);
 }
+
+/** The first `length` characters, and "..." if there are more. */
+export function truncate(text: string, length: number): string {
+  return text.length > length ? `${text.slice(0, length)}...` : text;
+}

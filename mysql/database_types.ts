@@ -6,16 +6,12 @@ import type { DatabaseErrorKind } from "./client/client_error.ts";
 import type { ServerFacts } from "./facts/facts.ts";
 import type { FenceStage, Waiting } from "./plans/plan_fence.ts";
 import type { ReplicaName } from "./accounts/replication_account.ts";
-import type { ReplicationThreads } from "./replication/threads.ts";
 import type { SourceTransport } from "./replication/source_tls.ts";
 import type { Sysvars } from "./sql/sysvars.ts";
+import type { SessionSettings } from "./client/sessions.ts";
 
 /** Read each field at the point of use: a config reload can change timeouts and variables. */
-export interface DatabaseSettings {
-  /** The server's address and the agent's account. */
-  readonly endpoint: Endpoint;
-  /** Rereads the password file; true if it was modified since the last read. */
-  readonly renewPassword?: () => Promise<boolean>;
+export interface DatabaseSettings extends SessionSettings {
   /** The base name and the password of the replication accounts. */
   readonly replication: {
     readonly user: string;
@@ -26,8 +22,6 @@ export interface DatabaseSettings {
   };
   readonly leaderSysvars: Sysvars;
   readonly followerSysvars: Sysvars;
-  /** Timeout for connecting and logging in. */
-  readonly connectMs: number;
   /** Timeout for a statement that normally takes a millisecond. */
   readonly statementMs: number;
   /** Timeout for a fence that `stopReceiver` or `reconcilePrimary` starts. */
@@ -40,16 +34,8 @@ export interface DatabaseSettings {
   readonly replicaBinlogBytes?: number;
   /** Monotonic milliseconds. */
   readonly now: () => number;
-  /** Called when the server closes a persistent connection. */
-  readonly lost?: () => void;
-  /** Tracks which replication threads an operator stopped. */
-  readonly threads?: ReplicationThreads;
-  /** Outside a cluster, max_connections is never raised. */
-  readonly isMember?: () => boolean;
   /** Whether this node leads a read-only cluster, whose primary keeps super_read_only on. */
   readonly leadsReadOnly?: () => boolean;
-  /** Called when the server rejects an operator-configured setting, or runs out of connections. */
-  readonly warn?: (message: string) => void;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
 }

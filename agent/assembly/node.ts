@@ -23,9 +23,9 @@ import type { NodeStatus } from "../base/schemas/status.ts";
 import { completeView, type LeaderEnd } from "../features/watch/view.ts";
 import { NodeParts } from "./parts.ts";
 import type { RestartSteps, RunningNode, StopOptions } from "../features/context.ts";
-import type { ServerIdentity } from "../base/ports.ts";
 import type { Services } from "./build.ts";
 import { shownSettings } from "../base/config/effective_settings.ts";
+import type { ServerProcess } from "../../mysql/server/server_process.ts";
 
 export class Node implements RunningNode {
   readonly #services: Services;
@@ -97,7 +97,7 @@ export class Node implements RunningNode {
     return this.#parts.suspicion.recordPages(damaged);
   }
 
-  get serverProcess(): ServerIdentity | null {
+  get serverProcess(): ServerProcess | null {
     return this.#parts.watch.identity;
   }
 

@@ -10,6 +10,7 @@ import type { Position } from "../../raft/types.ts";
 import type { ExitReport } from "../../mysql/server/server_log.ts";
 import type { ProcessUse } from "../../mysql/server/process_use.ts";
 import type { MysqlDatabase } from "../../mysql/database.ts";
+import type { ServerProcess } from "../../mysql/server/server_process.ts";
 
 export type { Clock } from "../../lib/clock.ts";
 
@@ -38,18 +39,6 @@ export type Database = Omit<
   "administration" | "cloning" | "temporaryAccounts" | "logins" | "adopting"
 >;
 
-/** Identifies a mysqld process. */
-export interface ServerIdentity {
-  readonly pid: number;
-  /**
-   * Clock ticks since boot, field 22 of /proc/PID/stat. With the pid it is unique within a boot.
-   */
-  readonly startTime: string;
-  readonly bootId: string;
-  /** The other three fields in one string. */
-  readonly incarnation: string;
-}
-
 /** The locations of mysqld and its files, and how it is started. */
 export interface ServerLocation {
   readonly mysqld: string;
@@ -63,7 +52,7 @@ export interface ServerLocation {
 
 /** Checks, starts and stops the mysqld process. */
 export interface Server {
-  identify(): Promise<ServerIdentity | null>;
+  identify(): Promise<ServerProcess | null>;
   /**
    * Describes a foreign server that the last `identify` found in the data directory or at the
    * address, or null. The agent must not touch that server or start a second one.
@@ -74,23 +63,23 @@ export interface Server {
   /** Whether the package manager is upgrading MySQL now. */
   isPackageUpgrading?(): Promise<boolean>;
   /** Synchronous and well under a millisecond, so it can run every 20 ms. */
-  checkProcess(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
+  checkProcess(identity: ServerProcess): "running" | "stopped" | "uninterruptible" | "dead";
   /** Zero for what cannot be read. Takes longer with many threads. */
-  readUse(identity: ServerIdentity): ProcessUse;
+  readUse(identity: ServerProcess): ProcessUse;
   /** Whether the process is a systemd unit's main process `pid`, or a descendant of it. */
-  belongsTo?(identity: ServerIdentity, pid: number): boolean;
+  belongsTo?(identity: ServerProcess, pid: number): boolean;
   bootId?(): string;
   start(): Promise<unknown>;
   /** Sends SIGKILL. Only for a reason from `killReason`. */
-  kill(identity: ServerIdentity): void;
+  kill(identity: ServerProcess): void;
   /** Shuts the server down cleanly. Only for a fenced server, because it confirms waiting commits. */
-  terminate(identity: ServerIdentity): Promise<void>;
+  terminate(identity: ServerProcess): Promise<void>;
   /** The last lines of the error log, formatted for use in a message. */
   whyItDied(): string;
   /** How the last process ended, according to the error log. */
   readExit?(): Promise<ExitReport>;
   /** The age of a starting server, and the step that its error log last announced. */
-  startProgress(identity: ServerIdentity): { readonly ms: number; readonly phase: string | null };
+  startProgress(identity: ServerProcess): { readonly ms: number; readonly phase: string | null };
   /** The name and size of the newest binary log file. `base` is log_bin_basename. */
   newestBinlog(base: string): Promise<string>;
   /** Whether the disks of the data and the binary log have free space and complete writes. */

@@ -21,7 +21,6 @@ import type {
   Log,
   Logins,
   Server,
-  ServerIdentity,
   ServerLocation,
   TakesConnections,
 } from "../base/ports.ts";
@@ -29,6 +28,7 @@ import type { Peers } from "../base/schemas/calls.ts";
 import type { Finding } from "../base/schemas/checks.ts";
 import type { NodeStatus } from "../base/schemas/status.ts";
 import type { Store } from "../base/state/store.ts";
+import type { ServerProcess } from "../../mysql/server/server_process.ts";
 
 /** The part of the context that exists before the node does. */
 export interface AgentContext {
@@ -100,7 +100,7 @@ export interface RunningNode {
   /** The same, but also true in a read-only cluster. */
   isPrimary(): boolean;
   /** The running mysqld, or null. */
-  readonly serverProcess: ServerIdentity | null;
+  readonly serverProcess: ServerProcess | null;
   /** Runs `steps`, and refuses "mysql start" and "mysql stop" meanwhile. */
   restartServer(options: StopOptions, steps: RestartSteps): Promise<void>;
   /** Polls MySQL without waiting for the next interval. */

@@ -1,10 +1,11 @@
 /** Chooses the restored tables to copy to the primary, and finds name conflicts before any row is copied. */
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
-import { quoteTable, type Table, tableLabel, type TableName } from "../../mysql/verify/table.ts";
+import { type Table, tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { systemSchemas, type TableReader } from "../../mysql/verify/table_reader.ts";
 import { type ForeignKey, splitDefinition } from "./copy_sql.ts";
 import { describePattern, type TablePattern } from "./target.ts";
+import { quoteTable } from "../../mysql/facts/engines.ts";
 
 export interface CopyRequest {
   readonly source: TableReader;

@@ -9,7 +9,7 @@ import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { quoteAccount, quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
 import { integer, text } from "../../mysql/sql/rows.ts";
 import { describeRange, type KeyRange, wholeTable } from "../../mysql/verify/checksum_sql.ts";
-import { quoteTable, storesRows, tableLabel, type TableName } from "../../mysql/verify/table.ts";
+import { storesRows, tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import {
   type CopyRequest,
@@ -21,6 +21,7 @@ import {
   temporaryNames,
 } from "./copy_plan.ts";
 import { copiedColumn, type ForeignKey, hexLiteral, triggerBody } from "./copy_sql.ts";
+import { quoteTable } from "../../mysql/facts/engines.ts";
 
 export interface CopyOptions extends CopyRequest {
   /** Called between statements. It may wait for replicas, and throws to end the copy. */

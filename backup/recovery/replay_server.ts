@@ -24,6 +24,7 @@ import { has } from "../../mysql/capabilities.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import type { Version } from "../../mysql/version.ts";
 import { writeAtomically } from "../../lib/files.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 
 /** A part of the replay that needs no restart of the server. */
 export interface Stage {
@@ -105,8 +106,7 @@ export async function startReplayServer(
   await realDirectories.make(`${directory}/tmp`, owner);
   const zoneFile = `${directory}/localtime`;
   if (systemTimeZone) await writeAtomically(zoneFile, timeZoneFile(systemTimeZone), forServer);
-  // The prefix satisfies password policies that require every class of character.
-  const password = `Xr1-${crypto.getRandomValues(new Uint8Array(14)).toHex()}`;
+  const password = newPassword(crypto.getRandomValues(new Uint8Array(12)).toHex());
   const account = `${restoreAccount}@localhost`;
   const init = `DROP USER IF EXISTS ${account};\n` +
     `CREATE USER ${account} IDENTIFIED BY '${password}';\n` +

@@ -7,7 +7,7 @@
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
-import { checkProcess } from "../../mysql/server/server.ts";
+import { checkProcess, signalServer } from "../../mysql/server/server.ts";
 import {
   argumentsOf,
   livingProcess,
@@ -192,7 +192,7 @@ function commandLine(
 export async function stopServerIn(directory: string): Promise<void> {
   const process = livingProcess(readPidFile(`${directory}/mysqld.pid`));
   if (process !== null && argumentsOf(process.pid).includes(pidOption(directory))) {
-    Deno.kill(process.pid, "SIGTERM");
+    signalServer(process, "SIGTERM");
     while (checkProcess(process) !== "dead") await pause(pollMs);
   }
   // A server that was still starting has no pid file.

@@ -19,6 +19,7 @@ import { reportLines } from "../calls/request.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { requireConfirmation } from "../confirm.ts";
+import { pollUntil } from "../../lib/clock.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */
@@ -154,16 +155,17 @@ class GtidProcedure {
 
   async #wait(what: string, isDone: () => Promise<boolean>): Promise<void> {
     const { env } = this.#context;
-    const endsAt = env.now() + workDeadlineMs(this.#context);
-    for (let round = 0; !await isDone(); round++) {
-      if (round === 5) env.report(`Waiting until ${what}`);
-      if (env.now() >= endsAt) {
-        throw new CommandError(`Cannot enable GTIDs yet: timed out waiting until ${what}`, {
-          next: "repeat the command, with a longer --timeout; replication keeps working meanwhile",
-        });
-      }
-      await env.sleep(pollMs);
-    }
+    let round = 0;
+    const polling = { everyMs: pollMs, limitMs: workDeadlineMs(this.#context) };
+    const done = await pollUntil(env, polling, async () => {
+      if (await isDone()) return true;
+      if (round++ === 5) env.report(`Waiting until ${what}`);
+      return false;
+    });
+    if (done) return;
+    throw new CommandError(`Cannot enable GTIDs yet: timed out waiting until ${what}`, {
+      next: "repeat the command, with a longer --timeout; replication keeps working meanwhile",
+    });
   }
 
   #read(id: string) {

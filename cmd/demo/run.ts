@@ -7,7 +7,7 @@ import { killOrphans } from "../../backup/orphan_processes.ts";
 import { type Cluster, loopbackCluster } from "../../lab/cluster.ts";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
 import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";
-import { Ledger } from "../../lab/ledger.ts";
+import type { Ledger } from "../../lab/ledger.ts";
 import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { has } from "../../mysql/capabilities.ts";
@@ -42,7 +42,7 @@ export async function runDemo(options: DemoOptions, env: Environment): Promise<n
   const interrupt = listenForStop();
   let kept = false;
   try {
-    const scenario = runScenario(cluster, { view, writers: options.writers, recovers });
+    const scenario = runScenario(cluster, view, { writers: options.writers, recovers });
     // After a signal the scenario fails, because its servers are stopped below.
     scenario.catch(() => {});
     const ended = await Promise.race([scenario, interrupt.signalled]);
@@ -69,15 +69,10 @@ async function close(cluster: Cluster): Promise<void> {
   );
 }
 
-interface ScenarioOptions {
-  readonly view: LiveView;
-  readonly writers: number;
-  readonly recovers: boolean;
-}
-
 async function runScenario(
   cluster: Cluster,
-  { view, writers, recovers }: ScenarioOptions,
+  view: LiveView,
+  { writers, recovers }: { readonly writers: number; readonly recovers: boolean },
 ): Promise<number> {
   const report = (message: string) => view.report(message);
   await cluster.start();

@@ -2,7 +2,7 @@
 import { intersection, minus } from "../../agent/base/schemas/errant_record.ts";
 import type { Report as ErrantReport } from "../../agent/base/schemas/errant.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
-import { plural } from "../../lib/text.ts";
+import { plural, truncate } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";
 import { callOrThrow } from "../calls/request.ts";
@@ -85,7 +85,7 @@ export function errantOutput(reports: readonly NodeReport[], full: boolean): Out
       one.state,
       one.time ?? "",
       tablesOf(one),
-      one.statement.length > width ? `${one.statement.slice(0, width)}...` : one.statement,
+      truncate(one.statement, width),
     ]),
   });
   const nodes = affected.map(({ node, report: { errant, unverified, diverged } }) => {

@@ -23,6 +23,7 @@ import { planTls } from "../tls/certificates.ts";
 import { tolerateCarrierLoss } from "./carrier.ts";
 import { describeServer, loginError } from "./server.ts";
 import type { Output } from "../output/formats.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 
 export const initCommand = command({
   name: "init",
@@ -161,8 +162,7 @@ function withDefaults(request: InitRequest, { setup, addresses }: Prompting): Co
       next: "give the one that the other hosts reach with --address",
     });
   }
-  // The prefix satisfies password policies. MySQL allows 32 bytes.
-  const replpwd = `Xr1-${setup.newSecret().slice(0, 28)}`;
+  const replpwd = newPassword(setup.newSecret());
   return { repluser: "repl", replpwd, tls: true, ...request, address };
 }
 

@@ -10,6 +10,7 @@ import { gather } from "../calls/gather.ts";
 import { callEachMember, failuresIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, success } from "../exit.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 
 export const rotateCommand = command({
   name: "rotate",
@@ -33,8 +34,7 @@ export const rotateCommand = command({
       });
     }
     const members = seen.nodes.map(({ id }) => id);
-    // The prefix satisfies password policies that require every character class.
-    const password = `Xp1-Yq2_${(await context.services.openSetup()).newSecret().slice(0, 24)}`;
+    const password = newPassword((await context.services.openSetup()).newSecret());
     const run = (step: Input<"password.step">["step"], ids = members, executed = "") => {
       const params = { account, step, password, members, executed };
       const call = {

@@ -27,10 +27,7 @@ export function openSetup(): Setup {
     interactive: Deno.stdin.isTerminal(),
     ask,
     addresses,
-    newSecret: () => {
-      const bytes = crypto.getRandomValues(new Uint8Array(secretBytes));
-      return [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
-    },
+    newSecret: () => crypto.getRandomValues(new Uint8Array(secretBytes)).toHex(),
     async writeSystemFile(path, text) {
       await Deno.mkdir(dirname(path), { recursive: true });
       await Deno.writeTextFile(path, text);

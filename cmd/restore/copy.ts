@@ -19,6 +19,7 @@ import { findConfig } from "../lookup.ts";
 import type { Cluster, CommandContext, Screen } from "../ports.ts";
 import { readConfig } from "../real/cluster.ts";
 import type { RestoreOptions } from "./options.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 
 interface Copying extends CommandContext {
   /** Of a finished restore. */
@@ -93,8 +94,7 @@ async function connectToPrimary(
   );
   if (address === null) throw new Error("The cluster has no primary: see xenon why");
   const [user, deadlineMs] = [temporaryName(), changeDeadlineMs(context)];
-  // The prefix satisfies password policies.
-  const password = `XRxr12-+${crypto.randomUUID()}`;
+  const password = newPassword(crypto.randomUUID(), Infinity);
   const [account, call] = [{ user, host: "%" }, { method: "user.change", deadlineMs }] as const;
   await callOrThrow(cluster, {
     ...call,

@@ -26,13 +26,12 @@ import { blockingLocks, describeLocks, explicitLocks, type Lock } from "../facts
 import { DeletedLogFinder, type DeletedLogs, keepLogNumber } from "../binary_log/files.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { flag, integer, type Query, type Row, rowsOf, text } from "../sql/rows.ts";
-import type { Sessions } from "../client/sessions.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
-import type { Executor } from "../operations/executor.ts";
 import { replacePassword } from "./passwords.ts";
+import type { CloneDonorParts } from "../operations/clone_donor.ts";
 
 /** An account as `getuser` shows it. */
 export interface Account {
@@ -47,19 +46,10 @@ export interface ConnectedReader extends BinlogReader {
   readonly ofCluster: boolean;
 }
 
-export interface AdministrationParts {
-  readonly sessions: Sessions;
-  readonly executor: Executor;
-  readonly statementMs: () => number;
+export interface AdministrationParts extends CloneDonorParts {
   /** The base name of the replication accounts. */
   readonly replicationUser: string;
   readonly agentUser: string;
-  /** Aborted by the next fence. */
-  readonly unfenced: () => AbortSignal;
-  /** Runs statements in the change queue. */
-  readonly queued: (name: string, statements: readonly Statement[]) => Promise<void>;
-  /** Polls the server; rejects if it does not respond. */
-  readonly facts: () => Promise<ServerFacts>;
 }
 
 /** Timeout for an account change, including its acknowledgement. */

@@ -35,7 +35,7 @@ export interface ReplicaAccountsParts {
 }
 
 /** A source address and the account used there. */
-interface SourceName {
+export interface SourceName {
   readonly host: string;
   readonly port: number;
   readonly user: string;

@@ -23,6 +23,7 @@ import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
 import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
 import type { Endpoint } from "../client/client.ts";
+import type { SourceName } from "./replica_accounts.ts";
 
 export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
@@ -36,13 +37,6 @@ export interface TemporaryAccountsParts {
     name: string,
     work: (runner: StatementRunner, facts: ServerFacts) => Promise<T>,
   ) => Promise<T>;
-}
-
-/** A server to probe, and the account to use there. */
-export interface ProbedServer {
-  readonly host: string;
-  readonly port: number;
-  readonly user: string;
 }
 
 const prefix = "xenon_trial_";
@@ -118,7 +112,7 @@ export class TemporaryAccounts {
 
   /** Logs in to another server as a replica would. Never rejects. */
   async probeLogin(
-    { host, port, user }: ProbedServer,
+    { host, port, user }: SourceName,
     deadlineMs: number,
   ): Promise<LoginProbeResult> {
     const { password, transport } = this.#parts.replication;

@@ -25,6 +25,7 @@ import { ConnectionLimit, tooManyConnections } from "./connection_limit.ts";
 export type SessionName = typeof names[number];
 
 export interface SessionSettings {
+  /** The server's address and the agent's account. */
   readonly endpoint: Endpoint;
   /** See `LoginSettings`. */
   readonly renewPassword?: () => Promise<boolean>;
@@ -36,6 +37,7 @@ export interface SessionSettings {
   readonly threads?: ReplicationThreads;
   /** Whether max_connections may be raised for the agent's own logins. */
   readonly isMember?: () => boolean;
+  /** Called when the server rejects an operator-configured setting, or runs out of connections. */
   readonly warn?: (message: string) => void;
 }
 

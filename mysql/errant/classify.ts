@@ -1,5 +1,6 @@
 /** Classifies an errant transaction by its events in SHOW BINLOG EVENTS. */
 import { withoutPasswords } from "../binary_log/events.ts";
+import { truncate } from "../../lib/text.ts";
 
 /** One row of SHOW BINLOG EVENTS. */
 export interface LogEvent {
@@ -163,7 +164,5 @@ function unquoted(word: string): string {
 
 function shortened(text: string): string {
   const line = text.slice(0, 4 * statementCharactersMax).replace(/[\s\p{Cc}]+/gu, " ").trim();
-  return line.length > statementCharactersMax
-    ? `${line.slice(0, statementCharactersMax)}...`
-    : line;
+  return truncate(line, statementCharactersMax);
 }

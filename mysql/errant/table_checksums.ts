@@ -8,9 +8,10 @@ import type { Sessions } from "../client/sessions.ts";
 import { rowsOf, text } from "../sql/rows.ts";
 import { quoteString } from "../sql/quote.ts";
 import { after as afterDelay } from "../../lib/real_clock.ts";
-import { quoteTable, type TableName } from "../verify/table.ts";
+import { type TableName } from "../verify/table.ts";
 import { systemSchemas } from "../verify/table_reader.ts";
 import { listTables } from "../facts/tables.ts";
+import { quoteTable } from "../facts/engines.ts";
 
 export interface ChecksumRequest {
   readonly table: TableName;

@@ -17,8 +17,8 @@ import {
 } from "../plans/plan_blocking_sessions.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
+import { pollFor } from "../../lib/real_clock.ts";
 
 export interface BlockingSessionsParts {
   /** An idle connection, other than the blocked one. */
@@ -52,15 +52,15 @@ export async function killBlockingClients(parts: BlockingSessionsParts): Promise
  * check is left alone, as on any primary.
  */
 export async function killLockHolders(parts: BlockingSessionsParts): Promise<void> {
-  const time = new TimeLeft(releaseMs);
   const killed = new Set<number>();
-  for (let found = await serverLocks(parts); found !== null; found = await serverLocks(parts)) {
+  await pollFor({ everyMs: pollMs, limitMs: releaseMs }, async () => {
+    const found = await serverLocks(parts);
+    if (found === null) return true;
     const ids = found.ids.filter((id) => !killed.has(id));
     await kill(parts, ids.length === 0 ? null : { ...found, ids });
     for (const id of ids) killed.add(id);
-    if (time.over) return;
-    await pause(pollMs);
-  }
+    return false;
+  });
 }
 
 async function serverLocks(parts: BlockingSessionsParts): Promise<BlockingSession | null> {

@@ -96,20 +96,15 @@ const switchesSql = "SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM 
   "('rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled', " +
   "'performance_schema_show_processlist')";
 
-export interface SnapshotOptions {
-  readonly deadlineMs: number;
-  readonly request: DemoteRequest;
-  readonly killedIds: ReadonlySet<number>;
-  readonly agentConnectionIds: ReadonlySet<number>;
-}
-
 /** Reads the state of a server being fenced. super_read_only must be read before the sessions. */
 export async function readDemoteSnapshot(
   connection: Connection,
-  options: SnapshotOptions,
+  fence: Pick<DemoteSnapshot["seen"], "killedIds" | "agentConnectionIds"> & {
+    request: DemoteRequest;
+  },
+  limits: { readonly deadlineMs: number },
 ): Promise<DemoteSnapshot> {
-  const request = options.request.state;
-  const limits = { deadlineMs: options.deadlineMs };
+  const request = fence.request.state;
   const [flags, list, found, prepared] = await Promise.all([
     connection.query(fenceSql.look, limits),
     connection.query(fenceSql.sessions, limits),
@@ -136,11 +131,11 @@ export async function readDemoteSnapshot(
       owned: ownedByClients(owned, sessions),
       hasLocalCommit: [uuid, purposeUuid(uuid)].some((source) => owned.includes(source)),
       request,
-      requestId: options.request.sessionId,
+      requestId: fence.request.sessionId,
       listIncomplete: isOn(/processlist$/),
       sessions,
-      killedIds: options.killedIds,
-      agentConnectionIds: options.agentConnectionIds,
+      killedIds: fence.killedIds,
+      agentConnectionIds: fence.agentConnectionIds,
       semiSyncSourceEnabled: isOn(/_enabled$/),
       xaPending: prepared.length,
     },

@@ -105,12 +105,8 @@ export class FenceRun {
 
   async #round(connection: Connection): Promise<FenceResult | null> {
     const { sessions, request, wasPrimary = false } = this.#parts;
-    const found = await readDemoteSnapshot(connection, {
-      ...limits,
-      request,
-      killedIds: this.#killed,
-      agentConnectionIds: sessions.ids,
-    });
+    const fence = { request, killedIds: this.#killed, agentConnectionIds: sessions.ids };
+    const found = await readDemoteSnapshot(connection, fence, limits);
     if (this.#memory === fenceStart && !wasPrimary && isAlreadyReadOnly(found.seen)) {
       return await this.#endOrphans(connection, found.seen);
     }

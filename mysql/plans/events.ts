@@ -12,6 +12,7 @@ import { type Statement, statement } from "./plan.ts";
 import { quoteAccount, quoteIdentifier, quoteString } from "../sql/quote.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
+import { quoteTable } from "../facts/engines.ts";
 
 /** One event as the server lists it. */
 export interface EventRow {
@@ -117,7 +118,7 @@ export function restoreEvents(
     if (has(note?.off)) statements.push(...alter(event, "DISABLE"));
     else if (has(note?.on) && !event.over && isPlain(event)) {
       statements.push(...alter(event, "ENABLE"));
-    } else unknown.push(nameOf(event));
+    } else unknown.push(quoteTable(event));
   }
   return { statements, unknown };
 }
@@ -155,7 +156,7 @@ const noSuchEvent = 1539;
  * to the event's own. A definer that no longer exists only causes a note.
  */
 function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statement[] {
-  const name = nameOf(event);
+  const name = quoteTable(event);
   const at = event.definer.lastIndexOf("@");
   const [user, host] = [event.definer.slice(0, at), event.definer.slice(at + 1)];
   const definer = `${user === "" ? "``" : quoteIdentifier(user)}@${quoteIdentifier(host)}`;
@@ -189,8 +190,4 @@ function keyOf({ schema, name, alteredAt }: EventRow): EventKey {
 
 function isSame(one: EventKey, other: EventKey): boolean {
   return one.every((part, index) => part === other[index]);
-}
-
-function nameOf({ schema, name }: EventRow): string {
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
 }

@@ -5,7 +5,7 @@ import type { ServerFacts } from "../facts/facts.ts";
 import { hasStep, type Plan } from "../plans/plan.ts";
 import { stopReceiver } from "../plans/plan_apply.ts";
 import { discardRelayLog, follow } from "../plans/plan_follow.ts";
-import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
+import type { ReplicaAccounts, SourceName } from "../accounts/replica_accounts.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { waitLonger } from "../client/slow_logins.ts";
 import { SourceTls } from "./source_tls.ts";
@@ -14,12 +14,6 @@ export interface ChannelParts {
   readonly replication: Omit<DatabaseSettings["replication"], "user">;
   readonly sessions: Pick<Sessions, "offersTls">;
   readonly accounts: Pick<ReplicaAccounts, "renews" | "pointed">;
-}
-
-interface SourceName {
-  readonly host: string;
-  readonly port: number;
-  readonly user: string;
 }
 
 /** The default channel of one server. */

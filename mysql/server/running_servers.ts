@@ -2,9 +2,10 @@
 
 import { isEnding } from "./process_stat.ts";
 import { findStart, type ServerStart } from "./server_location.ts";
-import { argumentsOf, homeOf, isBelow, readStat } from "./server_process.ts";
+import { argumentsOf, homeOf, isBelow, processIds, readStat } from "./server_process.ts";
 import { readUnit, type UnitState } from "./server_service.ts";
 import { serverArguments } from "./choose_process.ts";
+import { readIfPossible } from "../../lib/files.ts";
 
 export interface RunningServer extends ServerStart {
   readonly pid: number;
@@ -21,9 +22,8 @@ const defaultsOption = "--defaults-file=";
 /** Excludes servers in containers. */
 export function runningServers(): readonly RunningServer[] {
   const found: RunningServer[] = [];
-  for (const { name } of Deno.readDirSync("/proc")) {
-    const pid = /^\d+$/.test(name) ? Number(name) : 0;
-    const argumentList = pid > 0 ? argumentsOf(pid) : [];
+  for (const pid of processIds()) {
+    const argumentList = argumentsOf(pid);
     const args = serverArguments(argumentList);
     const stat = args === null ? undefined : readStat(pid);
     if (args === null || stat === undefined || isEnding(stat)) continue;
@@ -63,10 +63,6 @@ function startsIn({ enabled, command }: UnitState, dataDirectory: string): boole
 
 /** The unit whose control group the process is in. */
 function unitsAbove(pid: number): readonly string[] {
-  try {
-    const text = Deno.readTextFileSync(`/proc/${pid}/cgroup`);
-    return Array.from(text.matchAll(/\/([^/\n]+)\.service$/gm), ([, name = ""]) => name);
-  } catch {
-    return []; // The process has exited.
-  }
+  const text = readIfPossible(`/proc/${pid}/cgroup`) ?? "";
+  return Array.from(text.matchAll(/\/([^/\n]+)\.service$/gm), ([, name = ""]) => name);
 }

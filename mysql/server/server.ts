@@ -109,7 +109,7 @@ export class MysqlServer {
     this.#settings.warn?.(
       `Stopping the package script's mysqld ${process.pid}, which cannot change accounts under super_read_only`,
     );
-    this.#signal(process, "SIGTERM");
+    signalServer(process, "SIGTERM");
   }
 
   /** The server's paths as it reported them, or else from its option files. */
@@ -192,7 +192,7 @@ export class MysqlServer {
     if (settings.kind === "service" && isBelow(process.pid, (await readUnit(settings)).pid)) {
       await stopUnit(settings);
     } else {
-      this.#signal(process, "SIGTERM");
+      signalServer(process, "SIGTERM");
     }
   }
 
@@ -201,7 +201,7 @@ export class MysqlServer {
    * would confirm commits that are still waiting for a replica.
    */
   kill(process: ServerProcess): void {
-    this.#signal(process, "SIGKILL");
+    signalServer(process, "SIGKILL");
   }
 
   /**
@@ -287,21 +287,6 @@ export class MysqlServer {
       this.whyItDied(),
     );
   }
-
-  /** The check and the signal are synchronous, so the pid cannot be reused in between. */
-  #signal(process: ServerProcess, signal: Deno.Signal): void {
-    if (checkProcess(process) === "dead") return;
-    try {
-      Deno.kill(process.pid, signal);
-    } catch (cause) {
-      if (checkProcess(process) === "dead") return;
-      throw new Error(
-        `Cannot send ${signal} to mysqld ${process.pid}: run the agent as the user of mysqld,` +
-          ` or give it the capability CAP_KILL`,
-        { cause },
-      );
-    }
-  }
 }
 
 /**
@@ -338,4 +323,19 @@ export async function versionOf(mysqld: string): Promise<Version> {
   const read = parseVersion(result.stdoutTail);
   if (!read.ok) throw new Error(`Cannot use "${mysqld}" as the server: ${read.reason}`);
   return read.version;
+}
+
+/** The check and the signal are synchronous, so the pid cannot be reused in between. */
+export function signalServer(process: ServerProcess, signal: Deno.Signal): void {
+  if (checkProcess(process) === "dead") return;
+  try {
+    Deno.kill(process.pid, signal);
+  } catch (cause) {
+    if (checkProcess(process) === "dead") return;
+    throw new Error(
+      `Cannot send ${signal} to mysqld ${process.pid}: run the agent as the user of mysqld,` +
+        ` or give it the capability CAP_KILL`,
+      { cause },
+    );
+  }
 }

@@ -1,7 +1,7 @@
 /**
  * The server's directories: creates those that a start needs, and checks their data and free space.
  */
-import { makeOpenDirectory } from "../../lib/files.ts";
+import { makeOpenDirectory, mayExist, unlessMissingSync } from "../../lib/files.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { statfs } from "node:fs/promises";
 import type { DiskSpace } from "../plans/plan_purge.ts";
@@ -66,13 +66,8 @@ function chown(path: string, owner: Owner | null): void {
 
 /** Null if the directory does not exist. */
 function ownerOf(directory: string): Owner | null {
-  try {
-    const { uid, gid } = Deno.statSync(directory);
-    return uid === null || gid === null ? null : { uid, gid };
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw error;
-  }
+  const { uid = null, gid = null } = unlessMissingSync(() => Deno.statSync(directory)) ?? {};
+  return uid === null || gid === null ? null : { uid, gid };
 }
 
 function parentOf(path: string): string {
@@ -88,19 +83,9 @@ const dictionaries = ["mysql.ibd", "mysql"];
  */
 export async function holdsNoData(directory: string): Promise<boolean> {
   for (const name of dictionaries) {
-    if (!await isAbsent(`${directory}/${name}`)) return false;
+    if (await mayExist(`${directory}/${name}`)) return false;
   }
   return true;
-}
-
-async function isAbsent(path: string): Promise<boolean> {
-  try {
-    await Deno.stat(path);
-    return false;
-  } catch (error) {
-    // A file that cannot be accessed may still exist.
-    return error instanceof Deno.errors.NotFound;
-  }
 }
 
 /** Bytes available to an unprivileged user on the file system of an existing directory. */

@@ -8,6 +8,7 @@ import type { ProcessUse } from "./process_use.ts";
 import { findStart } from "./server_location.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { type Candidate, chooseServer, serverArguments } from "./choose_process.ts";
+import { readIfPossible, unlessMissingSync } from "../../lib/files.ts";
 
 /** One mysqld process. Every start is a new incarnation, even if the pid is reused. */
 export interface ServerProcess {
@@ -74,13 +75,8 @@ export function readStat(pid: number): ProcessStat | undefined {
 
 /** The CPU time and disk traffic of a process. See proc_pid_stat(5) and proc_pid_io(5). */
 export function readUse(pid: number): ProcessUse {
-  const read = (name: string) => {
-    try {
-      return Deno.readTextFileSync(`/proc/${pid}/${name}`);
-    } catch {
-      return ""; // The process has exited, or belongs to another user.
-    }
-  };
+  // Empty if the process has exited, or belongs to another user.
+  const read = (name: string) => readIfPossible(`/proc/${pid}/${name}`) ?? "";
   const stat = read("stat");
   const ticks = stat.slice(stat.lastIndexOf(")") + 2).split(" ").slice(11, 13);
   const bytes = read("io").match(/(?<=^(?:read|write)_bytes: )\d+/gm) ?? [];
@@ -127,13 +123,9 @@ export function livingProcess(pid: number): ServerProcess | null {
 
 /** The pid in a pid file, or 0. */
 export function readPidFile(path: string): number {
-  try {
-    const pid = Number(Deno.readTextFileSync(path).trim());
-    return Number.isSafeInteger(pid) && pid > 0 ? pid : 0;
-  } catch {
-    // Absent while the server is down or still recovering.
-    return 0;
-  }
+  // Absent while the server is down or still recovering.
+  const pid = Number(readIfPossible(path));
+  return Number.isSafeInteger(pid) && pid > 0 ? pid : 0;
 }
 
 const argumentBytes = new Uint8Array(128 * 1_024);
@@ -160,9 +152,7 @@ function readCandidates(
   const candidates: Candidate[] = [];
   const named = readPidFile(files.pidFile);
   let undecided = false;
-  for (const { name } of Deno.readDirSync("/proc")) {
-    if (!/^\d+$/.test(name)) continue;
-    const pid = Number(name);
+  for (const pid of processIds()) {
     const argumentList = argumentsOf(pid);
     const args = serverArguments(argumentList);
     const stat = args === null && argumentList.join("") !== "" ? undefined : readStat(pid);
@@ -248,15 +238,14 @@ function isSame(one: string, other: string): boolean {
 }
 
 function statOrNull(path: string): Deno.FileInfo | null {
-  try {
-    return Deno.statSync(path);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw error;
-  }
+  return unlessMissingSync(() => Deno.statSync(path));
 }
 
 /** True for a directory that a server uses as its data directory. */
 function holdsFiles(directory: string): boolean {
   return ["mysql.ibd", "ibdata1", "auto.cnf"].some((name) => statOrNull(`${directory}/${name}`));
+}
+
+export function processIds(): readonly number[] {
+  return Array.from(Deno.readDirSync("/proc"), ({ name }) => Number(name)).filter((pid) => pid > 0);
 }

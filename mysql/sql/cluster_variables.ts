@@ -13,6 +13,12 @@ export const resultVariables: readonly string[] = [
   ...["auto_increment_increment", "innodb_strict_mode"],
 ];
 
+/** Doctor and the node details list these even if they are equal on all members. */
+export const mainVariables: readonly string[] = [
+  ...["sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server"],
+  ...["transaction_isolation", "max_allowed_packet", "max_connections"],
+];
+
 const refused: Readonly<Record<string, readonly RegExp[]>> = {
   "is managed by xenon, or a failover depends on it": [
     /^(enforce_gtid_consistency|sync_binlog|innodb_flush_log_at_trx_commit|event_scheduler)$/,

@@ -3,7 +3,8 @@ import { Buffer } from "node:buffer";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 import { quoteIdentifier, quoteString } from "../sql/quote.ts";
-import { type Column, quoteTable, type Table } from "./table.ts";
+import { type Column, type Table } from "./table.ts";
+import { quoteTable } from "../facts/engines.ts";
 
 /** The values of the key columns. Strings are in hexadecimal, which preserves any character set. */
 export type Key = readonly string[];

@@ -12,8 +12,9 @@ import {
   tablesPerPage,
   type TableVersion,
 } from "./compared_server.ts";
-import { quoteTable, type Table } from "./table.ts";
+import { type Table } from "./table.ts";
 import { isTableChanged, TableReader } from "./table_reader.ts";
+import { quoteTable } from "../facts/engines.ts";
 
 /** The longest that a granted lock is held. */
 const lockMs = 1_000;

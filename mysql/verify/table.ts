@@ -2,11 +2,9 @@
 import { createHash } from "node:crypto";
 import { quoteIdentifier } from "../sql/quote.ts";
 import { type Row, text } from "../sql/rows.ts";
+import { quoteTable, TableName } from "../facts/engines.ts";
 
-export interface TableName {
-  readonly schema: string;
-  readonly name: string;
-}
+export type { TableName };
 
 export interface Column {
   readonly name: string;
@@ -90,10 +88,6 @@ export function sameDefinition(one: Definition, other: Definition): boolean {
 /** False for engines that only refer to other tables or servers. */
 export function storesRows({ engine }: Pick<Table, "engine">): boolean {
   return !/^(FEDERATED|MRG_MyISAM|BLACKHOLE)$/i.test(engine);
-}
-
-export function quoteTable({ schema, name }: TableName): string {
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
 }
 
 /** The name for messages. */

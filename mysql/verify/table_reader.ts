@@ -12,16 +12,10 @@ import {
   smallChecksumQuery,
   smallRowsMax,
 } from "./checksum_sql.ts";
-import {
-  decodeTable,
-  quoteTable,
-  shapeOf,
-  type Table,
-  tableLike,
-  type TableName,
-} from "./table.ts";
+import { decodeTable, shapeOf, type Table, tableLike, type TableName } from "./table.ts";
 import type { Checksum, GtidPosition, ListedTable, TableDigest } from "./compared_server.ts";
 import { readVersion, type Version } from "../version.ts";
+import { quoteTable } from "../facts/engines.ts";
 
 export const systemSchemas = ["mysql", "sys", "information_schema", "performance_schema"];
 

@@ -5,7 +5,6 @@
  */
 import type { Promotion } from "../../raft/effect.ts";
 import type { Incarnation, Position, Replica } from "../../raft/types.ts";
-import type { ServerIdentity } from "../../agent/base/ports.ts";
 import type { FenceResult } from "../../mysql/database_types.ts";
 import { extraMs } from "./slowness.ts";
 import type { Clock } from "./clock.ts";
@@ -14,6 +13,7 @@ import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Replication } from "./replication.ts";
 import { compactPositions } from "./transactions.ts";
+import type { ServerProcess } from "../../mysql/server/server_process.ts";
 
 /** The host on which procedures run. */
 export interface Site {
@@ -59,7 +59,7 @@ const statementMsMax = 2000;
 const statementChance = 0.15;
 const pollMs = 5;
 
-export function identityOf({ boot, process, starting }: FakeServer): ServerIdentity {
+export function identityOf({ boot, process, starting }: FakeServer): ServerProcess {
   const pid = process + Number(starting);
   return { pid, startTime: "0", bootId: `boot${boot}`, incarnation: `${boot}/${pid}` };
 }

@@ -32,10 +32,6 @@ export function sameAddress(left: string, right: string): boolean {
 }
 
 function canonical(address: string): string {
-  if (!isIpv6(address)) return address;
+  if (!address.includes(":")) return address;
   return URL.parse(`http://[${address}]/`)?.hostname ?? address;
-}
-
-export function isIpv6(address: string): boolean {
-  return address.includes(":");
 }

@@ -1,6 +1,7 @@
 /** The CA file of `mysql.ssl-ca`, which is read again when it changes. */
 import type { Transport } from "../../../mysql/client/transport.ts";
 import { pemCertificates } from "../../../lib/trust_store.ts";
+import { readIfPossible } from "../../../lib/files.ts";
 
 /** Returns the transport for the next connection. A missing or half-written file leaves the last one in use. */
 export function followCaFile(first: Transport, path: string | null): () => Transport {
@@ -25,10 +26,6 @@ export async function caExpiry(path: string): Promise<number | null> {
 }
 
 function readOrNothing(path: string): string {
-  try {
-    return Deno.readTextFileSync(path);
-  } catch {
-    // Agent startup and `xenon config check` report an unreadable file.
-    return "";
-  }
+  // Agent startup and `xenon config check` report an unreadable file.
+  return readIfPossible(path) ?? "";
 }

@@ -5,6 +5,7 @@
 import { messageOf } from "../../../lib/text.ts";
 import { writeAtomically } from "../../../lib/files.ts";
 import { run, succeeded } from "../../../lib/process.ts";
+import { within } from "../../../lib/real_clock.ts";
 
 /** A slower disk is treated as failed, because the agent cannot persist votes with it. */
 const DISK_MS_MAX = 10_000;
@@ -84,18 +85,9 @@ async function readText(path: string): Promise<string> {
 /** An earlier write's failure was reported to its own caller, and does not block the next write. */
 function ignoreOther(): void {}
 
-async function withDeadline<T>(work: Promise<T>): Promise<T> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
-      reject(new Error(`the disk did not answer within ${DISK_MS_MAX} ms`));
-    }, DISK_MS_MAX);
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+function withDeadline<T>(work: Promise<T>): Promise<T> {
+  const late = () => new Error(`the disk did not answer within ${DISK_MS_MAX} ms`);
+  return within(DISK_MS_MAX, work, late);
 }
 
 function failure(subject: string, cause: unknown): Error {

@@ -6,6 +6,7 @@ import * as v from "valibot";
 import type { Link } from "../../../raft/reason.ts";
 import { isRecord, parseJson } from "../../../lib/json.ts";
 import { fromReleased, toReleased } from "./released_keys.ts";
+import { truncate } from "../../../lib/text.ts";
 
 /** Recorded by the elected node. */
 export interface Won extends RecordBase {
@@ -185,8 +186,7 @@ export function truncateReasons(reasons: readonly Link[]): readonly Link[] {
 }
 
 export function truncateMessage(message: string): string {
-  const short = message.slice(0, messageCharactersMax);
-  return short === message ? message : `${short}...`;
+  return truncate(message, messageCharactersMax);
 }
 
 /** Keeps the first steps, which show the cause, and the last, which show the outcome. */

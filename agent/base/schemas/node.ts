@@ -2,20 +2,7 @@
 import * as v from "valibot";
 import { disturbancesSchema, eventsSchema, readRecords } from "./history.ts";
 import { grantSchema } from "./join.ts";
-
-// Records of the rewinds on this host. See rewind.ts.
-
-/** One rewind. */
-export interface RewindRecord {
-  /** Local time in ISO format. */
-  readonly at: string;
-  readonly gtids: string;
-  readonly transactions: number;
-  /** A binary log with exactly these transactions, readable by `mysqlbinlog`. */
-  readonly file: string;
-  /** Replicas and readers outside the cluster that were connected shortly before. */
-  readonly readers?: readonly string[];
-}
+import { type DeepReadonly, parseJson } from "../../../lib/json.ts";
 
 export function readersWarning(readers: readonly string[]): string {
   return `these readers outside the cluster may hold the rewound transactions: ${
@@ -24,21 +11,22 @@ export function readersWarning(readers: readonly string[]): string {
 }
 
 export const rewindSchema = v.object({
+  /** Local time in ISO format. */
   at: v.string(),
   gtids: v.string(),
   transactions: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  /** A binary log with exactly these transactions, readable by `mysqlbinlog`. */
   file: v.string(),
+  /** Replicas and readers outside the cluster that were connected shortly before. */
   readers: v.exactOptional(v.array(v.string())),
 });
 
+export type RewindRecord = DeepReadonly<v.InferOutput<typeof rewindSchema>>;
+
 /** Null if the text is not a valid record. */
 export function readRewindRecord(text: string): RewindRecord | null {
-  try {
-    const result = v.safeParse(rewindSchema, JSON.parse(text));
-    return result.success ? result.output : null;
-  } catch {
-    return null;
-  }
+  const result = v.safeParse(rewindSchema, parseJson(text));
+  return result.success ? result.output : null;
 }
 
 const listMax = 1_000;
@@ -60,13 +48,16 @@ const instant = v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{
 export const logParams = v.object({ since: instant, until: instant });
 
 export const logPageSchema = v.object({
-  lines: v.pipe(
-    v.array(v.object({ time: v.string(), line: v.string() })),
-    v.readonly(),
-  ),
+  /** `time` is ISO 8601 in UTC by this host's clock, as at the start of the line. */
+  lines: v.pipe(v.array(v.object({ time: v.string(), line: v.string() })), v.readonly()),
+  /** The node's clock at the time of the reply. */
   now: v.string(),
+  /** If requested lines were dropped, the time from which the result is complete. */
   forgotBefore: v.nullable(v.string()),
 });
+
+export type LogPage = DeepReadonly<v.InferOutput<typeof logPageSchema>>;
+export type KeptLine = LogPage["lines"][number];
 
 export const settingsSchema = v.object({
   settings: v.pipe(
@@ -177,20 +168,3 @@ export const connectionsParams = v.object({
     v.maxLength(connectionsMax),
   ),
 });
-
-export interface KeptLine {
-  /** ISO 8601 in UTC by this host's clock, as at the start of the line. */
-  readonly time: string;
-  readonly line: string;
-}
-
-/** The answer to `node.log`. */
-export interface LogPage {
-  readonly lines: readonly KeptLine[];
-  /** The node's clock at the time of the reply. */
-  readonly now: string;
-  /**
-   * If requested lines were dropped, the time from which the result is complete; otherwise null.
-   */
-  readonly forgotBefore: string | null;
-}

@@ -1,7 +1,7 @@
 /** Answers `node.replication`. It changes nothing on the server or the host. */
 import { messageOf } from "../../../lib/text.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
-import { argumentsOf, homeOf } from "../../../mysql/server/server_process.ts";
+import { argumentsOf, homeOf, processIds } from "../../../mysql/server/server_process.ts";
 import { findManagers, type RunningProcess } from "./other_managers.ts";
 import type { NodeReplication, VipState } from "../../base/schemas/replication.ts";
 import type { Config } from "../../base/config/config_shape.ts";
@@ -50,8 +50,7 @@ async function readVip({ vip }: Config): Promise<VipState | null> {
 
 /** Processes in containers manage other servers. */
 function runningProcesses(): readonly RunningProcess[] {
-  const pids = [...Deno.readDirSync("/proc")].map(({ name }) => Number(name)).filter((n) => n > 0);
-  return pids.map((pid) => ({ pid, arguments: argumentsOf(pid) })).filter((one) =>
+  return processIds().map((pid) => ({ pid, arguments: argumentsOf(pid) })).filter((one) =>
     one.pid !== Deno.pid && one.arguments.join("") !== "" && homeOf(one.pid) !== "container"
   );
 }

@@ -1,5 +1,5 @@
 /** The handlers of the API's routes that change something. */
-import { wait } from "../../../lib/clock.ts";
+import { pollUntil, wait } from "../../../lib/clock.ts";
 import type { BackupStatus, RepositoryJobKind } from "../../base/schemas/backup.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs } from "../../shared/cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../../shared/cluster/pause.ts";
@@ -161,13 +161,10 @@ async function dryRunResult(
   { node, number }: NonNullable<ActionResult["job"]>,
 ): Promise<Outcome> {
   const call = { method: "jobs.read", params: { number, from: 0 }, deadlineMs } as const;
-  const endsAt = clock.now() + deadlineMs;
-  for (;;) {
+  let messages: readonly string[] = [];
+  return await pollUntil(clock, { everyMs: pollMs, limitMs: deadlineMs }, async () => {
     const { job, lines } = resultOf(node, await callPeer(cluster, node, call));
-    if (job.state !== "running") return { ok: job.state === "done", messages: lines };
-    if (clock.now() >= endsAt) {
-      return { ok: false, messages: [...lines, `The checks are still running as job ${number}`] };
-    }
-    await wait(clock, pollMs);
-  }
+    messages = lines;
+    return job.state !== "running" && { ok: job.state === "done", messages };
+  }) ?? { ok: false, messages: [...messages, `The checks are still running as job ${number}`] };
 }

@@ -4,7 +4,7 @@
  */
 import * as v from "valibot";
 import { atMost } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/text.ts";
+import { messageOf, truncate } from "../../../lib/text.ts";
 import { parseJson } from "../../../lib/json.ts";
 import {
   type AuditEntry,
@@ -175,5 +175,5 @@ function describeEntry({ caller, remote, action, details, result, error }: Audit
 }
 
 function shorten(text: string): string {
-  return text.length > fieldCharactersMax ? `${text.slice(0, fieldCharactersMax)}...` : text;
+  return truncate(text, fieldCharactersMax);
 }

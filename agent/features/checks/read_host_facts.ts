@@ -28,6 +28,7 @@ import { checkAutoStart, readServerLocation } from "../server/server.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { checkPrograms, programsStamp } from "../hooks/programs.ts";
 import { virtualIpProblems } from "../../shared/checks/host.ts";
+import { mayExist } from "../../../lib/files.ts";
 
 const programMs = 5_000;
 const reachMs = 2_000;
@@ -153,7 +154,7 @@ async function hasSemiSync({ server: { facts, variables } }: LoggedIn): Promise<
   if (facts.semiSyncSource.installed && facts.semiSyncReplica.installed) return true;
   const directory = variables.get("plugin_dir") ?? "";
   const names = ["semisync_source.so", "semisync_master.so"];
-  const found = await Promise.all(names.map((name) => exists(`${directory}/${name}`)));
+  const found = await Promise.all(names.map((name) => mayExist(`${directory}/${name}`)));
   return found.includes(true);
 }
 
@@ -163,20 +164,12 @@ async function readRebuildTools(
 ): Promise<RebuildToolFacts> {
   const directory = backup.xtrabackupDirectory;
   const [clone, xtrabackup, xbstream, ssh] = await Promise.all([
-    exists(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
+    mayExist(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
     toolVersionIn(directory),
-    exists(`${directory}/xbstream`),
+    mayExist(`${directory}/xbstream`),
     run(["ssh", "-V"], { deadlineMs: programMs }),
   ]);
   return { clone, xtrabackup, xbstream, ssh: succeeded(ssh) };
-}
-
-/** A path that cannot be inspected counts as existing. */
-async function exists(path: string): Promise<boolean> {
-  return await Deno.stat(path).then(
-    () => true,
-    (error) => !(error instanceof Deno.errors.NotFound),
-  );
 }
 
 async function isClockSynchronized(): Promise<boolean | null> {
@@ -267,7 +260,7 @@ async function closedDirectories(
 
 /** The agent creates missing directories, so the nearest existing parent must be writable. */
 async function isUnwritable(path: string): Promise<boolean> {
-  return path === "/" || await exists(path)
+  return path === "/" || await mayExist(path)
     ? !await isWritable(path)
     : await isUnwritable(parentOf(path));
 }

@@ -1,19 +1,15 @@
 /** Moves the clients off the primary in a switchover, in the order that keeps every reply to a commit. */
-import type { Database } from "../../base/ports.ts";
 import type { LeaderScope } from "../../../mysql/database_types.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { Context } from "../context.ts";
 import type { Traffic } from "./traffic.ts";
 
-export interface DemotionParts extends Pick<Context, "config"> {
-  readonly database: Pick<Database, "demote">;
-  readonly vip: Pick<VirtualIp, "hold" | "rejectClients" | "admitClients" | "flush">;
-  readonly traffic: Traffic;
-}
-
 /** Makes the server read-only and closes its application sessions. Returns `gtid_executed`. */
 export async function drainAndDemote(
-  { database, vip, traffic, config }: DemotionParts,
+  { database, vip, traffic, config }: Pick<Context, "config" | "database"> & {
+    vip: VirtualIp;
+    traffic: Traffic;
+  },
   deadlineMs: number,
   scope: LeaderScope,
 ): Promise<string> {

@@ -8,6 +8,7 @@ import {
   minus,
   unclassified,
 } from "../../base/schemas/errant_record.ts";
+import { truncate } from "../../../lib/text.ts";
 
 const charactersMax = 120;
 
@@ -48,5 +49,5 @@ function remedies({ id, conflict }: Replica): string {
 
 function cut(text: string): string {
   const line = text.replace(/\p{Cc}/gu, "?");
-  return line.length > charactersMax ? `${line.slice(0, charactersMax)}...` : line;
+  return truncate(line, charactersMax);
 }

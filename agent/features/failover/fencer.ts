@@ -2,7 +2,7 @@
  * Fences the server by SQL for as long as that takes, unless `killReason` requires SIGKILL. Tracks
  * whether clients may be able to commit, on which that decision depends.
  */
-import type { Database, Server, ServerIdentity } from "../../base/ports.ts";
+import type { Database, Server } from "../../base/ports.ts";
 import { wait } from "../../../lib/clock.ts";
 import type { FenceResult, UnfinishedFence } from "../../../mysql/database_types.ts";
 import { killReason, type Writable } from "../../../mysql/server/kill_decision.ts";
@@ -15,6 +15,7 @@ import type { Store } from "../../base/state/store.ts";
 import { incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
 import type { Context } from "../context.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 export interface FencerOptions extends Pick<Context, "config" | "clock" | "log"> {
   readonly store: { readonly current: Pick<Store["current"], "durable"> };
@@ -116,7 +117,7 @@ export class Fencer {
 
   /** The fence as a generator, so that the simulator can run it in its own time. */
   *steps(
-    identity: ServerIdentity | null,
+    identity: ServerProcess | null,
     request: FenceRequest,
   ): Generator<FenceCall, FenceOutcome, FenceResult | void> {
     const { server, clock, config, log } = this.#options;
@@ -148,7 +149,7 @@ export class Fencer {
   }
 
   #killReason(
-    identity: ServerIdentity,
+    identity: ServerProcess,
     result: UnfinishedFence,
     request: FenceRequest & { readonly since: number },
   ): string | null {

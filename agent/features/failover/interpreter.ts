@@ -15,7 +15,7 @@ import { drainAndDemote } from "../clients/drain.ts";
 import type { Traffic } from "../clients/traffic.ts";
 import { hookEnvironment, LeaderHooks } from "./leader_hooks.ts";
 import { type LeaderChecks, Vetoed } from "./check_commands.ts";
-import type { HistoryRecorder, ServerIdentity } from "../../base/ports.ts";
+import type { HistoryRecorder } from "../../base/ports.ts";
 import type { LeaderScope, Patience } from "../../../mysql/database_types.ts";
 import { position } from "../../base/schemas/positions.ts";
 import type { OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
@@ -30,6 +30,7 @@ import { atMost, wait } from "../../../lib/clock.ts";
 import type { ErrantTracker } from "../errant/tracker.ts";
 import type { Context } from "../context.ts";
 import { isReadOnly } from "../../../raft/state.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 type InterpreterContext = Pick<
   Context,
@@ -73,7 +74,7 @@ export class Interpreter {
   readonly #sender: RaftSender;
   #leadership = new AbortController();
   /** The mysqld process that was elected. */
-  #elected: ServerIdentity | null = null;
+  #elected: ServerProcess | null = null;
   /** The requested replication source; undefined until the Raft core has chosen one. */
   #following: Following | null | undefined = undefined;
   #operations = 0;

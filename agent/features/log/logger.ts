@@ -7,6 +7,7 @@
 import type { KeptLine } from "../../base/schemas/node.ts";
 import { formatLine, isLogged, type LogEvent, type LogFields, type LogLevel } from "./log_line.ts";
 import { messageOf } from "../../../lib/text.ts";
+import { endOf } from "../../../lib/real_clock.ts";
 
 /** At most this many lines wait for a slow reader. */
 const WAITING_LINES_MAX = 1000;
@@ -79,7 +80,7 @@ export function createLogger(options: LogOptions): Logger {
 
   return {
     write,
-    flush: (deadlineMs) => settleWithin(writing, deadlineMs),
+    flush: (deadlineMs) => endOf(writing ?? Promise.resolve(), deadlineMs),
     reopen() {
       const former = sink;
       try {
@@ -151,12 +152,4 @@ async function writeAll(sink: LogSink, text: string): Promise<void> {
   } catch {
     // There is nowhere else to report it.
   }
-}
-
-async function settleWithin(work: Promise<void> | null, deadlineMs: number): Promise<void> {
-  if (work === null) return;
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<void>((resolve) => timer = setTimeout(resolve, deadlineMs));
-  await Promise.race([work, late]);
-  clearTimeout(timer);
 }

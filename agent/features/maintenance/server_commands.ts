@@ -6,7 +6,6 @@
  * persisted, so that neither the monitor nor a restarted agent starts the server again.
  */
 import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
-import type { ServerIdentity } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { killReason } from "../../../mysql/server/kill_decision.ts";
 import type { FenceOutcome, Fencer } from "../failover/fencer.ts";
@@ -20,6 +19,7 @@ import { serve } from "../../transport/rpc/serve.ts";
 import type { Context, RestartSteps, StopOptions } from "../context.ts";
 import { pollUntil } from "../../../lib/clock.ts";
 import { ServerWork, type WorkPage } from "./long_operation.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 /** The node's leadership, as these commands need it. */
 export interface Leadership {
@@ -38,7 +38,7 @@ export interface Leadership {
 
 /** The parts of the server monitor that these commands use. */
 export interface WatchedServer {
-  readonly identity: ServerIdentity | null;
+  readonly identity: ServerProcess | null;
   /** Monotonic time of the last successful poll; -Infinity while there is none. */
   readonly answeredAt: number;
   /** A short description of the server's health. */
@@ -245,7 +245,7 @@ export class ServerCommands {
 
   /** Fences the server and then calls `stop`, unless it has exited or had to be killed. */
   async #fenceAndStop(
-    identity: ServerIdentity,
+    identity: ServerProcess,
     report: (message: string) => void,
     stop: () => Promise<void>,
   ): Promise<void> {
@@ -274,7 +274,7 @@ export class ServerCommands {
     }
   }
 
-  async #stopAndWait(identity: ServerIdentity, report: (message: string) => void): Promise<void> {
+  async #stopAndWait(identity: ServerProcess, report: (message: string) => void): Promise<void> {
     const { server } = this.#options;
     await this.#fenceAndStop(identity, report, () => server.terminate(identity));
     await this.#until(
@@ -286,7 +286,7 @@ export class ServerCommands {
   }
 
   /** Null if the server is not running. Refuses if a foreign server runs in its place. */
-  async #findServer(): Promise<ServerIdentity | null> {
+  async #findServer(): Promise<ServerProcess | null> {
     const { watch, server } = this.#options;
     const identity = watch.identity ?? await server.identify();
     const stranger = identity === null ? server.foreignServer?.() ?? null : null;

@@ -4,13 +4,14 @@
  * A package upgrade's stop ends with the process, and the monitor starts MySQL after the upgrade.
  */
 import { messageOf } from "../../../lib/text.ts";
-import type { Clock, Server, ServerIdentity } from "../../base/ports.ts";
+import type { Clock, Server } from "../../base/ports.ts";
 import type { Context } from "../context.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 export interface UnitStopOptions extends Pick<Context, "log" | "store"> {
   readonly clock: Pick<Clock, "after">;
   readonly server: Pick<Server, "bootId" | "isPackageUpgrading">;
-  readonly watch: { readonly identity: ServerIdentity | null };
+  readonly watch: { readonly identity: ServerProcess | null };
 }
 
 const checkEveryMs = 250;
@@ -23,7 +24,7 @@ export class UnitStop {
     this.#options = options;
   }
 
-  async record({ incarnation }: ServerIdentity): Promise<void> {
+  async record({ incarnation }: ServerProcess): Promise<void> {
     const { server, store } = this.#options;
     const unitStopByPackage = await server.isPackageUpgrading?.() ?? false;
     await store.remember({ stopped: true, unitStop: incarnation, unitStopByPackage });

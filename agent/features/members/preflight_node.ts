@@ -9,6 +9,7 @@ import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import type { Clock, TemporaryAccountsPort } from "../../base/ports.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
+import type { Input } from "../../base/schemas/methods.ts";
 
 export interface PreflightCallsOptions {
   readonly self: string;
@@ -22,12 +23,7 @@ export interface PreflightCallsOptions {
   readonly member: () => boolean;
 }
 
-export interface LoginProbeTarget {
-  readonly id: string;
-  readonly host: string;
-  readonly port: number;
-  readonly user: string | null;
-}
+export type LoginProbeTarget = Input<"node.visit">["nodes"][number];
 
 /** The timeout of the login and of the agent call, which run in parallel. */
 export const loginProbeMs = 8_000;

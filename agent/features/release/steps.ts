@@ -15,7 +15,6 @@ import {
 } from "../../../mysql/accounts/replication_account.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
 import { readUnit } from "../../../mysql/server/server_service.ts";
-import { pause, TimeLeft } from "../../../lib/real_clock.ts";
 import { channelSummary } from "../../shared/cluster/topology_text.ts";
 import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../../base/schemas/release.ts";
 import type { Config } from "../../base/config/config_shape.ts";
@@ -23,6 +22,7 @@ import { copyAccount } from "../jobs/service.ts";
 import { readServerLocation } from "../server/server.ts";
 import { ServerSession } from "../server/server_changes.ts";
 import type { Context } from "../context.ts";
+import { pollFor } from "../../../lib/real_clock.ts";
 
 export type StepParts = Pick<Context, "secrets" | "config">;
 
@@ -127,16 +127,14 @@ async function canReplicate(
 }
 
 async function untilReceiving(session: ServerSession): Promise<void> {
-  const time = new TimeLeft(connectMs);
-  while (true) {
+  let error = "";
+  const connected = await pollFor({ everyMs: pollMs, limitMs: connectMs }, async () => {
     const { channels } = await readReplicationState(session.query);
     const channel = channels.find(({ name }) => name === "");
-    if (channel?.receiver === "running") return;
-    if (time.over) {
-      throw new Error(`its receiver does not connect: ${channel?.receiverError || "no error"}`);
-    }
-    await pause(pollMs);
-  }
+    error = channel?.receiverError || "no error";
+    return channel?.receiver === "running";
+  });
+  if (!connected) throw new Error(`its receiver does not connect: ${error}`);
 }
 
 /** Tasks that the agent did for this host and that the operator must take over. */

@@ -43,13 +43,13 @@ export async function configure(
   if (read.kind === "wrong" || (await check({ path, text })).problems.length > 0) {
     throw new Error(`${path} has errors: run xenon config check`);
   }
-  const placed = await Promise.all(Object.entries(files).map((file) => place(file, read, path)));
-  const paths = Object.fromEntries(placed.map(({ key, target }) => [key, target]));
+  const targets = await Promise.all(Object.entries(files).map((file) => place(file, read, path)));
+  const paths = Object.fromEntries(targets.map(({ key, target }) => [key, target]));
   const inline = Object.keys(files).filter(isPassword).map((key) => [key.replace("-file", ""), ""]);
   const values = Object.entries<Value>({ ...settings, ...paths, ...Object.fromEntries(inline) });
   const edited = editSettings(text, values.map(wantedOf));
   if ("refused" in edited) throw new Error(`${path}: ${edited.refused}`);
-  const due = placed.filter(({ differs }) => differs);
+  const due = targets.filter(({ differs }) => differs);
   const changed = values.flatMap(([key, value]) =>
     read.values.get(key) !== value || due.some((file) => file.key === key) ? [key] : []
   );

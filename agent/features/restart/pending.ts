@@ -7,9 +7,8 @@ import { parseJson } from "../../../lib/json.ts";
 import { serverArguments } from "../../../mysql/server/choose_process.ts";
 import type { ReadFiles } from "../../../mysql/server/option_files.ts";
 import { readWritten } from "../../../mysql/server/server_location.ts";
-import { argumentsOf } from "../../../mysql/server/server_process.ts";
+import { argumentsOf, type ServerProcess } from "../../../mysql/server/server_process.ts";
 import { text } from "../../../mysql/sql/rows.ts";
-import type { ServerIdentity } from "../../base/ports.ts";
 import type { AgentContext } from "../context.ts";
 import {
   changedOptions,
@@ -87,7 +86,7 @@ export class PendingRestart {
   }
 
   /** Reads them only after a change, because the reads block the agent while a disk is stalled. */
-  async #readFiles({ pid, incarnation }: ServerIdentity, series: string): Promise<ReadFiles> {
+  async #readFiles({ pid, incarnation }: ServerProcess, series: string): Promise<ReadFiles> {
     const fingerprint = `${incarnation} ${await fingerprintOf(pathsOf(this.#written?.files))}`;
     if (this.#written?.fingerprint !== fingerprint) {
       const args = serverArguments(argumentsOf(pid)) ?? [];
@@ -97,7 +96,7 @@ export class PendingRestart {
   }
 
   /** The stored record of this process, or else a new one. */
-  async #load(process: ServerIdentity, written: ReadFiles): Promise<StartRecord> {
+  async #load(process: ServerProcess, written: ReadFiles): Promise<StartRecord> {
     const { files, config, location, date } = this.#context;
     const { incarnation, startTime } = process;
     const path = `${config.raft.stateDirectory}/server-start.json`;

@@ -22,7 +22,7 @@ import type { Config } from "../../base/config/config_shape.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 import { chooseRunning, readServerLocation } from "./server.ts";
 import { connectAsAgent } from "./database.ts";
-import { writeAtomically } from "../../../lib/files.ts";
+import { unlessMissingSync, writeAtomically } from "../../../lib/files.ts";
 import { guardRelayLog } from "../../../mysql/replication/relay_log_guard.ts";
 
 const statementMs = 20_000;
@@ -171,21 +171,11 @@ function placesIn(path: string): string | null {
 
 /** Null if it is absent. A file that the agent may not read is an error: its options would be missed. */
 function readText(path: string): string | null {
-  try {
-    return Deno.readTextFileSync(path);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw error;
-  }
+  return unlessMissingSync(() => Deno.readTextFileSync(path));
 }
 
 function namesIn(directory: string): readonly string[] | null {
-  try {
-    return Array.from(Deno.readDirSync(directory), ({ name }) => name);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw error;
-  }
+  return unlessMissingSync(() => Array.from(Deno.readDirSync(directory), ({ name }) => name));
 }
 
 /** False if the agent may not write there; the lines are then left to the operator. */

@@ -8,19 +8,14 @@ import { readFiles, ServerSession } from "./server_changes.ts";
 import { applierQueries, type ApplierSettings } from "../../../mysql/plans/plan_applier.ts";
 import type { Version } from "../../../mysql/version.ts";
 import type { Context } from "../context.ts";
+import { mainVariables } from "../../../mysql/sql/cluster_variables.ts";
 
 /** A fixed list, because other variables may contain passwords. Those that a version lacks are left out. */
 const names = [
-  ...["version", "sql_mode", "time_zone", "system_time_zone", "character_set_server"],
-  ...["collation_server", "transaction_isolation", "lower_case_table_names", "max_allowed_packet"],
-  ...[
-    "max_connections",
-    "innodb_buffer_pool_size",
-    "innodb_flush_log_at_trx_commit",
-    "sync_binlog",
-  ],
+  ...mainVariables,
+  ...["version", "lower_case_table_names", "innodb_buffer_pool_size"],
+  ...["innodb_flush_log_at_trx_commit", "sync_binlog", "require_secure_transport"],
   ...["binlog_format", "binlog_row_image", "binlog_expire_logs_seconds", "gtid_mode"],
-  "require_secure_transport",
 ];
 
 export async function readVariables(config: Config): Promise<Record<string, string>> {

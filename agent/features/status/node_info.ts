@@ -34,7 +34,7 @@ export function localNodeInfo(
   },
   { facts, view, errant }: LocalServer,
 ): NodeInfo {
-  const { membership, member, bootstrap: founding } = durable;
+  const { membership, member, bootstrap: pending } = durable;
   const all = membership?.members ?? [];
   const unseen = `its ${serverStateMessage(view)}`;
   return {
@@ -45,7 +45,7 @@ export function localNodeInfo(
     idle: all.filter(({ kind }) => kind === "idle").map(({ id }) => id),
     superIdle: config.superIdle,
     takesNoWrites: readOnlyPolicy(config) !== null,
-    founding: founding !== null,
+    founding: pending !== null,
     witness: config.witness,
     held: facts === null ? "" : positionFromFacts(facts, errant),
     purged: facts?.purged ?? "",
@@ -59,8 +59,8 @@ export function localNodeInfo(
   };
 }
 
-function isUnseen({ ineligible: unfit }: ServerView): boolean {
-  return typeof unfit === "object" && unfit?.name === "server_unseen";
+function isUnseen({ ineligible }: ServerView): boolean {
+  return typeof ineligible === "object" && ineligible?.name === "server_unseen";
 }
 
 export interface NodeUnreachable {

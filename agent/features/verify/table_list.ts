@@ -5,12 +5,8 @@ import {
   tablesPerBatch,
   tablesPerPage,
 } from "../../../mysql/verify/compared_server.ts";
-import {
-  compareNames,
-  quoteTable,
-  tableLabel,
-  type TableName,
-} from "../../../mysql/verify/table.ts";
+import { compareNames, tableLabel, type TableName } from "../../../mysql/verify/table.ts";
+import { quoteTable } from "../../../mysql/facts/engines.ts";
 
 type Lister = { readonly server: Pick<ComparedServer, "tables"> };
 

@@ -20,7 +20,7 @@ import {
   type VirtualIp,
   waitBeforeAddMs,
 } from "./vip.ts";
-import { atMost, waitUnless } from "../../../lib/clock.ts";
+import { atMost, pollUntil, waitUnless } from "../../../lib/clock.ts";
 import { KernelAddress } from "./kernel_address.ts";
 import { ClientReset } from "./client_reset.ts";
 import { ClientTracker, type ClientTrackerOptions } from "./client_tracker.ts";
@@ -271,13 +271,15 @@ export class VipLease implements VirtualIp {
 
   async #proveFree(signal: AbortSignal): Promise<void> {
     const { vip, clock } = this.#options;
-    const giveUpAt = clock.now() + vip.leaseMs + kernelLateMs;
-    while (true) {
+    let reason = "";
+    const polling = { everyMs: probeAgainMs, limitMs: vip.leaseMs + kernelLateMs, signal };
+    const free = await pollUntil(clock, polling, async () => {
       const found = await probeHolder({ ...this.#options, runCommand: this.#run });
-      if (found.kind === "free") return signal.throwIfAborted();
-      if (clock.now() >= giveUpAt) throw this.#kernel.cannot("take", whyNotFree(found));
-      await waitUnless(signal, clock, probeAgainMs);
-    }
+      if (found.kind !== "free") reason = whyNotFree(found);
+      return found.kind === "free";
+    });
+    if (!free) throw this.#kernel.cannot("take", reason);
+    signal.throwIfAborted();
   }
 
   /**

@@ -4,9 +4,9 @@
  * ndisc6(8) and ndptool(8).
  */
 import type { VipConfig } from "../../base/config/config_shape.ts";
-import { parseEndpoint, unmapped } from "../../base/config/endpoint.ts";
+import { isIpv6, parseEndpoint, unmapped } from "../../base/config/endpoint.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
-import { isIpv6, type ListedAddress, networkOf } from "../../base/config/ip_address.ts";
+import { type ListedAddress, networkOf } from "../../base/config/ip_address.ts";
 
 export type Command = readonly string[];
 

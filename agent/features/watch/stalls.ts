@@ -6,11 +6,11 @@
 import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
 import { hasWorked, type ProcessUse } from "../../../mysql/server/process_use.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
-import type { ServerIdentity } from "../../base/ports.ts";
 import type { Context } from "../context.ts";
 import { BinlogProgress } from "./binlog_progress.ts";
 import type { Cooldown } from "./cooldown.ts";
 import { pollTimeoutMsMax } from "./poll_failure.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 export interface StallsOptions
   extends Pick<Context, "config" | "state" | "clock" | "log" | "server"> {
@@ -104,7 +104,7 @@ export class Stalls {
   }
 
   /** Call it several times a second while a poll is late. */
-  unanswered(identity: ServerIdentity, { reason }: FailedPoll): Stall | null {
+  unanswered(identity: ServerProcess, { reason }: FailedPoll): Stall | null {
     const { clock, config } = this.#options;
     const [silence, now, timeoutMs] = [this.#silence, clock.now(), this.timeoutMs];
     if (reason === "timeout" || reason === "loggingIn") this.#sample(identity);
@@ -143,7 +143,7 @@ export class Stalls {
     return null;
   }
 
-  #sample(identity: ServerIdentity): void {
+  #sample(identity: ServerProcess): void {
     const { clock, server } = this.#options;
     const [silence, at] = [this.#silence, clock.now()];
     if (at - (silence.sampledAt ?? -Infinity) < sampleEveryMs) return;

@@ -21,13 +21,13 @@ import {
   type RelayLog,
   type ServerView,
 } from "../../../raft/types.ts";
-import type { ServerIdentity } from "../../base/ports.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { Unhealthy } from "./poll_failure.ts";
 import { semiSyncTimeoutMs } from "../../../mysql/plans/primary_settings.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 /** The Raft core's identifier for a mysqld process. */
-export function incarnationOf(identity: ServerIdentity | null): Incarnation | null {
+export function incarnationOf(identity: ServerProcess | null): Incarnation | null {
   if (identity === null) return null;
   return { boot: identity.bootId, process: `${identity.pid}/${identity.startTime}` };
 }

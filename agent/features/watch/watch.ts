@@ -24,7 +24,6 @@ import {
   type Unhealthy,
 } from "./poll_failure.ts";
 import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
-import type { ServerIdentity } from "../../base/ports.ts";
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
@@ -39,6 +38,7 @@ import {
 } from "./view.ts";
 import { isLeading, isManaged } from "../../../raft/state.ts";
 import type { Context } from "../context.ts";
+import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
 /** A longer interval between two process checks means that the agent itself did not run. */
 const suspendedMs = 500;
@@ -73,7 +73,7 @@ export class Watch {
   readonly run = new ServerRun();
   readonly exits: Exits;
   readonly #options: WatchOptions;
-  #identity: ServerIdentity | null = null;
+  #identity: ServerProcess | null = null;
   /** Describes a foreign server found in place of this one. It is not polled. */
   #foreignServer: string | null = null;
   #view: ServerView = UNSEEN_SERVER;
@@ -124,7 +124,7 @@ export class Watch {
     return this.#facts;
   }
 
-  get identity(): ServerIdentity | null {
+  get identity(): ServerProcess | null {
     return this.#identity;
   }
 

@@ -12,6 +12,7 @@ import { type Config, EMPTY_POSITION, type Position } from "../../../raft/types.
 import { position } from "../../base/schemas/positions.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { rebuild } from "./remedies.ts";
+import { truncate } from "../../../lib/text.ts";
 
 /** The leader checks its replicas, and a diverged node itself. `purged` is the local gtid_purged. */
 export function* checkData(config: Config, state: State, purged: string): Iterable<Finding> {
@@ -69,5 +70,5 @@ export function purgedOnPrimary(replicas: string, set: Position, primary: string
 }
 
 function shortened(set: Position): string {
-  return set.length > 120 ? `${set.slice(0, 120)}...` : set;
+  return truncate(set, 120);
 }

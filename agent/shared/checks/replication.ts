@@ -14,6 +14,7 @@ import type { Finding } from "../../base/schemas/checks.ts";
 import { rebuild, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { quoteApplierError } from "../../../mysql/row_values.ts";
+import { truncate } from "../../../lib/text.ts";
 
 /** A receiver may be down this long for an ordinary reconnect. */
 const reconnectMs = 3_000;
@@ -162,5 +163,5 @@ function causeOf(text: string): string {
   const line = text.replace(/\s+/g, " ").trim().replace(/\.? (?:Default database|Query): '.*$/, "");
   // The cause follows the log position or the attempt count.
   const cause = /\b(?:Message: |end_log_pos \d+; )(.+)$/.exec(line)?.[1] ?? line;
-  return cause.length > 200 ? `${cause.slice(0, 200)}...` : cause;
+  return truncate(cause, 200);
 }

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { ServerSettingFacts } from "./host_facts.ts";
 import { type Finding, passed } from "../../base/schemas/checks.ts";
+import { mainVariables, resultVariables } from "../../../mysql/sql/cluster_variables.ts";
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -26,21 +27,15 @@ const mayDiffer = anyOf(
 
 /** A difference in one of these is a warning, because applications or replication notice it. */
 const changesBehavior = anyOf(
+  new RegExp(`^(${resultVariables.join("|")})$`),
   /^(sql|character_set|collation|transaction|tx|default|lc|ft|ngram|auto_increment)_/,
   /time_zone$|^(wait|interactive|(innodb_)?lock_wait)_timeout$|^innodb_ft_.*(token_size|stopword)/,
   /^max_(allowed_packet|execution_time|join_size|sort_length|sp_recursion_depth)$/,
-  /^(autocommit|completion_type|foreign_key_checks|unique_checks|explicit_defaults_for_timestamp)$/,
-  /^(group_concat_max_len|div_precision_increment|block_encryption_mode|cte_max_recursion_depth)$/,
+  /^(completion_type|foreign_key_checks|unique_checks|cte_max_recursion_depth)$/,
   /^(init_connect|local_infile|require_secure_transport|partial_revokes|mandatory_roles)$/,
   /^(binlog_format|binlog_row_(image|metadata)|log_bin_trust_function_creators)$/,
-  /^innodb_(strict_mode|autoinc_lock_mode|default_row_format|rollback_on_timeout)$/,
+  /^innodb_(autoinc_lock_mode|default_row_format|rollback_on_timeout)$/,
 );
-
-/** These are also listed when they are equal. */
-const alwaysListed = new Set([
-  ...["sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server"],
-  ...["transaction_isolation", "max_allowed_packet", "max_connections"],
-]);
 
 const valueCharactersMax = 1_500;
 
@@ -79,7 +74,7 @@ export function* compareVariables(
         message: `${about} is ${values.join(", ")}, so it changes after a failover`,
         fix: `set the same ${about} on all members; a persisted value overrides my.cnf`,
       };
-    } else if (alwaysListed.has(about)) {
+    } else if (mainVariables.includes(about)) {
       yield { name: "setting_differs", ...passed(`${about} is the same everywhere`, about) };
     }
   }

@@ -1,5 +1,5 @@
 /** A topology as lines for a terminal: each replica is indented under its source. */
-import { formatAddress, plural } from "../../../lib/text.ts";
+import { formatAddress, plural, truncate } from "../../../lib/text.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
 import type {
   BinlogReader,
@@ -108,7 +108,7 @@ function semiSyncLines(server: ReplicationState): readonly string[] {
 
 function errantLines(errant: string): readonly string[] {
   if (errant === "") return [];
-  const set = errant.length > setCharactersMax ? `${errant.slice(0, setCharactersMax)}...` : errant;
+  const set = truncate(errant, setCharactersMax);
   return [`${plural(count(parse(errant)), "errant transaction")}: ${set}`];
 }
 
