@@ -27,7 +27,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   shared: "checks cluster verify backup join api",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
     adoption checks failover purge accounts maintenance members jobs release backup verify restart metrics
-    auth join reload settings dashboard api sites`,
+    auth join reload settings dashboard api sites warm`,
   assembly: ".",
 }).flatMap(([layer, names]) =>
   names.split(/\s+/).map((name) => name === "." ? `agent/${layer}/` : `agent/${layer}/${name}/`)
@@ -126,6 +126,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/vip/lease.ts",
   "agent/features/vip/service.ts",
   "agent/features/vip/tickles.ts",
+  "agent/features/warm/service.ts",
   "agent/features/webhooks/post.ts",
   "agent/features/webhooks/signature.ts",
   "agent/shared/api/client.ts",
@@ -223,6 +224,7 @@ export const impureFiles: readonly string[] = [
   "mysql/binary_log/files.ts",
   "mysql/binary_log/position.ts",
   "mysql/binary_log/rotate_event.ts",
+  "mysql/buffer_pool/buffer_pool.ts",
   "mysql/client/client.ts",
   "mysql/client/client_wire.ts",
   "mysql/client/driver.ts",

@@ -144,6 +144,7 @@ export class Node implements RunningNode {
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
       monitor: watch.restartsServer,
+      bufferPool: this.#services.warming.measurement(),
       pendingRestart: this.#services.restart.pending.causes,
       notes: [
         watch.note,

@@ -8,6 +8,7 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { oneLine, standbyLines, statusMessage } from "../../agent/shared/cluster/text.ts";
+import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verdictOf } from "../../agent/shared/cluster/verdict.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
@@ -33,6 +34,7 @@ export function statusBrief(gathered: Gathered, columns: number): string {
     ...gathered.nodes.flatMap(readerLines),
     ...repositoryLines(gathered.view),
     ...verificationLines(gathered),
+    ...coldLines(gathered),
     ...pendingRestartLines(gathered),
     ...mixedVersionLines(gathered),
   ].flatMap(

@@ -26,13 +26,14 @@ export const restartCommand = command({
           .default(false).conflicts("upgrade"),
       )
       .option("--skip <nodes>", "Neither restart these members nor wait for them", parseNodes)
+      .option("--no-warm", "Do not warm the new primary's buffer pool first")
       .option("--dry-run", "Run the checks and show the plan; change nothing", false)
       .option("--yes", "Do not ask for confirmation", false)
       .addOption(outputOption()),
   defaultFormat: "table",
-  async run(context, { upgrade, force, pending, skip = [], dryRun, yes }) {
+  async run(context, { upgrade, force, pending, skip = [], warm, dryRun, yes }) {
     const cluster = await openCluster(context);
-    const request = { upgrade, force, pending, skip };
+    const request = { upgrade, force, pending, skip, warm };
     const plan = await planRestart(cluster, request, { date: context.env.date() });
     const text = describePlan(plan, upgrade);
     if (dryRun) return planOutput(plan, `${text}Dry run: nothing was changed.\n`, false);

@@ -8,6 +8,7 @@ import {
 import { healthyAndCaughtUp, primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
 import { oneLine, standbyLines, statusMessage } from "../../agent/shared/cluster/text.ts";
 import { pauseOf, verdictOf } from "../../agent/shared/cluster/verdict.ts";
+import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
 import { zoneLines, zoneLosses } from "../../agent/shared/cluster/next_loss.ts";
@@ -268,6 +269,7 @@ function summary(gathered: Gathered): string {
     ...nodes.flatMap(readerLines),
     ...repositoryLines(view),
     ...verificationLines({ nodes, view }),
+    ...coldLines({ nodes }),
     ...pendingRestartLines({ nodes, view }),
     ...mixedVersionLines(gathered),
   ]

@@ -10,6 +10,7 @@ import {
   type SwitchoverPlan,
 } from "../../agent/shared/cluster/switchover.ts";
 import { oneLine, timeOf } from "../../agent/shared/cluster/text.ts";
+import { measureTarget, warmTarget } from "../../agent/shared/cluster/warm.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseNode, parseTime } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
@@ -43,6 +44,9 @@ export const switchoverCommand = command({
         new Option("--cancel", "Cancel a scheduled switchover").default(false)
           .conflicts(["to", "dryRun"]),
       )
+      .addOption(
+        new Option("--no-warm", "Do not warm the new primary's buffer pool first").conflicts("at"),
+      )
       .option("--yes", "Do not ask for confirmation", false)
       .addOption(outputOption()),
   async run(context, { at, ...options }) {
@@ -61,13 +65,24 @@ export const switchoverCommand = command({
         context,
       );
     }
-    const plan = await planSwitchover(cluster, seen, options.to);
+    let plan = await planSwitchover(cluster, seen, options.to);
     if (options.dryRun) {
       await askTarget(cluster, plan);
-      return dryRunOutput(plan, env.columns);
+      const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
+      return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, env.columns);
     }
     if (!options.yes) await confirmPlan(context, plan);
     const deadlineMs = changeDeadlineMs(context);
+    if (
+      options.warm && await warmTarget(cluster, plan.to, { report: (line) => env.report(line) })
+    ) {
+      const now = await gatherWithLeader(cluster, deadlineMs);
+      if (now.view?.leader !== plan.leader) {
+        const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
+        throw new CommandError(message, { next: "run xenon status" });
+      }
+      plan = await planSwitchover(cluster, now, plan.to);
+    }
     const { message, downtimeMs } = await runSwitchover(cluster, plan, {
       deadlineMs,
       timing: env,

@@ -29,6 +29,8 @@ interface Place {
   readonly typed?: string | null;
   /** What the next leader answers when it refuses. */
   readonly refusal?: string;
+  /** The result of warming; without it the agents are too old to warm. */
+  readonly warming?: unknown;
   readonly leaderless?: boolean;
 }
 
@@ -42,6 +44,8 @@ async function switchover(words: string, place: Place = {}) {
       "raft.cancelSwitchover": { cancelled: null },
       "raft.successors": { successors },
       "node.checkup": { date: 0, findings: place.findings ?? [], variables: {}, destination: null },
+      "warm.start": place.warming,
+      "warm.measure": place.warming,
       "node.history": { parts: [] },
     },
   });
@@ -51,6 +55,8 @@ async function switchover(words: string, place: Place = {}) {
     call: (endpoint, question, deadline) =>
       question.method === "raft.tryToLeader" && refusal !== undefined
         ? Promise.resolve(errorResult("refused", refusal))
+        : question.method.startsWith("warm.") && !place.warming
+        ? Promise.resolve(errorResult("methodNotFound", "unknown method"))
         : fake.call(endpoint, question, deadline),
   };
   const services = {
@@ -157,4 +163,11 @@ To cancel: xenon cluster switchover --cancel. An earlier change of primary also 
     /for 2026-07-31 10:58:00Z: that time is in the past; next: .* it is now 2026-07-31 15:58/,
   );
   assert.equal((await switchover("--cancel")).stdout, "No switchover is scheduled\n");
+});
+
+Deno.test("a failure to warm the target is a warning, and does not stop the switchover", async () => {
+  const warming = { running: false, measurement: null, loadedBytes: 0, reason: "disk full" };
+  assert.match((await switchover("--dry-run", { warming })).stdout, /not measured: disk full/);
+  const { code, asked } = await switchover("--yes", { warming });
+  assert.deepEqual([code, asked], [0, [first]]);
 });

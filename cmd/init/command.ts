@@ -119,6 +119,7 @@ async function writeConfig(
     ...network,
     ...timingSettings(request),
     ...server.settings,
+    "mysql.warm-interval": 300_000,
     ...replication,
     ...tls.settings,
   };

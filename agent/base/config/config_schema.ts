@@ -202,6 +202,12 @@ const mysql = {
       "Size at which a replica rotates its binary log.",
       "A failover may have to read one such file. 0 leaves the rotation to max_binlog_size.",
     ),
+  warmIntervalMs: ms("warm-interval", 0, [0, 86_400_000]).reload().shared().doc(
+    "How often a replica warms its buffer pool.",
+    '0 disables that. "xenon init" writes 5m.',
+  ),
+  warmTimeoutMs: ms("warm-timeout", 60_000, [0]).reload().shared()
+    .doc("Limit for warming before a switchover.", "The target's value applies. 0 skips it."),
   statementMs: ms("statement-timeout", 3000, [100]).reload().shared()
     .doc("Timeout of the agent's statements and logins."),
 };

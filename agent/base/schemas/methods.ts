@@ -19,6 +19,7 @@ import * as auth from "./auth.ts";
 import { nodeStatusSchema } from "./status.ts";
 import * as sites from "./sites.ts";
 import * as tls from "./tls.ts";
+import * as warm from "./warm.ts";
 import * as verify from "./verify.ts";
 import { type DeepReadonly, isRecord } from "../../../lib/json.ts";
 import * as cluster from "./cluster.ts";
@@ -114,6 +115,11 @@ export const methods = {
   "variables.read": internal(settings.readParams, settings.memberVariablesSchema),
   "variables.check": internal(settings.checkParams, none),
   "variables.write": admin(settings.writeParams, settings.memberVariablesSchema),
+
+  "warm.pages": internal(warm.pagesParams, warm.pagesSchema),
+  "warm.measure": inspect(none, warm.progressSchema),
+  "warm.start": change(none, warm.progressSchema),
+  "warm.progress": inspect(none, warm.progressSchema),
 
   "join.status": read(none, join.statusSchema),
   "join.invite": { ...admin(join.inviteParams, join.invitedSchema), confidential: true },

@@ -28,6 +28,8 @@ export const clusterRequestSchema = v.object({
   /** Restarts only the members with a pending restart. */
   pending: flag,
   skip: v.optional(ids, []),
+  /** False skips warming the buffer pool of the new primary. */
+  warm: v.exactOptional(v.boolean()),
 });
 
 export type ClusterRestartRequest = DeepReadonly<v.InferOutput<typeof clusterRequestSchema>>;

@@ -9,6 +9,7 @@ import { readerSchema } from "./readers.ts";
 import { summarySchema, suspicionSchema } from "./verify.ts";
 import { type DeepReadonly } from "../../../lib/json.ts";
 import { upstreamStatusSchema } from "./standby.ts";
+import { measurementSchema } from "./warm.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -219,6 +220,8 @@ export const nodeStatusSchema = v.object({
     restarting: v.exactOptional(v.boolean()),
     /** What has changed since mysqld started: "options", "variables" or "binary". Absent if nothing has. */
     pendingRestart: v.exactOptional(names),
+    /** On a replica; absent without a recent comparison with the primary's buffer pool. */
+    bufferPool: v.exactOptional(measurementSchema),
   }),
   backup: v.object({
     state: name,

@@ -91,6 +91,8 @@ const memorySchema = v.object({
   })),
   /** What "xenon cluster set" has changed on this server, by name. */
   variables: v.exactOptional(v.record(v.string(), appliedSchema)),
+  /** The variables that buffer pool warming may have to restore, by name. */
+  temporaryVariables: v.exactOptional(v.record(v.string(), v.omit(changeSchema, ["name"]))),
   /** The host names of the members, so that commands can name one that is down. */
   hostNames: v.exactOptional(v.record(v.string(), v.string())),
   suspicion: v.exactOptional(v.nullable(suspicionSchema)),

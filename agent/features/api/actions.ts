@@ -10,6 +10,7 @@ import {
   planSwitchover,
   runSwitchover,
 } from "../../shared/cluster/switchover.ts";
+import { coldLines } from "../../shared/cluster/warm.ts";
 import { oneLine } from "../../shared/cluster/text.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
 import type { ActionResult } from "../../shared/api/schemas.ts";
@@ -60,6 +61,7 @@ export const actions = {
             message,
             ...lines.map((line) => `${line.node}: ${line.message}`),
             ...warnings,
+            ...coldLines(seen),
           ],
         };
       }

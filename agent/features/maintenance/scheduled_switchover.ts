@@ -15,7 +15,7 @@ import type { Context } from "../context.ts";
 
 export type SwitchoverSchedulerOptions = Pick<
   Context,
-  "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state"
+  "config" | "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state"
 >;
 
 /** The longest sleep, because the wall clock may be changed. */
@@ -30,6 +30,7 @@ const switchoverMs = 25_000;
 export class SwitchoverScheduler {
   readonly #options: SwitchoverSchedulerOptions;
   #cancel = () => {};
+  #warmed: { readonly order: ScheduledSwitchover; readonly id: string } | null = null;
 
   constructor(options: SwitchoverSchedulerOptions) {
     this.#options = options;
@@ -113,7 +114,8 @@ export class SwitchoverScheduler {
       await this.#forget("the leader has changed since it was scheduled");
       return;
     }
-    if (now.role !== "leader" || order.refused !== null || date() < order.at) return;
+    if (now.role !== "leader" || order.refused !== null) return;
+    if (date() < order.at) return this.#warm(order);
     const late = date() - order.at > lateMsMax;
     const refused = late ? "the agent was not running at that time" : await this.#switchOver(order);
     // The switchover was cancelled or rescheduled meanwhile.
@@ -123,18 +125,33 @@ export class SwitchoverScheduler {
     log.write("warning", `The leader is unchanged: ${describeSchedule({ ...order, refused })}`, {});
   }
 
+  /** Warms the target ahead of the scheduled time, which it does not delay. */
+  #warm(order: ScheduledSwitchover): void {
+    const { config, protocol, clock, date, state, peers } = this.#options;
+    const now = state();
+    if (now.role !== "leader" || this.#warmed?.order === order) return;
+    if (order.at - date() > config.mysql.warmTimeoutMs + checkMsMax) return;
+    const id = order.to ?? successorsOf(protocol, now, clock.now()).find((one) => !one.refused)?.id;
+    if (id === undefined) return;
+    this.#warmed = { order, id };
+    void callPeer(peers, id, { method: "warm.start", params: {}, deadlineMs: checkMsMax });
+  }
+
   /**
    * Like `cluster switchover`: checks the successors, then asks one to take over. Returns the
    * reason for a failure.
    */
-  async #switchOver({ to }: ScheduledSwitchover): Promise<string | null> {
+  async #switchOver(order: ScheduledSwitchover): Promise<string | null> {
+    const { to } = order;
     const { protocol, clock, state, peers, log } = this.#options;
     const now = state();
     if (now.role !== "leader") return "this node was no longer the leader";
     const all = successorsOf(protocol, now, clock.now()).filter(({ id }) =>
       to === null || id === to
     );
-    const successor = all.find(({ refused }) => refused === null);
+    const eligible = all.filter(({ refused }) => refused === null);
+    const warmed = this.#warmed?.order === order ? this.#warmed.id : null;
+    const successor = eligible.find(({ id }) => id === warmed) ?? eligible[0];
     if (successor === undefined) {
       const reasons = all.flatMap(({ refused }) =>
         refused === null ? [] : [reasonMessage(refused)]

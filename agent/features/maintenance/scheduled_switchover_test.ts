@@ -16,6 +16,7 @@ const membership = {
 class Stage {
   readonly clock = new FakeClock();
   readonly asked: string[] = [];
+  readonly warmed: string[] = [];
   readonly said: string[] = [];
   disk: string | null = null;
   answer: unknown = { ok: { sentences: [] } };
@@ -60,12 +61,14 @@ class Stage {
     };
     const order = new SwitchoverScheduler({
       protocol: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
+      config: { mysql: { warmTimeoutMs: 60_000 } },
       clock: this.clock,
       date: this.clock.now,
       store,
       peers: {
         call: (endpoint: string, { method }: { readonly method: string }) => {
-          this.asked.push(`${endpoint} ${method}`);
+          if (method === "warm.start") this.warmed.push(endpoint);
+          else this.asked.push(`${endpoint} ${method}`);
           return Promise.resolve(this.answer);
         },
       },
@@ -172,4 +175,13 @@ Deno.test("a past time, a distant time and an invalid target are refused with a 
   );
   await assert.rejects(async () => await leader.order(8 * 24 * 60 * minute), /the limit is 7 days/);
   await assert.rejects(async () => await leader.order(minute, "x:1"), /x:1 is not another voter/);
+});
+
+Deno.test("the target is warmed once, shortly before the scheduled time", async () => {
+  const stage = new Stage();
+  await (await stage.start()).order(600_000);
+  await stage.clock.advance(500_000);
+  assert.deepEqual(stage.warmed, []);
+  await stage.clock.advance(90_000);
+  assert.deepEqual([stage.warmed, stage.asked], [["b:1"], []]);
 });

@@ -37,6 +37,7 @@ import {
 import { planSwitchover, runSwitchover } from "../../shared/cluster/switchover.ts";
 import { oneLine } from "../../shared/cluster/text.ts";
 import { assessCluster } from "../../shared/cluster/verdict.ts";
+import { warmTarget } from "../../shared/cluster/warm.ts";
 import type { Context } from "../context.ts";
 
 /** The restart of the local server, as a job of its own or within a cluster restart. */
@@ -95,6 +96,7 @@ class ClusterRestart {
   readonly #request: ClusterRestartRequest;
   #progress: RestartProgress;
   #failedSwitchovers = 0;
+  #warmed: string | undefined;
 
   constructor(
     options: ClusterRestartOptions,
@@ -173,7 +175,9 @@ class ClusterRestart {
     const { plan } = await this.#retry(async (seen) => {
       if (seen.view.leader !== from) return { plan: null };
       try {
-        return { plan: await planSwitchover(cluster, seen, undefined) };
+        const best = await planSwitchover(cluster, seen, undefined);
+        const warmed = best.successors.find(({ id, refused }) => id === this.#warmed && !refused);
+        return { plan: { ...best, to: warmed?.id ?? best.to } };
       } catch (error) {
         if (error instanceof Refusal) return fault(withDetails(error));
         throw error;
@@ -181,6 +185,11 @@ class ClusterRestart {
     });
     if (plan === null) return;
     const { report, signal } = this.#task;
+    if (this.#request.warm !== false && this.#warmed === undefined) {
+      this.#warmed = plan.to;
+      // The caller checks the cluster again.
+      if (await warmTarget(cluster, plan.to, this.#task)) return;
+    }
     report(`Switching over from ${from} to ${plan.to}`);
     const timing = { now: () => clock.now(), sleep: (ms: number) => wait(clock, ms) };
     try {

@@ -2,6 +2,7 @@
  * Brings the local server to `mysql.variables`. A variable is set once for each change of the list,
  * so a later manual change is reported and stays.
  */
+import { lastingValue } from "../../../mysql/buffer_pool/temporary_variables.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { Variables } from "../../../mysql/sql/cluster_variables.ts";
 import type { AppliedVariable } from "../../base/schemas/settings.ts";
@@ -79,7 +80,8 @@ export class AppliedVariables {
   problems(globals: Globals): Record<string, string> {
     const problems: Record<string, string> = {};
     for (const [name, { value, after, state }] of Object.entries(this.#records)) {
-      const running = globals.get(name) ?? "";
+      const { temporaryVariables } = this.#context.store.current.memory;
+      const running = lastingValue(temporaryVariables, name, globals.get(name) ?? "");
       if (value === null || state === "pending") continue;
       if (isSame(running, after.running) || isSame(running, value)) continue;
       problems[name] = state === "withdrawn"

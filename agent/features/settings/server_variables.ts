@@ -2,6 +2,7 @@
 import { totalmem } from "node:os";
 import { replaceInPlace, unlessMissing, writeAtomically } from "../../../lib/files.ts";
 import { run, succeeded } from "../../../lib/process.ts";
+import { lastingValue } from "../../../mysql/buffer_pool/temporary_variables.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { ownFileText, readOwnLines } from "../../../mysql/server/option_files.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
@@ -36,7 +37,8 @@ export class ServerVariable {
     const stored = persisted !== null
       ? persisted.get(name)
       : (await ownLines(ownFile)).find((line) => line.name === optionLines(name)[0].name)?.value;
-    const running = (await readGlobals(session)).get(name) ?? "";
+    const value = (await readGlobals(session)).get(name) ?? "";
+    const running = lastingValue(this.context.store.current.memory.temporaryVariables, name, value);
     return { running, stored: stored === '""' ? "" : stored ?? null };
   }
 

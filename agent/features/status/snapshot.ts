@@ -38,6 +38,7 @@ export interface SnapshotContext {
   /** MySQL is restarting, and the host has not rebooted. */
   readonly serverIsRestarting: boolean;
   readonly monitor: boolean;
+  readonly bufferPool?: NodeStatus["mysqld"]["bufferPool"] | null;
   readonly pendingRestart?: readonly string[];
   /** Appended to the status message. */
   readonly notes: readonly string[];
@@ -205,6 +206,7 @@ function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
     monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
     restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
       voterRefusal(config, state.durable) === null,
+    ...context.bufferPool && { bufferPool: context.bufferPool },
     ...context.pendingRestart?.length ? { pendingRestart: context.pendingRestart } : {},
   };
 }

@@ -21,6 +21,7 @@ const mayDiffer = anyOf(
   /^(rpl_semi_sync|clone)_|^skip_(replica|slave)_start$|^binlog_group_commit_sync_delay$/,
   /^(replica|slave)_(net_timeout|parallel_workers|parallel_type|preserve_commit_order)$/,
   /^(log_error_verbosity|performance_schema_show_processlist|innodb_thread_sleep_delay)$/,
+  /^innodb_(old_blocks|buffer_pool_dump)_pct$/,
   // Possible secrets
   /(password|passwd|pwd|secret|token|auth|(?<!primary)_key|_key_id)$|^keyring_/,
 );

@@ -131,6 +131,7 @@ async function upgrade(host: SystemdHost): Promise<void> {
 }
 
 async function rollBackAndForth(host: SystemdHost): Promise<void> {
+  await host.must("sed -i /^warm-interval/d /etc/xenon/xenon.toml");
   await host.must("xenon config downgrade");
   for (const version of ["0.2.0", "0.1.0"] as const) {
     await rollBack(host, version);

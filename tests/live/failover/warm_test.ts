@@ -1,0 +1,108 @@
+/** Warming of buffer pools, before a switchover and in the background. */
+import assert from "node:assert/strict";
+import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { cacheRows } from "../../../lab/profile/cached_rows.ts";
+import { largeTable } from "../../../lab/profile/data_sets.ts";
+import { startCluster } from "../../../lab/start_cluster.ts";
+
+/** 4,000 pages. */
+const hot = "id < 60000";
+const defaults = "37,25,ib_buffer_pool";
+
+const evict = (node: ClusterNode) => cacheRows(node.sandbox, "id >= 90000");
+const configure = (node: ClusterNode, key: string, value: string) =>
+  node.xenonOk("config", "set", `mysql.warm-${key}`, value, "--yes");
+
+async function variables(node: ClusterNode): Promise<string> {
+  const [row] = await node.sql(
+    "SELECT @@innodb_old_blocks_pct, @@innodb_buffer_pool_dump_pct, @@innodb_buffer_pool_filename",
+  );
+  return Object.values(row!).join();
+}
+
+async function assertWarm(node: ClusterNode): Promise<void> {
+  const pages = await cacheRows(node.sandbox, hot);
+  assert.ok(pages < 600, `${pages} pages were read from disk`);
+}
+
+async function switchTo(node: ClusterNode, ...flags: string[]): Promise<string> {
+  const result = await node.xenon(["switchover", "--yes", "--to", node.id, ...flags]);
+  return result.stderrTail + outputOf(result);
+}
+
+Deno.test("the new primary has the pages that the old one used", async (test) => {
+  await using cluster = await startCluster({
+    profile: { gigabytes: 0.2 },
+    serverLines: ["innodb_buffer_pool_size=96M"],
+  });
+  const { primary, replica, other } = await cluster.roles();
+  await cluster.startWorkload({ writers: 1, everyMs: 200 }).waitForWrites();
+  await Promise.all(cluster.nodes.map(evict));
+  await cacheRows(primary.sandbox, hot);
+
+  await test.step("a dry run and the status report a cold target", async () => {
+    assert.equal((await replica.status())?.mysqld.bufferPool, undefined);
+    assert.match(await switchTo(replica, "--dry-run"), /buffer pool is cold/);
+    assert.match(await primary.xenonOk("status"), /buffer pool of \S+ is cold/);
+  });
+
+  await test.step("a replica that serves reads keeps its cache", () => keepsCache(other));
+
+  await test.step("variables are restored after the agent is killed", async () => {
+    await cluster.waitFor(async () => (await variables(other)).startsWith("94,"));
+    await other.stopAgent("SIGKILL");
+    const config = Deno.readTextFileSync(other.configPath);
+    Deno.writeTextFileSync(other.configPath, config.replace(/^warm-interval.*\n/m, ""));
+    assert.match(await variables(other), /^94,/);
+    await other.startAgent();
+    await cluster.waitFor(async () => await variables(other) === defaults);
+  });
+
+  await test.step("an idle replica is kept warm", async () => {
+    await other.sql("SET GLOBAL innodb_io_capacity = 2000");
+    await configure(other, "interval", "1s");
+    await cluster.waitFor(() => /Loaded \d+ MB/.test(other.log()));
+    await configure(other, "interval", "0");
+    await assertWarm(other);
+  });
+
+  await test.step("a switchover warms a cold target, and not a warm one", async () => {
+    assert.match(await switchTo(replica), /Loaded \d+ MB/);
+    await assertWarm(replica);
+    await cluster.waitHealthy();
+    assert.doesNotMatch(await switchTo(primary), /Loaded|Stopped/);
+  });
+
+  await test.step("--no-warm and the time limit skip it", async () => {
+    await Promise.all([evict(other), cluster.waitHealthy()]);
+    assert.doesNotMatch(await switchTo(other, "--no-warm"), /buffer pool/);
+    await Promise.all([configure(primary, "timeout", "1ms"), cluster.waitHealthy()]);
+    assert.match(await switchTo(primary), /time limit was reached.*Switchover complete/s);
+  });
+
+  await test.step("cluster restart warms its target", async () => {
+    await cluster.waitHealthy();
+    const result = await primary.xenon(["cluster", "restart", "--yes"]);
+    assert.match(outputOf(result) + result.stderrTail, /Loaded \d+ MB/);
+    await assertWarm(await cluster.waitHealthy());
+  });
+  await cluster.assertNothingLost();
+});
+
+/** Leaves background warming on, at a low rate. */
+async function keepsCache(node: ClusterNode): Promise<void> {
+  await node.sql("SET GLOBAL innodb_io_capacity = 100");
+  const reading = node.sql(`SELECT SUM(SLEEP(0.002)) FROM ${largeTable} WHERE id >= 150000`)
+    .catch(() => {});
+  await configure(node, "interval", "2s");
+  const first = (await node.waitForStatus(({ mysqld }) => mysqld.bufferPool)).mysqld.bufferPool!;
+  await node.waitForStatus(({ mysqld }) =>
+    (mysqld.bufferPool ?? first).measuredAt > first.measuredAt
+  );
+  assert.ok(await cacheRows(node.sandbox, "id >= 140000") < 600);
+  const [session] = await node.sql(
+    "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SUM(SLEEP%'",
+  );
+  await node.sql(`KILL ${session?.["ID"]}`);
+  await reading;
+}
