@@ -1,6 +1,7 @@
 /** The remedies that doctor prints for hosts and settings. */
 import { outputOf } from "../../../lab/cluster_node.ts";
 import { mysqlPort, type NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
+import { withNameResolution } from "../../../lab/sandbox_options.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
 import {
@@ -82,7 +83,9 @@ const steps: Steps<NamespaceNode> = {
       "sh",
       ...replica.agentProgram,
     ]);
-    replica.configureServer("skip_name_resolve = OFF\nhost_cache_size = 0");
+    const { myCnfPath } = replica.sandbox;
+    Deno.writeTextFileSync(myCnfPath, withNameResolution(Deno.readTextFileSync(myCnfPath)));
+    replica.configureServer("host_cache_size = 0");
     await restartServer(replica);
     const { message } = await advised(other, "login_slow");
     replica.configureServer(/skip_name_resolve = ON/.exec(message)?.[0] ?? "");
