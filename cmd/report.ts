@@ -8,7 +8,7 @@ import { gatherAnywhere } from "./calls/gather.ts";
 import { command, type Declaration } from "./command.ts";
 import { exitCodes, type Outcome } from "./exit.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
-import { toReleased } from "../agent/base/schemas/released_keys.ts";
+import { encodeRecord } from "../agent/base/schemas/history.ts";
 
 type RunCommand = (args: readonly string[], context: CommandContext) => Promise<Outcome>;
 
@@ -106,7 +106,7 @@ async function memberFiles(
       const answer = await callPeer(cluster, node.id, { ...call, method });
       if ("failed" in answer) return { path, missing: answer.failed.message };
       const { ok } = answer;
-      const value = "parts" in ok ? { ...ok, parts: toReleased(ok.parts) } : ok;
+      const value = "parts" in ok ? { ...ok, parts: ok.parts.map(encodeRecord) } : ok;
       return { path, text: `${JSON.stringify(value, null, 2)}\n` };
     }),
   );
