@@ -18,8 +18,8 @@ export function configureTls(node: ClusterNode, mode: string): void {
   Deno.writeTextFileSync(node.configPath, section, { append: true });
 }
 
-/** A `prepare` function for a lab whose agents require mutual TLS. */
-export function requireTls(): (node: ClusterNode) => Promise<void> {
+/** A `prepare` function for a lab whose agents require mutual TLS. With "prefer", `node.call` works too. */
+export function requireTls(mode = "require"): (node: ClusterNode) => Promise<void> {
   let authority: KeyPair | undefined;
   return async (node) => {
     authority ??= await createAuthority(365);
@@ -33,6 +33,6 @@ export function requireTls(): (node: ClusterNode) => Promise<void> {
     for (const [name, text] of Object.entries(files)) {
       Deno.writeTextFileSync(`${dir}/${name}`, text, { mode: 0o600 });
     }
-    configureTls(node, "require");
+    configureTls(node, mode);
   };
 }
