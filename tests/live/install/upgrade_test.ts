@@ -56,6 +56,12 @@ async function upgrade(test: Deno.TestContext, version: ReleasedVersion): Promis
     await workload.waitForWrites(10);
   });
 
+  await test.step("the status shows both versions", async () => {
+    const words = ["--config", first.configPath, "cluster", "status", "--timeout", "30"];
+    const { stdoutTail } = await run([...program, ...words], { deadlineMs: patienceMs });
+    assert.match(stdoutTail, new RegExp(`^Mixed xenon versions:.* on ${first.id}(;|$)`, "m"));
+  });
+
   await test.step("a rollback and a second upgrade", async () => {
     for (const one of [old, program]) await replaceAgent(cluster, first, one);
     await assertStillLeads(cluster, leader);
