@@ -27,7 +27,7 @@ import { openSites } from "../features/sites/service.ts";
 import { protocolConfig } from "../base/config/running_config.ts";
 import { openRestart } from "../features/restart/service.ts";
 import { AppliedVariables } from "../features/settings/applied_variables.ts";
-import { Warming } from "../features/warm/service.ts";
+import { openWarming } from "../features/warm/service.ts";
 
 export interface BuildOptions
   extends Pick<SiteContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
@@ -73,7 +73,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const start = () => appliedVariables.beforeStart().then(() => release.startServer());
   const server = { ...serverPort(context.mysqlServer), start };
   const certificates = openCertificates(config, database.administration, security.tls.files);
-  const warming = resources.use(new Warming(context));
+  const warming = openWarming(context, resources);
   const methods: RpcMethods = {
     ...warming.methods,
     ...vipMethods,

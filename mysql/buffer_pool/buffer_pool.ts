@@ -1,8 +1,9 @@
 /** Dumps and loads the local server's buffer pool through a file beside the operator's own dump. */
 import { open, statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { pollUntil } from "../../lib/clock.ts";
 import { unlessMissing } from "../../lib/files.ts";
-import { pause } from "../../lib/real_clock.ts";
+import { createClock, pause } from "../../lib/real_clock.ts";
 import { has } from "../capabilities.ts";
 import { integer, type Query, text } from "../sql/rows.ts";
 import { parseVersion } from "../version.ts";
@@ -11,8 +12,19 @@ import { type PageSet, parseDump } from "./page_set.ts";
 import { type Journal, TemporaryVariables } from "./temporary_variables.ts";
 
 const fileName = "xenon_buffer_pool";
-const startMs = 1_000;
-const requestsMax = 10;
+const oldBlocks = "innodb_old_blocks_pct";
+/** Each is one below its maximum, which could not be told from a change by the operator. */
+const [oldBlocksPercent, dumpPercentMax] = [94, 99];
+/** A change of innodb_old_blocks_pct holds global locks while it moves pages between sublists. */
+const resizeStep = { pages: 100_000, pauseMs: 50 };
+const startPolling = { everyMs: 5, limitMs: 1_000 };
+const endPollMs = { dump: 100, load: 25 };
+const requestsMax = 5;
+/** The status of a load has the time in whole seconds. */
+const statusResolutionMs = 1_100;
+/** Smaller files are assumed not to be compressed, which saves a read for each. */
+const smallFileBytes = 2 ** 20;
+const flagsOffset = 54;
 /** About ten times the size of a line in the dump. */
 const freeBytesPerPage = 128;
 
@@ -40,7 +52,8 @@ export async function readPoolStatus(query: Query) {
 async function readSettings(query: Query) {
   const [row = {}] = await query(
     "SELECT @@version AS version, @@datadir AS datadir, @@innodb_data_home_dir AS home, " +
-      "@@innodb_page_size AS pageBytes, @@innodb_io_capacity AS ioCapacity",
+      "@@innodb_page_size AS pageBytes, @@innodb_io_capacity AS ioCapacity, " +
+      "@@innodb_buffer_pool_instances AS instances",
   );
   const parsed = parseVersion(text(row, "version"));
   if (!parsed.ok) throw new Error(parsed.reason);
@@ -49,11 +62,15 @@ async function readSettings(query: Query) {
     dataDirectory: text(row, "datadir"),
     path: resolve(text(row, "datadir"), text(row, "home", ""), fileName),
     pageBytes: integer(row, "pageBytes"),
+    instances: integer(row, "instances"),
     ioCapacity: integer(row, "ioCapacity"),
   };
 }
 
 export class BufferPool {
+  readonly #clock = createClock();
+  #loadedAt = Infinity;
+
   private constructor(
     readonly variables: TemporaryVariables,
     readonly settings: Awaited<ReturnType<typeof readSettings>>,
@@ -65,10 +82,30 @@ export class BufferPool {
     return new BufferPool(variables, await readSettings(query), signal);
   }
 
-  /** Also undoes the changes of an earlier session or agent process. */
-  async close(): Promise<void> {
+  /** Also undoes the changes of an earlier session or agent process; in one step after `hurry`. */
+  async close(hurry: AbortSignal): Promise<void> {
+    const changed = Object.keys(this.variables.journal.read());
+    if (changed.includes(oldBlocks)) await this.#resizeOldSublist(null, hurry);
+    if (changed.length > 0) await this.variables.restoreAll();
     await this.#removeFile();
-    if (Object.keys(this.variables.journal.read()).length > 0) await this.variables.restoreAll();
+    await this.#removeFile(".incomplete");
+  }
+
+  /** Loaded pages enter the old sublist, and evict each other unless it is large. */
+  enlargeOldSublist(): Promise<void> {
+    return this.#resizeOldSublist(oldBlocksPercent, this.signal);
+  }
+
+  /** Null returns to the operator's value. */
+  async #resizeOldSublist(percent: number | null, signal: AbortSignal): Promise<void> {
+    const step = Math.ceil(100 * resizeStep.pages / (await this.status()).dataPages);
+    for (; !signal.aborted; await pause(resizeStep.pauseMs)) {
+      const { running, lasting } = await this.variables.read(oldBlocks);
+      const distance = (percent ?? Number(lasting)) - Number(running);
+      if (distance === 0) return;
+      const next = Number(running) + Math.max(-step, Math.min(step, distance));
+      await this.variables.set(oldBlocks, String(next));
+    }
   }
 
   status() {
@@ -88,19 +125,33 @@ export class BufferPool {
   }
 
   async filePages(path: string): Promise<number> {
-    const { dataDirectory, pageBytes } = this.settings;
-    const file = await unlessMissing(Deno.stat(resolve(dataDirectory, path)));
-    return Math.floor((file?.size ?? 0) / pageBytes);
+    const { size = 0 } =
+      await unlessMissing(Deno.stat(resolve(this.settings.dataDirectory, path))) ?? {};
+    const compressed = size > smallFileBytes ? await this.#compressedPageBytes(path) : null;
+    return Math.floor(size / (compressed ?? this.settings.pageBytes));
   }
 
   async fingerprint(path: string, page: number): Promise<string | null> {
-    const { dataDirectory, pageBytes } = this.settings;
+    const compressed = await this.#compressedPageBytes(path);
+    const bytes = compressed ?? this.settings.pageBytes;
+    return fingerprint(await this.#read(path, page * bytes, bytes), compressed !== null);
+  }
+
+  /** Bits 1 to 4 of the tablespace flags give the KEY_BLOCK_SIZE. */
+  async #compressedPageBytes(path: string): Promise<number | null> {
+    const shift = new DataView((await this.#read(path, flagsOffset, 4)).buffer).getUint32(0) >> 1 &
+      15;
+    return shift === 0 ? null : 512 << shift;
+  }
+
+  /** What the file lacks is read as zeros. */
+  async #read(path: string, offset: number, length: number): Promise<Uint8Array> {
     this.signal.throwIfAborted();
-    using file = await unlessMissing(Deno.open(resolve(dataDirectory, path)));
-    const bytes = new Uint8Array(pageBytes);
-    await file?.seek(page * pageBytes, Deno.SeekMode.Start);
+    using file = await unlessMissing(Deno.open(resolve(this.settings.dataDirectory, path)));
+    const bytes = new Uint8Array(length);
+    await file?.seek(offset, Deno.SeekMode.Start);
     await file?.read(bytes);
-    return fingerprint(bytes, page);
+    return bytes;
   }
 
   /** The most recently used pages. */
@@ -110,54 +161,61 @@ export class BufferPool {
     const { bavail, bsize } = await statfs(dirname(path));
     if (bavail * bsize < dataPages * freeBytesPerPage) throw new Error("the disk is nearly full");
     await this.#removeFile();
-    // Not 100, which could not be told from a change by the operator.
-    const percent = Math.min(99, Math.ceil(100 * pagesMax / dataPages));
+    const percent = Math.min(dumpPercentMax, Math.ceil(100 * pagesMax / dataPages));
     await this.variables.set("innodb_buffer_pool_dump_pct", String(percent));
-    await this.#run("dump", async () => await unlessMissing(Deno.lstat(path)) !== null);
+    await this.#run("dump");
     await this.variables.restore("innodb_buffer_pool_dump_pct");
-    const pages = await parseDump((await Deno.open(path)).readable);
-    // The file appears before the status changes.
-    if ((await this.status()).busy) await pause(startMs);
-    return pages;
+    return await parseDump((await Deno.open(path)).readable);
   }
 
   async load(lines: readonly string[]): Promise<void> {
     // Two loads within a second end with the same status, so an empty load separates them.
-    for (const content of ["", lines.join("")]) {
-      const completed = content === "" ? /was empty\)$/ : /load completed at [\d :]+$/;
-      if (completed.test((await this.#requireIdle()).load)) continue;
+    const isDistinct = this.#clock.now() - this.#loadedAt > statusResolutionMs;
+    const wasEmpty = (await this.#requireIdle()).load.endsWith("was empty)");
+    for (const content of [...isDistinct || wasEmpty ? [] : [""], lines.join("")]) {
       await this.#writeFile(content);
-      await this.#run("load", async () => {
-        const { load } = await this.status();
-        if (content !== "" && /load aborted/.test(load)) throw new Error("the load was aborted");
-        return completed.test(load);
-      });
+      await this.#run("load");
     }
+    this.#loadedAt = this.#clock.now();
   }
 
   async #requireIdle() {
+    this.signal.throwIfAborted();
+    // A clone copies the file that innodb_buffer_pool_filename names when it begins.
+    const clones = await this.variables.query(
+      "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_COMMAND = 'clone'",
+    );
+    if (clones.length > 0) throw new Error("MySQL is being cloned");
     const status = await this.status();
     if (status.busy) throw new Error("MySQL is running another buffer pool dump or load");
     return status;
   }
 
-  /** InnoDB misses a request that arrives while its thread finishes the previous one. */
-  async #run(action: "dump" | "load", isDone: () => Promise<boolean>): Promise<void> {
-    const request = () => this.variables.query(`SET GLOBAL innodb_buffer_pool_${action}_now = ON`);
+  /** A dump is awaited even after an abort, because its file would otherwise remain. */
+  async #run(action: "dump" | "load"): Promise<void> {
     await this.variables.set("innodb_buffer_pool_filename", fileName);
-    await request();
-    for (let requests = 1, waitedMs = 0;;) {
-      const ms = 5 + waitedMs / 5;
-      await pause(ms);
-      const status = (waitedMs += ms) < startMs ? null : await this.status();
-      if (await isDone()) return await this.variables.restore("innodb_buffer_pool_filename");
-      this.signal.throwIfAborted();
-      if (status === null) continue;
-      waitedMs = status.busy ? startMs / 2 : 0;
-      if (status.busy) continue;
-      if (++requests > requestsMax) throw new Error(`the ${action} failed: ${status[action]}`);
-      await request();
+    await this.#request(action);
+    await this.variables.restore("innodb_buffer_pool_filename");
+    let status = await this.status();
+    for (; status.busy; status = await this.status()) {
+      await pause(endPollMs[action]);
+      if (action === "load") this.signal.throwIfAborted();
     }
+    if (!status[action].includes("completed")) throw new Error(status[action]);
+  }
+
+  /** Returns when InnoDB has read the file name. It misses a request while it finishes another. */
+  async #request(action: "dump" | "load"): Promise<void> {
+    const before = (await this.status())[action];
+    const hasBegun = async () =>
+      (await this.status())[action] !== before ||
+      action === "dump" && await unlessMissing(Deno.lstat(this.settings.path)) !== null;
+    for (let requests = 0; requests < requestsMax; requests++) {
+      await this.variables.query(`SET GLOBAL innodb_buffer_pool_${action}_now = ON`);
+      if (await pollUntil(this.#clock, startPolling, hasBegun)) return;
+      if (before.startsWith("Cannot")) break;
+    }
+    throw new Error(`the ${action} did not begin: ${before}`);
   }
 
   /** The directory belongs to mysqld's user, so no call here may follow a symbolic link. */
@@ -168,7 +226,7 @@ export class BufferPool {
     await file.writeFile(content);
   }
 
-  async #removeFile(): Promise<void> {
-    await unlessMissing(Deno.remove(this.settings.path));
+  async #removeFile(suffix = ""): Promise<void> {
+    await unlessMissing(Deno.remove(this.settings.path + suffix));
   }
 }

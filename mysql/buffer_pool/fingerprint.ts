@@ -1,21 +1,22 @@
 /** Tells whether a page number stands for the same rows on two servers. */
 import { createHash } from "node:crypto";
 
-const offsets = { number: 4, siblings: 8, type: 24, format: 42, records: 54, infimum: 99 };
+const offsets = { lsn: 16, type: 24, format: 42, records: 54, infimum: 99 };
 const indexPage = 17_855;
 
 /**
  * A short hash of the page's first key, or null if the page shows nothing. The key is cut after the
  * first byte that differs from the second key, because the transaction IDs behind it are local.
- * Encrypted, compressed and REDUNDANT pages are identified only by their siblings.
+ * Encrypted, compressed and REDUNDANT pages are identified by their LSN, which is equal only if
+ * they have not changed since a clone.
  */
-export function fingerprint(page: Uint8Array, number: number): string | null {
+export function fingerprint(page: Uint8Array, isCompressed = false): string | null {
   const view = new DataView(page.buffer, page.byteOffset, page.length);
   const isReadable = view.getUint16(offsets.type) === indexPage &&
-    view.getUint32(offsets.number) === number && view.getInt16(offsets.format) < 0;
+    !isCompressed && view.getInt16(offsets.format) < 0;
   if (!isReadable || view.getUint16(offsets.records) < 2) {
-    const siblings = view.getBigInt64(offsets.siblings);
-    return siblings === 0n || siblings === -1n ? null : hash(String(siblings));
+    const lsn = view.getBigUint64(offsets.lsn);
+    return lsn === 0n ? null : hash(String(lsn));
   }
   // A page that is being written may contain any offset.
   const next = (record: number) => Math.max(2, (record + view.getUint16(record - 2)) % page.length);

@@ -3,7 +3,8 @@ import { assignment } from "../sql/cluster_variables.ts";
 import { type Query, text } from "../sql/rows.ts";
 import { quoteVariable } from "../sql/sysvars.ts";
 
-export type Changes = Readonly<Record<string, { readonly from: string; readonly to: string }>>;
+/** `to` has the newest temporary value and the previous one. */
+export type Changes = Readonly<Record<string, { readonly from: string; readonly to: string[] }>>;
 
 /** Durable storage for the changes that may be in effect. */
 export interface Journal {
@@ -14,7 +15,7 @@ export interface Journal {
 /** The value that a variable returns to. Any but the temporary value is the operator's. */
 export function lastingValue(changes: Changes | undefined, name: string, running: string): string {
   const change = changes?.[name];
-  return change?.to === running ? change.from : running;
+  return change?.to.includes(running) ? change.from : running;
 }
 
 export class TemporaryVariables {
@@ -22,19 +23,17 @@ export class TemporaryVariables {
 
   async set(name: string, to: string): Promise<void> {
     const changes = this.journal.read();
-    const running = await this.#read(name);
-    const from = lastingValue(changes, name, running);
-    if (changes[name]?.from === from && changes[name].to === to) return await this.#write(name, to);
-    if (running !== from) await this.#write(name, from);
-    await this.journal.write({ ...changes, [name]: { from, to } });
+    const { running, lasting: from } = await this.read(name);
+    const isRecorded = changes[name]?.from === from && changes[name].to.includes(to);
+    if (isRecorded) return await this.#write(name, to);
+    await this.journal.write({ ...changes, [name]: { from, to: [to, running] } });
     // The operator may have changed it during the write.
     await this.set(name, to);
   }
 
   /** Keeps the record, so that repeating the change needs no write to the journal. */
   async restore(name: string): Promise<void> {
-    const running = await this.#read(name);
-    const lasting = lastingValue(this.journal.read(), name, running);
+    const { running, lasting } = await this.read(name);
     if (lasting !== running) await this.#write(name, lasting);
   }
 
@@ -43,9 +42,10 @@ export class TemporaryVariables {
     await this.journal.write({});
   }
 
-  async #read(name: string): Promise<string> {
+  async read(name: string) {
     const [row = {}] = await this.query(`SELECT @@GLOBAL.${quoteVariable(name)} AS value`);
-    return text(row, "value");
+    const running = text(row, "value");
+    return { running, lasting: lastingValue(this.journal.read(), name, running) };
   }
 
   async #write(name: string, value: string): Promise<void> {

@@ -92,7 +92,9 @@ const memorySchema = v.object({
   /** What "xenon cluster set" has changed on this server, by name. */
   variables: v.exactOptional(v.record(v.string(), appliedSchema)),
   /** The variables that buffer pool warming may have to restore, by name. */
-  temporaryVariables: v.exactOptional(v.record(v.string(), v.omit(changeSchema, ["name"]))),
+  temporaryVariables: v.exactOptional(
+    v.record(v.string(), v.object({ from: v.string(), to: v.array(v.string()) })),
+  ),
   /** The host names of the members, so that commands can name one that is down. */
   hostNames: v.exactOptional(v.record(v.string(), v.string())),
   suspicion: v.exactOptional(v.nullable(suspicionSchema)),

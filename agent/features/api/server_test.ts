@@ -85,6 +85,7 @@ Deno.test("a viewer can relay no change, and an operator only those on this list
     ...["node.tryWebhooks", "raft.cancelSwitchover", "raft.disable", "raft.enable"],
     ...["raft.orderSwitchover", "raft.pause", "raft.tryToLeader"],
     "verify.lock",
+    "warm.measure",
     "warm.start",
   ]);
 });

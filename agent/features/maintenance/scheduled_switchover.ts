@@ -129,12 +129,17 @@ export class SwitchoverScheduler {
   #warm(order: ScheduledSwitchover): void {
     const { config, protocol, clock, date, state, peers } = this.#options;
     const now = state();
-    if (now.role !== "leader" || this.#warmed?.order === order) return;
+    if (now.role !== "leader") return;
+    const call = { params: {}, deadlineMs: checkMsMax };
+    if (this.#warmed?.order === order) {
+      // The target continues only while it is asked.
+      return void callPeer(peers, this.#warmed.id, { ...call, method: "warm.progress" });
+    }
     if (order.at - date() > config.mysql.warmTimeoutMs + checkMsMax) return;
     const id = order.to ?? successorsOf(protocol, now, clock.now()).find((one) => !one.refused)?.id;
     if (id === undefined) return;
     this.#warmed = { order, id };
-    void callPeer(peers, id, { method: "warm.start", params: {}, deadlineMs: checkMsMax });
+    void callPeer(peers, id, { ...call, method: "warm.start" });
   }
 
   /**

@@ -68,7 +68,7 @@ class Stage {
       peers: {
         call: (endpoint: string, { method }: { readonly method: string }) => {
           if (method === "warm.start") this.warmed.push(endpoint);
-          else this.asked.push(`${endpoint} ${method}`);
+          else if (method !== "warm.progress") this.asked.push(`${endpoint} ${method}`);
           return Promise.resolve(this.answer);
         },
       },

@@ -19,7 +19,7 @@ export type PageList = readonly (Pick<Segment, "name" | "samples"> & {
   readonly bits: Uint8Array;
 })[];
 
-const sampleCount = 128;
+const sampleCount = 256;
 /** A file with fewer samples is judged by those of all files. */
 const samplesMin = 4;
 /** Below this share of matching pages, a file is not loaded. */
@@ -101,7 +101,7 @@ export async function translateList(files: DataFiles, segments: AsyncIterable<Se
   for (const file of local.values().filter(({ present }) => present > 0)) {
     const { matches, samples } = file.samples < samplesMin ? all : file;
     const covered = file.present / file.size;
-    const share = Math.max(matches / (samples || 1), Number(covered >= wholeFile));
+    const share = Math.max(matches / (samples || 1), covered >= wholeFile ? covered : 0);
     if (share < matchingMin) continue;
     loaded.add(file.space);
     present += file.present;

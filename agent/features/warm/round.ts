@@ -29,52 +29,71 @@ const [startShare, endShare] = [0.1, 0.02];
 /** A batch is not interrupted, and a DROP TABLE waits for it. */
 const batchPagesMax = 2_048;
 const retryMs = 250;
+const lagMsMax = 10_000;
+/** The longest computation without a turn of the event loop. */
+const sliceMs = 5;
+/** Above this rate, a replica serves reads of its own. */
+const rowsPerSecondMax = 20;
+
+export interface ReadCount {
+  readonly rowsSelected: number;
+  readonly at: number;
+}
+
+export function servesReads(before: ReadCount, now: ReadCount): boolean {
+  const seconds = Math.max(1, (now.at - before.at) / 1_000);
+  return now.rowsSelected - before.rowsSelected > rowsPerSecondMax * seconds;
+}
 
 export function needsLoad({ missingBytes, listedBytes }: Measurement): boolean {
   return missingBytes > startShare * listedBytes;
 }
 
 export async function runRound(round: Round): Promise<void> {
-  const { pool, progress, clock } = round;
-  const { pageBytes } = pool.settings;
-  const { wanted, verified, listed, matched, accuracy } = await translateList(pool, round.segments);
-  for (let isFirst = true;; isFirst = false) {
-    if (round.mode !== "measure") await waitForServer(round, () => false);
-    const cached = await pool.dump();
-    const missing: PageSet = new Map();
-    let [count, yieldedAt] = [0, clock.now()];
-    for (const [key, bits] of wanted) {
-      const rest = subtract(bits, cached.get(key));
-      const pages = countPages(rest);
-      if (pages > 0) missing.set(key, rest);
-      count += pages;
-      if (clock.now() - yieldedAt > 5) yieldedAt = await wait(clock, 0).then(clock.now);
-    }
-    // Where page numbers differ, only the verified samples show whether the rows are cached.
-    const hasDrifted = accuracy < 1 - startShare && verified.length > 0;
-    const hits = verified.filter(({ space, page }) => hasPage(cached, space, page)).length;
-    const lacking = hasDrifted ? matched * (1 - hits / verified.length) : count * accuracy;
-    cached.clear();
-    progress.measurement = {
-      listedBytes: listed * pageBytes,
-      missingBytes: Math.round(lacking) * pageBytes,
-      unmatchedBytes: Math.round(listed - matched) * pageBytes,
-      measuredAt: new Date(round.date()).toISOString(),
-    };
-    if (round.mode === "measure" || count <= (isFirst ? startShare : endShare) * listed) return;
-    // The load would replace the cache with a worse one.
-    if (isFirst && hasDrifted && hits / verified.length >= accuracy) return;
-    // A load can evict listed pages, but only until it has replaced the whole pool once.
-    const { dataPages, freePages } = await pool.status();
-    if (progress.loadedBytes > (dataPages + freePages) * pageBytes) return;
-    if (isFirst) {
-      await waitForServer(round);
-      // Loaded pages enter the old sublist, and evict each other unless it is large. The maximum of
-      // 95 could not be told from a change by the operator.
-      await pool.variables.set("innodb_old_blocks_pct", "94");
-    }
-    await load(round, missing);
+  const { pool, progress } = round;
+  const list = await translateList(pool, round.segments);
+  if (round.mode !== "measure") await waitForServer(round, () => false);
+  let state = await measure(round, list);
+  if (round.mode === "measure" || !state.isWorthLoading) return;
+  const { dataPages, freePages } = await waitForServer(round);
+  if (state.count > freePages) await pool.enlargeOldSublist();
+  // A load can evict listed pages, but only until it has replaced the whole pool once.
+  const poolBytes = (dataPages + freePages) * pool.settings.pageBytes;
+  while (state.count > endShare * list.listed && progress.loadedBytes <= poolBytes) {
+    await load(round, state.missing);
+    await waitForServer(round);
+    state = await measure(round, list);
   }
+}
+
+/** Finds the missing pages, and records the measurement. */
+async function measure(
+  { pool, progress, clock, date }: Round,
+  { wanted, verified, listed, matched, accuracy }: Awaited<ReturnType<typeof translateList>>,
+) {
+  const cached = await pool.dump();
+  const missing: PageSet = new Map();
+  let [count, yieldedAt] = [0, clock.now()];
+  for (const [key, bits] of wanted) {
+    const rest = subtract(bits, cached.get(key));
+    const pages = countPages(rest);
+    if (pages > 0) missing.set(key, rest);
+    count += pages;
+    if (clock.now() - yieldedAt > sliceMs) yieldedAt = await wait(clock, 0).then(clock.now);
+  }
+  // Where page numbers differ, only the verified samples show whether the rows are cached.
+  const hasDrifted = accuracy < 1 - startShare && verified.length > 0;
+  const hits = verified.filter(({ space, page }) => hasPage(cached, space, page));
+  const hitRate = hits.length / verified.length;
+  const bytes = (pages: number) => Math.round(pages) * pool.settings.pageBytes;
+  progress.measurement = {
+    listedBytes: bytes(listed),
+    missingBytes: bytes(hasDrifted ? matched * (1 - hitRate) : count * accuracy),
+    unmatchedBytes: bytes(listed - matched),
+    measuredAt: new Date(date()).toISOString(),
+  };
+  const isBetterThanList = hasDrifted && hitRate >= accuracy;
+  return { missing, count, isWorthLoading: count > startShare * listed && !isBetterThanList };
 }
 
 async function load(round: Round, pages: PageSet): Promise<void> {
@@ -82,24 +101,27 @@ async function load(round: Round, pages: PageSet): Promise<void> {
   const { ioCapacity, pageBytes } = pool.settings;
   // InnoDB begins to throttle a load after twice innodb_io_capacity pages.
   for (const lines of dumpLines(pages, Math.min(batchPagesMax, 2 * ioCapacity - 1))) {
-    await waitForServer(round);
-    const startedAt = clock.now();
+    const before = { ...await waitForServer(round), at: clock.now() };
     await pool.load(lines);
     progress.loadedBytes += lines.length * pageBytes;
     if (round.mode !== "background") continue;
-    const tookMs = clock.now() - startedAt;
+    const tookMs = clock.now() - before.at;
     const restMs = Math.max(tookMs, 1_000 * lines.length / ioCapacity - tookMs);
     await waitUnless(pool.signal, clock, restMs);
+    if (servesReads(before, { ...await pool.status(), at: clock.now() })) {
+      throw new Error("it serves reads");
+    }
   }
 }
 
-async function waitForServer(round: Round, isLagging = round.isLagging): Promise<void> {
+async function waitForServer(round: Round, isLagging = round.isLagging) {
   const { pool, progress, clock } = round;
-  for (;; await waitUnless(pool.signal, clock, retryMs)) {
+  for (const startedAt = clock.now();; await waitUnless(pool.signal, clock, retryMs)) {
+    const [status, lags] = [await pool.status(), isLagging()];
     pool.signal.throwIfAborted();
-    if (isLagging()) progress.reason = "replication lags";
-    else if ((await pool.status()).busy) progress.reason = "MySQL is running another dump or load";
-    else break;
+    const busy = status.busy ? "MySQL is running another dump or load" : null;
+    progress.reason = lags ? "replication lags" : busy;
+    if (progress.reason === null) return status;
+    if (lags && clock.now() - startedAt > lagMsMax) throw new Error(progress.reason);
   }
-  progress.reason = null;
 }

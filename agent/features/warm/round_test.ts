@@ -12,7 +12,8 @@ const range = (from: number, count: number) => Array.from({ length: count }, (_,
 class Pool {
   readonly settings = { pageBytes: 1, ioCapacity: 20 };
   readonly signal = new AbortController().signal;
-  readonly variables = { set: () => Promise.resolve() };
+  readonly enlargeOldSublist = () => {};
+  rowsSelected = 0;
   size = 1_000;
   rowOf = (page: number) => page;
 
@@ -21,7 +22,8 @@ class Pool {
   dataFiles = () => Promise.resolve(new Map([[this.space, `/data${this.space}/shop/t.ibd`]]));
   filePages = () => Promise.resolve(this.size);
   fingerprint = (_: string, page: number) => Promise.resolve(String(this.rowOf(page)));
-  status = () => Promise.resolve({ busy: false, dataPages: 120, freePages: 0 });
+  status = () =>
+    Promise.resolve({ busy: false, dataPages: 120, freePages: 0, rowsSelected: this.rowsSelected });
 
   dump() {
     const text = this.cached.map((page) => `${this.space},${page}\n`).join("");
@@ -77,12 +79,22 @@ Deno.test("a half-matching list is loaded into a cold pool, but not into a warm 
 
 Deno.test("loading pauses while replication lags", async () => {
   const [pool, clock] = [new Pool(2, []), new FakeClock()];
-  const isLagging = () => pool.cached.length > 0 && clock.now() < 60_000;
+  const isLagging = () => pool.cached.length > 0 && clock.now() < 9_000;
   const done = warm(pool, { clock, isLagging });
-  while (clock.now() < 50_000) await clock.advance(250);
+  while (clock.now() < 8_000) await clock.advance(250);
   assert.equal(pool.cached.length, 39);
   await clock.advance(20_000);
   assert.equal((await done).missing, 0);
+});
+
+Deno.test("a background round ends if lag lasts, or if clients begin to read", async () => {
+  for (const lags of [true, false]) {
+    const [pool, clock] = [new Pool(2, []), new FakeClock()];
+    const round = warm(pool, { clock, mode: "background", isLagging: () => lags });
+    const ended = assert.rejects(round, lags ? /replication lags/ : /serves reads/);
+    for (; clock.now() < 30_000; pool.rowsSelected += 100) await clock.advance(250);
+    await ended;
+  }
 });
 
 Deno.test("a list of 256 GB and 30,000 tablespaces is sent in small replies", () => {

@@ -4,6 +4,7 @@ import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
 import { cacheRows } from "../../../lab/profile/cached_rows.ts";
 import { largeTable } from "../../../lab/profile/data_sets.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
+import { waitFor } from "../../../lab/wait.ts";
 
 /** 4,000 pages. */
 const hot = "id < 60000";
@@ -58,13 +59,22 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
     await cluster.waitFor(async () => await variables(other) === defaults);
   });
 
-  await test.step("an idle replica is kept warm", async () => {
-    await other.sql("SET GLOBAL innodb_io_capacity = 2000");
+  await test.step("a replica can be cloned while it warms", async () => {
     await configure(other, "interval", "1s");
-    await cluster.waitFor(() => /Loaded \d+ MB/.test(other.log()));
+    await replica.xenonOk(
+      "mysql",
+      "backup",
+      "--from",
+      other.id,
+      "--to",
+      `${cluster.directory}/copy`,
+    );
     await configure(other, "interval", "0");
-    await assertWarm(other);
+    await cluster.waitFor(async () => await variables(other) === defaults);
+    await evict(other);
   });
+
+  await test.step("an idle replica is kept warm", () => keptWarm(other));
 
   await test.step("a switchover warms a cold target, and not a warm one", async () => {
     assert.match(await switchTo(replica), /Loaded \d+ MB/);
@@ -74,14 +84,14 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   });
 
   await test.step("--no-warm and the time limit skip it", async () => {
-    await Promise.all([evict(other), cluster.waitHealthy()]);
+    await Promise.all([cluster.stopWorkloads(), evict(other), cluster.waitHealthy()]);
     assert.doesNotMatch(await switchTo(other, "--no-warm"), /buffer pool/);
     await Promise.all([configure(primary, "timeout", "1ms"), cluster.waitHealthy()]);
     assert.match(await switchTo(primary), /time limit was reached.*Switchover complete/s);
   });
 
   await test.step("cluster restart warms its target", async () => {
-    await cluster.waitHealthy();
+    await cacheRows((await cluster.waitHealthy()).sandbox, hot);
     const result = await primary.xenon(["cluster", "restart", "--yes"]);
     assert.match(outputOf(result) + result.stderrTail, /Loaded \d+ MB/);
     await assertWarm(await cluster.waitHealthy());
@@ -105,4 +115,13 @@ async function keepsCache(node: ClusterNode): Promise<void> {
   );
   await node.sql(`KILL ${session?.["ID"]}`);
   await reading;
+}
+
+async function keptWarm(node: ClusterNode): Promise<void> {
+  const { length } = node.log();
+  await node.sql("SET GLOBAL innodb_io_capacity = 2000");
+  await configure(node, "interval", "1s");
+  await waitFor(() => /Loaded \d+ MB/.test(node.log().slice(length)), () => node.logTail());
+  await configure(node, "interval", "0");
+  await assertWarm(node);
 }

@@ -1,38 +1,71 @@
 /** Dumps and loads on each series, with lists that the agent's own checks would not let through. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { findMysqld } from "../../../lab/checkout.ts";
 import { sequence } from "../../../lab/profile/full_binlog.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
-import { openForWrites } from "../../../lab/sandbox.ts";
-import { startCluster } from "../../../lab/start_cluster.ts";
+import { openForWrites, startSandbox } from "../../../lab/sandbox.ts";
+import { startCluster, type StartOptions } from "../../../lab/start_cluster.ts";
 import { defaultDeadlineMs, waitFor } from "../../../lab/wait.ts";
 import { BufferPool } from "../../../mysql/buffer_pool/buffer_pool.ts";
 import { hasPage } from "../../../mysql/buffer_pool/page_set.ts";
 import type { Changes } from "../../../mysql/buffer_pool/temporary_variables.ts";
+import { withKeyringComponent } from "../backup/keyring_component.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
 
 const name = "wrong page lists do no harm, and the operator's settings remain";
 const create = (table: string, options = "") =>
-  `CREATE TABLE d.${table} (id INT PRIMARY KEY, body CHAR(200)) ${options}`;
+  `CREATE TABLE d.${table} (id INT PRIMARY KEY, body CHAR(200), KEY body (body(20))) ${options}`;
 const fill = (table: string) => `INSERT INTO d.${table} SELECT n, n FROM ${sequence(4)} ORDER BY n`;
 
-Deno.test(name, async () => await check(await findMysqld()));
+const tables = {
+  a: "",
+  b: "",
+  zip: "KEY_BLOCK_SIZE=4",
+  sparse: "COMPRESSION='zlib'",
+  secret: "ENCRYPTION='Y'",
+  emptied: "",
+  dropped: "",
+  discarded: "",
+};
+
+Deno.test(name, async () => {
+  using directory = new TemporaryDirectory();
+  await check(await withKeyringComponent(directory.path));
+});
 for (const series of ["5.7", "8.0", "8.4"] as const) {
-  await testWithSeries(`${series}: ${name}`, { series: [series] }, (_, [path]) => check(path!));
+  await testWithSeries(`${series}: ${name}`, { series: [series] }, async (_, [mysqld = ""]) => {
+    using directory = new TemporaryDirectory();
+    const serverLines = [
+      "early_plugin_load=keyring_file.so",
+      `keyring_file_data=${directory.path}/keys`,
+    ];
+    // 8.4 has no keyring plugin.
+    await (series === "8.4"
+      ? check({ mysqld }, { ...tables, secret: "" })
+      : check({ mysqld, serverLines }));
+  });
 }
 
-async function check(mysqld: string): Promise<void> {
-  const serverLines = ["innodb_buffer_pool_filename=mine", "innodb_io_capacity=2000"];
-  await using cluster = await startCluster({ mysqld, serverLines, size: 1, bootstrap: false });
+async function check(options: StartOptions, kinds = tables): Promise<void> {
+  const serverLines = [
+    "innodb_buffer_pool_filename=mine",
+    "innodb_io_capacity=2000",
+    ...options.serverLines ?? [],
+  ];
+  await using cluster = await startCluster({ ...options, serverLines, size: 1, bootstrap: false });
   const node = cluster.nodes[0]!;
   await openForWrites(node.sandbox);
-  const tables = { a: "", b: "", zip: "KEY_BLOCK_SIZE=4", emptied: "", dropped: "" };
   await node.sql(
     "CREATE DATABASE d",
-    ...Object.entries(tables).flatMap(([table, options]) => [create(table, options), fill(table)]),
-    "FLUSH TABLES d.a, d.b FOR EXPORT",
+    ...Object.entries(kinds).flatMap(([table, options]) => [create(table, options), fill(table)]),
+    ...["zip", "sparse", "secret"].map((table) => `DROP INDEX body ON d.${table}`),
+    "SET GLOBAL innodb_buffer_pool_dump_at_shutdown = OFF",
   );
+  // After a restart, the loads read every page from disk, including the freed ones.
+  await node.sandbox.server.shutdown({ termMs: defaultDeadlineMs });
+  await startSandbox(node.sandbox, { deadlineMs: defaultDeadlineMs });
+  await openForWrites(node.sandbox);
   const own = `${node.sandbox.dataDirectory}/mine`;
   Deno.writeTextFileSync(own, "0,1\n");
   await using connection = await node.root();
@@ -48,24 +81,36 @@ async function check(mysqld: string): Promise<void> {
   assert.notEqual(await pool.fingerprint("d/b.ibd", 11), first);
 
   const files = [...await pool.dataFiles()].filter(([, path]) => path.startsWith("./d/"));
-  assert.equal(files.length, 5);
+  assert.equal(files.length, 8);
+  const { size } = Deno.statSync(`${node.sandbox.dataDirectory}/d/zip.ibd`);
+  assert.equal(await pool.filePages("d/zip.ibd"), size / 4_096);
   const pages = [...Array(800).keys(), 2 ** 31, 2 ** 32 - 2];
   const lines = [...files.map(([space]) => space), 99_999]
     .flatMap((space) => pages.map((page) => `${space},${page}\n`));
-  await Promise.all([pool.load(lines), node.sql("TRUNCATE d.emptied", "DROP TABLE d.dropped")]);
+  await Promise.all([
+    pool.load(lines),
+    node.sql(
+      "TRUNCATE d.emptied",
+      "DROP TABLE d.dropped",
+      "ALTER TABLE d.discarded DISCARD TABLESPACE",
+    ),
+  ]);
+  await pool.load(lines);
+  await node.sql("DROP TABLE d.discarded");
   const checksums = await tableChecksums(node);
   await pool.load(lines);
   assert.deepEqual(await tableChecksums(node), checksums);
   const [space] = files.find(([, path]) => path === "./d/a.ibd")!;
+  await pool.load(lines.filter((line) => line.startsWith(`${space},`)));
   const cached = await pool.dump();
   assert.ok(pages.slice(400, 500).some((page) => hasPage(cached, space, page)), "unused pages");
   await node.sql(`INSERT INTO d.a SELECT id + 10000, body FROM d.b`, fill("emptied"));
-  const checked = await node.sql("CHECK TABLE d.a, d.zip, d.emptied");
-  assert.deepEqual(checked.map((row) => row["Msg_text"]), ["OK", "OK", "OK"]);
+  const checked = await node.sql("CHECK TABLE d.a, d.zip, d.sparse, d.secret, d.emptied");
+  assert.deepEqual(checked.map((row) => row["Msg_text"]), Array(5).fill("OK"));
 
-  await pool.variables.set("innodb_old_blocks_pct", "94");
+  await pool.enlargeOldSublist();
   await node.sql("SET GLOBAL innodb_old_blocks_pct = 50");
-  await pool.close();
+  await pool.close(signal);
   const [row] = await node.sql(
     "SELECT @@innodb_old_blocks_pct, @@innodb_buffer_pool_dump_pct, @@innodb_buffer_pool_filename",
   );
