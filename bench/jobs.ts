@@ -4,6 +4,7 @@
  *   make bench-jobs BENCH='--profile wideGigabytes=1,tables=3000 --jobs clone,rebuild'
  *
  * It needs disk space for five copies of the data. `restore` and `drill` need `backup`.
+ * Without `join`, `clone`, `rebuild` and `verify`, the cluster has two members instead of three.
  */
 import { parseArgs } from "node:util";
 import * as v from "valibot";
@@ -32,7 +33,7 @@ const jobs: Readonly<Record<string, () => Promise<string>>> = {
   rebuild,
   backup,
   restore: () => xenon(replica, "restore", "--latest", "--dir", restored),
-  drill: () => xenon(replica, "backup", "drill"),
+  drill,
   verify: () => xenon(replica, "cluster", "verify"),
 };
 const { values } = parseArgs({
@@ -48,9 +49,11 @@ if (!selected.every((name) => Object.hasOwn(jobs, name))) {
 }
 
 const joins = selected.includes("join");
+const onlyBackups = selected.every((name) => !/join|clone|rebuild|verify/.test(name));
+const profile = parseProfile(values.profile);
 await using cluster = await startCluster({
-  size: joins ? 2 : 3,
-  profile: parseProfile(values.profile),
+  size: joins || onlyBackups ? 2 : 3,
+  profile,
   serverLines: ["innodb_buffer_pool_size=256M"],
   // The manual clone logs in as root.
   editServer: withNameResolution,
@@ -71,6 +74,12 @@ for (const name of selected) {
 }
 print(`${cluster.ledger.acknowledged.length} writes, ${cluster.serverKills()} kills of mysqld`);
 print(await conditions(await findMysqld(), values.profile));
+// On larger data this takes longer than the jobs, and only `drill` and `verify` compare checksums.
+const { gigabytes = 0, wideGigabytes = 0, tables = 0 } = profile;
+if (gigabytes + wideGigabytes <= 1 && tables <= 3_000) {
+  await cluster.assertNothingLost();
+  print("No write was lost, and all members have equal checksums");
+}
 
 async function xenon(node: ClusterNode, ...args: readonly string[]): Promise<string> {
   return outputOf(await node.xenon(args, { deadlineMs })).split("\n").slice(-8).join("\n");
@@ -118,6 +127,13 @@ async function backup(): Promise<string> {
       return nodes.map(stepsOn).find((steps) => steps.includes("Stored the backup")) ?? "";
     }
   }
+}
+
+/** A drill also passes if the server was too busy for a comparison. */
+async function drill(): Promise<string> {
+  const output = await xenon(replica, "backup", "drill");
+  if (!output.includes("equal checksums")) throw new Error(output);
+  return output;
 }
 
 function stepsOn({ logPath }: ClusterNode): string {
