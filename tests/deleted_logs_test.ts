@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DeletedLogFinder } from "../mysql/binary_log/files.ts";
+import { DeletedLogFinder, realIndex } from "../mysql/binary_log/files.ts";
 
 Deno.test("only an index that was read before counts as deleted", async () => {
   const directory = await Deno.makeTempDir();
@@ -13,6 +13,24 @@ Deno.test("only an index that was read before counts as deleted", async () => {
     assert.equal(await find(), undefined);
     await Deno.remove(`${base}.index`);
     assert.equal(await find(), "index");
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
+
+Deno.test("a leftover file of the reported name is not taken for the index", async () => {
+  const directory = await Deno.makeTempDir();
+  const [reported, real] = [`${directory}/log.index`, `${directory}/log.idx`];
+  try {
+    await Deno.writeTextFile(real, "./log.000002\n");
+    assert.equal(await realIndex(reported, real), real);
+    for (const leftover of ["", "./log.000001\n"]) {
+      await Deno.writeTextFile(reported, leftover);
+      assert.equal(await realIndex(reported, "log.idx"), real);
+    }
+    for (const option of ["", "log", "log.index", "logs.d/log", "log.pending"]) {
+      assert.equal(await realIndex(reported, option), reported, option);
+    }
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

@@ -229,11 +229,11 @@ export class Administration {
   }
 
   /** Null if every file of the binary log exists. */
-  async deletedLogs(): Promise<DeletedLogs | null> {
+  async deletedLogs(realIndex: (reported: string) => Promise<string>): Promise<DeletedLogs | null> {
     const [row = {}] = await this.#parts.sessions.diagnose(
       "SELECT @@GLOBAL.log_bin_index AS name, @@GLOBAL.log_bin_basename AS base",
     );
-    return await this.#deletedLogs.find(text(row, "name"), text(row, "base"));
+    return await this.#deletedLogs.find(await realIndex(text(row, "name")), text(row, "base"));
   }
 
   /** Null if the agent cannot access the binary log directory. */

@@ -32,6 +32,18 @@ export async function listLogFiles(base: string): Promise<readonly string[]> {
   return paths.sort((left, right) => isLaterLog(left, right) ? 1 : -1);
 }
 
+/**
+ * The path of a running server's index. MySQL reports log_bin_index with the extension .index even
+ * if the option has another, and a file of the reported name may be left from before.
+ */
+export async function realIndex(reported: string, option: string): Promise<string> {
+  if (!/\.(?!index$)[^./]+$/.test(option)) return reported;
+  const configured = join(dirname(reported), basename(option));
+  const sizeOf = (path: string) => Deno.stat(path).then(({ size }) => size, () => 0);
+  // The option may have been changed since the start.
+  return await sizeOf(configured) === 0 && await sizeOf(reported) > 0 ? reported : configured;
+}
+
 export interface DeletedLogs {
   readonly kind: "index" | "current" | "older";
   /** The newest file that is missing. */

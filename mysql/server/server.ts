@@ -9,6 +9,7 @@
 
 import { isEnding, isReleased, type Liveness, livenessOf } from "./process_stat.ts";
 import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
+import { realIndex } from "../binary_log/files.ts";
 import { killReason } from "./kill_decision.ts";
 import { ServerFinder } from "./server_finder.ts";
 import { makeDirectories } from "./server_directories.ts";
@@ -136,6 +137,12 @@ export class MysqlServer {
     return writtenDirectories(
       new Map([...values, ["datadir", (await this.paths()).dataDirectory]]),
     );
+  }
+
+  /** See `realIndex`. This may run systemctl, so callers keep the result while the server runs. */
+  async binaryLogIndex(reported: string): Promise<string> {
+    const { options } = readWritten((await startOf(this.#settings)).args);
+    return await realIndex(reported, options.get("log-bin-index") ?? "");
   }
 
   /** Whether the agent performs every start, and so always passes the read-only options. */

@@ -2,7 +2,6 @@
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
 import { type ObservedSettings, observeSettings } from "../../../backup/server_settings.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { leaderPosition } from "./leader_archive.ts";
@@ -85,7 +84,7 @@ function localLogReader(context: AgentContext): () => Promise<LocalLog> {
       const [row = {}] = await context.query(
         "SELECT @@log_bin_basename AS base, @@log_bin_index AS list",
       );
-      const index = await realIndex(context, text(row, "list"));
+      const index = await context.mysqlServer.binaryLogIndex(text(row, "list"));
       known = { incarnation: JSON.stringify(incarnation), base: text(row, "base"), index };
     }
     const server = await readSettings(known.incarnation, executed);
@@ -106,11 +105,4 @@ function localLogReader(context: AgentContext): () => Promise<LocalLog> {
       return { paths: [], executed, purged, error: messageOf(error) };
     }
   };
-}
-
-/** log_bin_index always ends in .index. Only the option file has another extension. */
-async function realIndex(context: AgentContext, reported: string): Promise<string> {
-  if (await Deno.stat(reported).catch(() => null)) return reported;
-  return directoriesOf(await rebuildOptions(context).host.variables())?.binaryLog?.index ??
-    reported;
 }

@@ -13,7 +13,15 @@ import { rebuild } from "../../shared/checks/remedies.ts";
 
 export type BinaryLogCheckOptions = Pick<
   Context,
-  "protocol" | "clock" | "log" | "peers" | "state" | "facts" | "administration" | "reportFindings"
+  | "protocol"
+  | "clock"
+  | "log"
+  | "peers"
+  | "state"
+  | "facts"
+  | "administration"
+  | "reportFindings"
+  | "mysqlServer"
 >;
 
 /** A rotation or purge changes the files and the index one after the other. */
@@ -24,6 +32,7 @@ const firstRetryMs = 5_000;
 export class BinaryLogCheck {
   readonly #options: BinaryLogCheckOptions;
   #suspected: string | undefined;
+  #index = { key: "", path: "" };
   /** Each failed switchover may have delayed writes, so the intervals double. */
   #retry = { at: 0, attempts: 0 };
 
@@ -41,7 +50,9 @@ export class BinaryLogCheck {
       return reportFindings("binary logs", [{ name: "binlog_missing", message, fix, command }]);
     }
     const applies = facts()?.logBin && isManaged(state().durable);
-    let deleted = applies ? await administration.deletedLogs() : null;
+    let deleted = applies
+      ? await administration.deletedLogs((path) => this.#realIndex(path))
+      : null;
     const confirmed = deleted?.path === this.#suspected;
     this.#suspected = deleted?.path;
     if (deleted !== null && !confirmed) return confirmMs;
@@ -56,6 +67,15 @@ export class BinaryLogCheck {
     // The history takes the cause of the switchover from the next poll.
     if (state().server.healthWarning === null) return polledMs;
     await this.#switchOver();
+  }
+
+  async #realIndex(reported: string): Promise<string> {
+    const { mysqlServer, state } = this.#options;
+    const key = JSON.stringify([state().server.incarnation, reported]);
+    if (key !== this.#index.key) {
+      this.#index = { key, path: await mysqlServer.binaryLogIndex(reported) };
+    }
+    return this.#index.path;
   }
 
   async #switchOver(): Promise<void> {

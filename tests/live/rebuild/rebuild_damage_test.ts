@@ -25,9 +25,10 @@ Deno.test(test, async (t) => {
   using directory = new TemporaryDirectory();
   await using cluster = await startUnderLoad({
     everyMs: 200,
-    // MySQL misreports the name of this index, which the archive and a rebuild need.
+    // MySQL misreports the name of this index, which the archive, a check and a rebuild need.
     editServer: (text, { sandbox }) => {
       Deno.mkdirSync(`${sandbox.directory}/logs`);
+      Deno.writeTextFileSync(`${sandbox.directory}/logs/list.index`, "");
       return `${text}log_bin=${sandbox.directory}/logs/bin\nlog_bin_index=${sandbox.directory}/logs/list.idx\n`;
     },
     edit: (config) => config + repositorySection(directory.path),
