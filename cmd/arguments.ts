@@ -7,6 +7,7 @@ import {
   type OptionValues,
 } from "@commander-js/extra-typings";
 import { withPort } from "../agent/base/config/endpoint.ts";
+import { membersMax } from "../agent/base/schemas/membership.ts";
 import { outputFormats } from "./output/formats.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
 import { splitList } from "../lib/text.ts";
@@ -23,7 +24,6 @@ export type OptionsOf<Add extends (line: CommandLine) => { opts(): unknown }> = 
 const timeoutSecondsMax = 86_400;
 const watchSecondsMin = 0.2;
 const watchSecondsMax = 3600;
-const nodesMax = 16;
 
 export function outputOption() {
   return new Option("-o, --output <format>", "Output format")
@@ -152,8 +152,10 @@ export function parseAddresses(text: string): readonly string[] {
       throw new InvalidArgumentError(`Node "${node}" is not host:port.`);
     }
   }
-  if (nodes.length > nodesMax) {
-    throw new InvalidArgumentError(`Expected at most ${nodesMax} nodes, but got ${nodes.length}.`);
+  if (nodes.length > membersMax) {
+    throw new InvalidArgumentError(
+      `Expected at most ${membersMax} nodes, but got ${nodes.length}.`,
+    );
   }
   return [...new Set(nodes)];
 }

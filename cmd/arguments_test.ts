@@ -13,8 +13,8 @@ Deno.test("membership commands send their nodes, and only the given options", as
     "cluster add b:1 --dry-run --primary b:1": { nodes: ["b:1"], primary: "b:1" },
   });
   await expectCalls("cluster.remove", { "raft remove b:1": { nodes: ["b:1"] } });
-  const nodes = Array.from({ length: 17 }, (_, index) => `b${index}:1`).join(",");
-  await expectRefusals({ [`cluster add ${nodes}`]: /at most 16 nodes, but got 17/ });
+  const nodes = Array.from({ length: 65 }, (_, index) => `b${index}:1`).join(",");
+  await expectRefusals({ [`cluster add ${nodes}`]: /at most 64 nodes, but got 65/ });
 });
 
 Deno.test("switches, durations and times reach the agent", async () => {
