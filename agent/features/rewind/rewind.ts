@@ -48,8 +48,8 @@ export interface RewindOptions
 const electionsMax = 3;
 /** The wait for a restarting voter if this server has nothing to rewind. */
 const shortWaitMs = 30_000;
-/** The timeout for another agent's status. */
-const answerMs = 300;
+/** The shortest timeout for another agent's status. */
+const answerMsMin = 300;
 /** In a minority the server is useful only for stale reads, which wait at most this long. */
 const aloneMsMax = 600_000;
 
@@ -252,7 +252,7 @@ export class Rewind {
       const answer = await callPeer(peers, id, {
         method: "node.status",
         params: {},
-        deadlineMs: answerMs,
+        deadlineMs: Math.max(answerMsMin, protocol.requestMs),
       });
       if ("ok" in answer) return [{ id, status: answer.ok as NodeStatus | null }];
       if (answer.failed.kind === "timeout") late.push(id);

@@ -228,3 +228,26 @@ Deno.test("Rewind reports why a diverged node was not rewound", async () => {
   assert.equal(await rewind.startBlocker(false), null);
   assert.equal(rewind.note, 'they could not be rewound: "binlog.000001" is encrypted');
 });
+
+Deno.test("Rewind waits for a distant voter's status as long as for any other call", async () => {
+  const clock = new FakeClock();
+  const late = { failed: { kind: "timeout", message: "no answer" } } as const;
+  const ok = { ...fakeStatus("b"), leader: "" };
+  const rewind = new Rewind({
+    config: fakeConfig(),
+    protocol: { ...protocol, requestMs: 500 },
+    clock,
+    log: { write: () => {} },
+    state: () => stateOf({}),
+    peers: {
+      call: (id, _, { deadlineMs }) =>
+        Promise.resolve(id === "b" && deadlineMs < 400 ? late : { ok }),
+    },
+    post: () => {},
+    store: fakeStore(),
+    open: () => Promise.reject(new Error("unused")),
+  });
+  await rewind.startBlocker(false);
+  await clock.advance(2 * protocol.electionMs);
+  assert.notEqual(await rewind.startBlocker(false), null, "both voters can elect a leader");
+});
