@@ -67,6 +67,8 @@ export interface RunOptions {
   readonly onStart?: (pid: number) => void;
 }
 
+/** A command with a longer deadline works on data, and must not take CPU time from MySQL. */
+const shortMs = 60_000;
 const termMsDefault = 2_000;
 const stdoutBytesMaxDefault = 1_048_576;
 const stderrBytesMaxDefault = 8_192;
@@ -82,8 +84,10 @@ const shownCommandMax = 200;
  */
 export async function run(
   command: readonly string[],
-  options: RunOptions,
+  given: RunOptions,
 ): Promise<ProcessResult> {
+  // The kernel also schedules by session, so only a new one ends the agent's raised priority.
+  const options = { ownSession: given.deadlineMs > shortMs && getPriority() < 0, ...given };
   const startedAt = performance.now();
   const finish = (ended: ProcessEnd, out?: Tail, err?: Tail): ProcessResult => ({
     command,

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { getPriority, setPriority } from "node:os";
 import { describeResult, run, succeeded } from "./process.ts";
 import { BackgroundChild } from "../tests/fakes/background_child.ts";
 import { FrozenTime } from "../tests/fakes/frozen_time.ts";
@@ -91,4 +92,23 @@ Deno.test("run() stops the child when the signal is aborted", async () => {
   const running = run(["sleep", "30"], { deadlineMs: 20_000, signal: controller.signal });
   controller.abort();
   assert.deepEqual((await running).ended, { how: "aborted", forced: false });
+});
+
+Deno.test("run() passes a raised priority on to short commands only", async () => {
+  const before = getPriority();
+  using cleanup = new DisposableStack();
+  try {
+    setPriority(-1);
+    cleanup.defer(() => setPriority(before));
+  } catch {
+    // Without CAP_SYS_NICE, both commands inherit the normal priority.
+  }
+  const child = async (deadlineMs: number) => {
+    const { stdoutTail } = await run(["cat", "-", "/proc/self/stat"], { deadlineMs, stdin: "" });
+    const fields = stdoutTail.split(" ");
+    return { nice: Number(fields[18]), ownSession: fields[0] === fields[5] };
+  };
+  const nice = getPriority();
+  assert.deepEqual(await child(30_000), { nice, ownSession: false });
+  assert.deepEqual(await child(3_600_000), { nice: Math.max(0, nice), ownSession: nice < 0 });
 });

@@ -29,9 +29,10 @@ export class WorkerProcess implements AsyncDisposable {
   constructor(settings: RepositorySettings) {
     const [program = "", ...args] = [...ownProgram(), "__backup-worker"];
     this.#settings = settings;
-    // The worker must not report to systemd in the agent's name.
     const io = { stdin: "piped", stdout: "piped", stderr: "piped" } as const;
-    this.#child = new Deno.Command(program, { args, ...io, env: { NOTIFY_SOCKET: "" } }).spawn();
+    // The worker must not report to systemd in the agent's name, or share its session's priority.
+    const separate = { env: { NOTIFY_SOCKET: "" }, detached: true };
+    this.#child = new Deno.Command(program, { args, ...io, ...separate }).spawn();
     this.#input = this.#child.stdin.getWriter();
     this.#ended = this.#read();
   }
