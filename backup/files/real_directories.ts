@@ -11,7 +11,7 @@ import { messageOf } from "../../lib/text.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { directoryMode, fileMode, syncDirectory } from "./trees.ts";
 
-const copyMs = 6 * 3_600_000;
+const copyMs = 24 * 3_600_000;
 
 export const realDirectories: Directories = {
   async list(directory) {

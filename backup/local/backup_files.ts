@@ -33,7 +33,7 @@ export interface StoredManifest extends ManifestHead {
 
 const sealBytesMax = 100;
 const shownMax = 5;
-const batchMs = 6 * 3_600_000;
+const batchMs = 24 * 3_600_000;
 const outputBytesMax = 4 * 1024 ** 2;
 
 /** Fills the empty manifest of a backup, one batch of files at a time. Returns their number and size. */

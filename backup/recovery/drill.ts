@@ -1,6 +1,7 @@
 /** A restore drill: restores a member's position, compares the data with that member's, and records the result. */
 import { messageOf, plural } from "../../lib/text.ts";
-import { stopwatch } from "../../lib/real_clock.ts";
+import { Periodic } from "../../lib/periodic.ts";
+import { after, stopwatch } from "../../lib/real_clock.ts";
 import { formatLine, parse, subtract } from "../../mysql/gtid.ts";
 import { compareChecksums, type ServerChecksums } from "../../mysql/verify/server_checksums.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
@@ -32,6 +33,7 @@ export interface DrillOptions extends Omit<RestoreOptions, "request" | "result" 
 class DataDiffers extends ServerFailure {}
 
 const microsecond = 0.001;
+const reportEveryMs = 600_000;
 
 /** Leaves no server behind. */
 export async function runDrill(options: DrillOptions): Promise<Drill> {
@@ -76,6 +78,9 @@ async function compareData(
     return `${restored} (data not compared: ${node} was too busy for a snapshot)`;
   }
   const excluded = new Set(backup.excluded?.map(tableLabel));
+  // This takes hours on large data, and the agent ends a worker that stays silent.
+  const run = () => reporter.report("Comparing the checksums of the restored tables");
+  using _reports = new Periodic({ clock: { after }, run, intervalMs: reportEveryMs }).start(0);
   await using connection = await connectToRestored(clientFile);
   const { compared, skipped, differences } = await compareChecksums(connection, {
     ...checksums,
