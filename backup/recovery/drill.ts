@@ -82,6 +82,8 @@ async function compareData(
   const run = () => reporter.report("Comparing the checksums of the restored tables");
   using _reports = new Periodic({ clock: { after }, run, intervalMs: reportEveryMs }).start(0);
   await using connection = await connectToRestored(clientFile);
+  // This ends the display of the replay's progress.
+  reporter.progress("replay", 0, 0);
   const { compared, skipped, differences } = await compareChecksums(connection, {
     ...checksums,
     excluded,

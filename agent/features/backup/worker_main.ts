@@ -32,7 +32,8 @@ export async function runWorker(): Promise<number> {
   let running: Promise<void> = Promise.resolve();
   let progressAt = -Infinity;
   const emit = (event: WorkerEvent) => {
-    if ("step" in event && performance.now() - progressAt < progressEveryMs) return;
+    const advances = "step" in event && event.bytesDone > 0;
+    if (advances && performance.now() - progressAt < progressEveryMs) return;
     progressAt = performance.now();
     send({ event });
   };
