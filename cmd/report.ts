@@ -106,7 +106,8 @@ async function memberFiles(
       const answer = await callPeer(cluster, node.id, { ...call, method });
       if ("failed" in answer) return { path, missing: answer.failed.message };
       const { ok } = answer;
-      const value = "parts" in ok ? { ...ok, parts: ok.parts.map(encodeRecord) } : ok;
+      const records = "parts" in ok && typeof ok.parts !== "string" ? ok.parts : null;
+      const value = records === null ? ok : { ...ok, parts: records.map(encodeRecord) };
       return { path, text: `${JSON.stringify(value, null, 2)}\n` };
     }),
   );
