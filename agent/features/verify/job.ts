@@ -170,6 +170,8 @@ export class VerifyJob {
     const replicas = this.#replicaIds.map(open);
     const list = new TableList([...replicas, primary], report.selection);
     const { all, left } = await list.measure(finished);
+    // Without a checkpoint, a restarted agent would skip its own server, which it has not polled yet.
+    await this.#save();
     this.#task.report(
       `Comparing ${left.tables} of ${plural(all.tables, "table")} between the ${
         upstream ? "upstream" : "primary"
