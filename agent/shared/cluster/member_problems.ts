@@ -245,7 +245,12 @@ function failoverProblem(status: NodeStatus, view: NodeStatus): Problem | null {
     return { name: "applier_stopped", message };
   }
   const uncounted = view.margin.reasons.find(({ node, name }) => node === id && !isIntended(name));
-  const message = unhealthy({ id, ok: status }, view) ??
+  const notReady = unhealthy({ id, ok: status }, view);
+  // The member confirms this itself within seconds, and then names the remedy.
+  if (notReady !== null && uncounted?.name === "transactions_out_of_reach") {
+    return { name: "replica_not_ready", message: oneLine(notReady) };
+  }
+  const message = notReady ??
     (uncounted && `the primary does not count it for the failure tolerance (${uncounted.name})`);
   if (message) {
     return { name: uncounted?.name ?? "replica_not_ready", message: oneLine(message) };
