@@ -15,7 +15,6 @@ import {
   type Sandbox,
   startSandbox,
 } from "../../../lab/sandbox.ts";
-import { pause } from "../../../lib/real_clock.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs };
@@ -116,9 +115,11 @@ async function checkReceiver(): Promise<void> {
   const committed = client.query("CREATE DATABASE shop", quick);
   await until(leader, ({ semiSyncSource }) => semiSyncSource.waitSessions > 0);
   await receiver.query("START REPLICA IO_THREAD", quick);
-  await pause(1_000);
-  const look = await leader.poll(patienceMs);
-  assert.ok(look.kind === "seen" && look.replicasLoggingIn, JSON.stringify(look));
+  // A poll returns the count of logins that an earlier one requested.
+  await waitFor(async () => {
+    const result = await leader.poll(patienceMs);
+    return result.kind === "seen" && result.replicasLoggingIn;
+  });
   await committed;
 }
 

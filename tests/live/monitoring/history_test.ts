@@ -109,7 +109,7 @@ async function watched(monitor: Prometheus, { first, second }: Pair): Promise<vo
   assert.ok(succeeded(checked), `${describeResult(checked)}\n${checked.stderrTail}`);
 }
 
-/** The statement waits for a lock, so it runs for as long as the test needs. */
+/** The dry run names the holder of the lock for which the statement waits. */
 async function refusedBesideDefinition(leader: ClusterNode): Promise<void> {
   const patienceMs = 60_000;
   const limits = { deadlineMs: patienceMs };
@@ -118,16 +118,13 @@ async function refusedBesideDefinition(leader: ClusterNode): Promise<void> {
   await holder.query("CREATE TABLE xenon_demo.held (a INT PRIMARY KEY)", limits);
   await holder.query("LOCK TABLES xenon_demo.held READ", limits);
   const changed = changer.query("alter table xenon_demo.held add b int", limits);
-  const named = new RegExp(`a DDL statement of root@.* KILL ${changer.id};`);
-  const refused = await waitFor(
-    async () => {
-      const { stderrTail } = await leader.xenon(["cluster", "switchover", "--dry-run"]);
-      return named.test(stderrTail);
-    },
-  );
+  const refusal = await waitFor(async () => {
+    const { stderrTail } = await leader.xenon(["cluster", "switchover", "--dry-run"]);
+    return stderrTail.includes("KILL") && stderrTail;
+  });
   await holder.query("UNLOCK TABLES", limits);
   await changed;
-  assert.ok(refused, "a dry run names the statement and its session");
+  assert.match(refusal, new RegExp(`lock on xenon_demo.held, .* KILL ${holder.id};`));
 }
 
 async function handedOver(cluster: Cluster, { first, second }: Pair): Promise<void> {

@@ -7,6 +7,7 @@ import { Watch } from "../../../agent/features/watch/watch.ts";
 import type { ServerView } from "../../../raft/types.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { checkProcess } from "../../../mysql/server/server.ts";
 import { serverPort } from "../../../agent/features/server/server.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
@@ -95,7 +96,8 @@ class Seen implements Disposable {
       database: { poll: (ms, onLate) => node.database.poll(ms, onLate) } as Partial<
         Database
       > as Database,
-      server: serverPort(server),
+      // The agent's own check keeps a file open until it exits.
+      server: { ...serverPort(server), checkProcess },
       log: { write: () => {} },
       store: fakeStore(),
       state: memberState,

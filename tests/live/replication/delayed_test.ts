@@ -102,9 +102,11 @@ async function ahead(cluster: Cluster, c: ClusterNode): Promise<void> {
   c.signalAgent("SIGCONT");
   await b.xenonOk("mysql", "release");
   assert.equal(await cluster.waitForPrimary(), b);
-  assert.equal(await countRows(b), rows);
+  // B fetches the commit if its election timer expired before the release.
+  const fetched = /Fetched \S+ from the logs/.test(b.log());
+  assert.equal(await countRows(b), fetched ? rows + 1 : rows);
   await write(b, 5);
-  assert.match(await Deno.readTextFile(c.logPath), /Deleting the relay log.*the primary lacks/);
+  assert.equal(/Deleting the relay log.*the primary lacks/.test(c.log()), !fetched);
   assertSafe(await countRows(c) === 0, "the delay was not kept");
   await a.startAgent();
 }
