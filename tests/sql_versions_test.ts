@@ -41,6 +41,7 @@ const askedFor = new Set([
   ...[
     "mysql/sql/sysvars.ts",
     "mysql/sql/set_global.ts",
+    "mysql/buffer_pool/temporary_variables.ts",
     "agent/features/settings/server_variables.ts",
   ],
   ...["mysql/operations/fence.ts", "mysql/plans/plan_fence.ts"],

@@ -4,13 +4,17 @@ import { dirname, resolve } from "node:path";
 import { pollUntil } from "../../lib/clock.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { createClock, pause } from "../../lib/real_clock.ts";
-import { has } from "../capabilities.ts";
 import { integer, type Query, text } from "../sql/rows.ts";
 import { parseVersion } from "../version.ts";
+import { dataFilesQuery } from "./data_files.ts";
 import { fingerprint } from "./fingerprint.ts";
 import { type PageSet, parseDump } from "./page_set.ts";
 import { type Journal, TemporaryVariables } from "./temporary_variables.ts";
 
+const requestSql = {
+  dump: "SET GLOBAL innodb_buffer_pool_dump_now = ON",
+  load: "SET GLOBAL innodb_buffer_pool_load_now = ON",
+};
 const fileName = "xenon_buffer_pool";
 const oldBlocks = "innodb_old_blocks_pct";
 /** Each is one below its maximum, which could not be told from a change by the operator. */
@@ -114,10 +118,7 @@ export class BufferPool {
 
   /** Paths by tablespace ID, without the system, dictionary, undo and temporary tablespaces. */
   async dataFiles(): Promise<ReadonlyMap<number, string>> {
-    const prefix = has(this.settings.version, "the table INNODB_SYS_TABLESPACES") ? "SYS_" : "";
-    const rows = await this.variables.query(
-      `SELECT SPACE AS id, PATH AS path FROM information_schema.INNODB_${prefix}DATAFILES`,
-    );
+    const rows = await this.variables.query(dataFilesQuery(this.settings.version));
     return new Map(
       rows.filter((row) => /^(?!(\.\/)?mysql[./]|.*\/#sql).*\.ibd$/.test(text(row, "path", "")))
         .map((row) => [integer(row, "id"), text(row, "path")]),
@@ -211,7 +212,7 @@ export class BufferPool {
       (await this.status())[action] !== before ||
       action === "dump" && await unlessMissing(Deno.lstat(this.settings.path)) !== null;
     for (let requests = 0; requests < requestsMax; requests++) {
-      await this.variables.query(`SET GLOBAL innodb_buffer_pool_${action}_now = ON`);
+      await this.variables.query(requestSql[action]);
       if (await pollUntil(this.#clock, startPolling, hasBegun)) return;
       if (before.startsWith("Cannot")) break;
     }

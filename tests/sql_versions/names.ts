@@ -60,7 +60,8 @@ export const everywhere: ReadonlySet<string> = new Set([
     init_connect innodb_data_file_path innodb_fast_shutdown innodb_flush_log_at_trx_commit innodb_page_size
     log_bin log_bin_basename log_error lower_case_table_names max_connections max_execution_time
     max_join_size net_write_timeout offline_mode performance_schema_session_connect_attrs_size pid_file port read_only
-    innodb_read_only
+    innodb_read_only innodb_buffer_pool_size innodb_buffer_pool_instances innodb_data_home_dir
+    innodb_buffer_pool_dump_now innodb_buffer_pool_load_now innodb_io_capacity path
     relay_log_basename relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects
     sql_log_bin sql_mode sql_select_limit super_read_only sync_binlog sync_relay_log version_comment
     binlog_group_commit_sync_delay wait_timeout`),
@@ -97,6 +98,8 @@ export const limited: Readonly<Record<string, Capability>> = {
   blocking_trx_id: "the table INNODB_LOCK_WAITS",
   requesting_trx_id: "the table INNODB_LOCK_WAITS",
   innodb_tablespaces: "the table INNODB_TABLESPACES",
+  innodb_datafiles: "the table INNODB_TABLESPACES",
+  innodb_sys_datafiles: "the table INNODB_SYS_TABLESPACES",
   space_type: "the table INNODB_TABLESPACES",
   innodb_sys_tablespaces: "the table INNODB_SYS_TABLESPACES",
   user_attributes: "account attributes",

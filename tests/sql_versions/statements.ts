@@ -1,5 +1,6 @@
 /** The SQL that xenon sends to a given release, by source file. */
 import { remedyFor } from "../../agent/shared/checks/variables.ts";
+import { dataFilesQuery } from "../../mysql/buffer_pool/data_files.ts";
 import { sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
 import { settingsQueries } from "../../backup/server_settings.ts";
@@ -52,6 +53,7 @@ export async function saidTo(
       sql !== null
     ),
     "backup/grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
+    "mysql/buffer_pool/data_files.ts": [dataFilesQuery(version)],
     "mysql/client/listen_address.ts": await heard((ask) => readListenAddress(ask), version),
     "mysql/client/sessions.ts": [plainSql],
     "mysql/client/slow_logins.ts": statementsOf(waitLonger(silent) ?? { kind: "done" })
