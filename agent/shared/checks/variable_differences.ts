@@ -21,10 +21,12 @@ const mayDiffer = anyOf(
   /^(rpl_semi_sync|clone)_|^skip_(replica|slave)_start$|^binlog_group_commit_sync_delay$/,
   /^(replica|slave)_(net_timeout|parallel_workers|parallel_type|preserve_commit_order)$/,
   /^(log_error_verbosity|performance_schema_show_processlist|innodb_thread_sleep_delay)$/,
-  /^innodb_(old_blocks|buffer_pool_dump)_pct$/,
   // Possible secrets
   /(password|passwd|pwd|secret|token|auth|(?<!primary)_key|_key_id)$|^keyring_/,
 );
+
+/** Background warming changes these for minutes at a time. */
+const changedByWarming = /^innodb_(old_blocks|buffer_pool_dump)_pct$/;
 
 /** A difference in one of these is a warning, because applications or replication notice it. */
 const changesBehavior = anyOf(
@@ -44,7 +46,8 @@ const valueCharactersMax = 1_500;
 export function comparedVariables(server: ServerSettingFacts, { mysql }: Config): Variables {
   const byRole = [...mysql.leaderSysvars.settings, ...mysql.followerSysvars.settings];
   const compared = [...server.variables].filter(([name]) =>
-    !mayDiffer.test(name) && !byRole.some((setting) => setting.name === name)
+    !mayDiffer.test(name) && !byRole.some((setting) => setting.name === name) &&
+    !(mysql.warmIntervalMs > 0 && changedByWarming.test(name))
   );
   return Object.fromEntries(compared.map(([name, value]) => [name, shown(name, value)]));
 }

@@ -1,5 +1,6 @@
 /** The leadership history of each member, and its use by `xenon why`, on real servers. */
 import assert from "node:assert/strict";
+import { largeTransaction } from "../../../mysql/facts/blockers.ts";
 import type { Disturbance } from "../../../agent/base/schemas/history.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -122,8 +123,11 @@ async function refusedBesideDefinition(leader: ClusterNode): Promise<void> {
     const { stderrTail } = await leader.xenon(["cluster", "switchover", "--dry-run"]);
     return stderrTail.includes("KILL") && stderrTail;
   });
+  await using observer = await leader.root();
+  const statement = await waitFor(() => largeTransaction(observer, patienceMs));
   await holder.query("UNLOCK TABLES", limits);
   await changed;
+  assert.match(statement, new RegExp(`^a DDL statement of root@.* KILL ${changer.id}$`));
   assert.match(refusal, new RegExp(`lock on xenon_demo.held, .* KILL ${holder.id};`));
 }
 
