@@ -46,6 +46,11 @@ export function isInEffect(name: string, written: ServerOptions, globals: Global
   return isSame(value, running) || Number(digits) * factor === parseFloat(running);
 }
 
+/** True if neither the files nor the server have the name, as after the removal of a misspelled option. */
+export function isUnknown(name: string, written: ServerOptions, globals: Globals): boolean {
+  return !written.has(name) && !globals.has(variableOf(name));
+}
+
 function variableOf(option: string): string {
   return option.replaceAll("-", "_");
 }

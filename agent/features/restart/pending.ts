@@ -16,6 +16,7 @@ import {
   hashOptions,
   inferStartOptions,
   isInEffect,
+  isUnknown,
 } from "./option_changes.ts";
 import { optionLines } from "../../../mysql/sql/cluster_variables.ts";
 
@@ -24,6 +25,8 @@ type Cause = "options" | "variables" | "binary";
 const startSchema = v.object({
   incarnation: v.string(),
   options: v.record(v.string(), v.string()),
+  /** The files had been edited since the start, so `options` may have some that MySQL never read. */
+  inferred: v.exactOptional(v.boolean()),
   /** Changes if `[mysql] mysqld` is a link or a script, and now leads to another server. */
   executable: v.string(),
 });
@@ -75,9 +78,11 @@ export class PendingRestart {
       .filter((option) => !own.includes(option.replaceAll("-", "_")));
     if (changed.length > 0) {
       const globals = await readGlobals(this.#context);
-      if (changed.some((name) => !isInEffect(name, written.options, globals))) {
-        causes.push("options");
-      }
+      const { inferred } = this.#start;
+      const isSettled = (name: string) =>
+        isInEffect(name, written.options, globals) ||
+        inferred && isUnknown(name, written.options, globals);
+      if (!changed.every(isSettled)) causes.push("options");
     }
     const running = await Deno.readLink(`/proc/${process.pid}/exe`).catch(() => "");
     const replaced = this.#start.executable !== await fingerprintOf([location.mysqld]);
@@ -109,7 +114,7 @@ export class PendingRestart {
       ? inferStartOptions(written.options, await readGlobals(this.#context))
       : written.options;
     const executable = await fingerprintOf([location.mysqld]);
-    const record = { incarnation, options: hashOptions(options), executable };
+    const record = { incarnation, options: hashOptions(options), inferred: edited, executable };
     await files.writeDurably("writeServerStart", path, JSON.stringify(record));
     return record;
   }

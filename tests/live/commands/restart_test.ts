@@ -1,6 +1,6 @@
 /** `cluster restart` and `mysql restart` on real servers under writes. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
@@ -53,6 +53,15 @@ async function refusals(cluster: Cluster): Promise<void> {
     if (line === "[mysqld") assert.match(await xenon(primary, "mysql restart", 1), message);
     undo();
   }
+  // The agent reads the files for the first time while they have a mistake.
+  const record = `${replica.stateDirectory}/server-start.json`;
+  await replica.stopAgent("SIGKILL");
+  rmSync(record, { force: true });
+  const undo = replica.configureServer("max_conections=9");
+  await replica.startAgent();
+  await cluster.waitFor(() => existsSync(record));
+  undo();
+  await cluster.waitHealthy();
   await xenon(replica, "mysql hold --for 1h");
   await replica.waitForStatus(({ unfit }) => unfit?.reasons[0]?.name === "replication_held");
   assert.match(await xenon(primary, "cluster restart", 1), /replication is held.*--skip/);
