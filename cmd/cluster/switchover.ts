@@ -44,9 +44,7 @@ export const switchoverCommand = command({
         new Option("--cancel", "Cancel a scheduled switchover").default(false)
           .conflicts(["to", "dryRun"]),
       )
-      .addOption(
-        new Option("--no-warm", "Do not warm the new primary's buffer pool first").conflicts("at"),
-      )
+      .option("--no-warm", "Do not warm the new primary's buffer pool first")
       .option("--yes", "Do not ask for confirmation", false)
       .addOption(outputOption()),
   async run(context, { at, ...options }) {
@@ -61,7 +59,7 @@ export const switchoverCommand = command({
       const candidates = await askCandidates(cluster, seen);
       return await scheduleSwitchover(
         cluster,
-        { ...candidates, to: options.to ?? null, at },
+        { ...candidates, to: options.to ?? null, at, warm: options.warm },
         context,
       );
     }
@@ -148,6 +146,7 @@ interface Schedule {
   /** If null, the leader chooses at the scheduled time. */
   readonly to: string | null;
   readonly at: When;
+  readonly warm: boolean;
   readonly successors: SuccessorsAnswer["successors"];
 }
 
@@ -173,7 +172,7 @@ async function scheduleSwitchover(
   const { date } = await callOrThrow(cluster, {
     ...scheduleCall(leader, context),
     method: "raft.orderSwitchover",
-    params: { at: atMs, to },
+    params: { at: atMs, to, ...!schedule.warm && { warm: false } },
   });
   const target = to === null ? "the best candidate" : to;
   const aheadMs = date - env.date();

@@ -51,6 +51,8 @@ const memorySchema = v.object({
       at: v.number(),
       /** The target; null lets the leader choose. */
       to: v.nullable(v.string()),
+      /** False after --no-warm. */
+      warm: v.exactOptional(v.boolean()),
       /** The term in which it was scheduled. It is dropped when that term ends. */
       term: v.number(),
       /** Why it failed at the scheduled time; null before then. */

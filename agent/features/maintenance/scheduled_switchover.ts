@@ -53,7 +53,7 @@ export class SwitchoverScheduler {
     this.#cancel();
   }
 
-  async #order({ at, to }: Params<"raft.orderSwitchover">) {
+  async #order({ at, to, warm }: Params<"raft.orderSwitchover">) {
     const { protocol, clock, date, state, store, log } = this.#options;
     const now = state();
     if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
@@ -71,7 +71,7 @@ export class SwitchoverScheduler {
     if (to !== null && !successors.some(({ id }) => id === to)) {
       throw new RpcError("refused", `${to} is not another voter with a MySQL server`);
     }
-    const order = { at, to, term: now.durable.term, refused: null };
+    const order = { at, to, term: now.durable.term, refused: null, ...warm === false && { warm } };
     await store.remember({ switchover: order });
     log.write("info", `An operator scheduled a switchover: ${describeSchedule(order)}`, {});
     this.#schedule();
@@ -129,7 +129,7 @@ export class SwitchoverScheduler {
   #warm(order: ScheduledSwitchover): void {
     const { config, protocol, clock, date, state, peers } = this.#options;
     const now = state();
-    if (now.role !== "leader") return;
+    if (now.role !== "leader" || order.warm === false) return;
     const call = { params: {}, deadlineMs: checkMsMax };
     if (this.#warmed?.order === order) {
       // The target continues only while it is asked.

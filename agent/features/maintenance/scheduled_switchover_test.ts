@@ -80,8 +80,8 @@ class Stage {
       order.methods()[name]?.(params, {} as never);
     return {
       kept: () => store.current.memory.switchover,
-      order: (inMs: number, to: string | null = null) =>
-        call("raft.orderSwitchover", { at: this.clock.now() + inMs, to }),
+      order: (inMs: number, to: string | null = null, warm = true) =>
+        call("raft.orderSwitchover", { at: this.clock.now() + inMs, to, warm }),
       cancel: () => call("raft.cancelSwitchover"),
       stop: () => order.stop(),
     };
@@ -184,4 +184,11 @@ Deno.test("the target is warmed once, shortly before the scheduled time", async 
   assert.deepEqual(stage.warmed, []);
   await stage.clock.advance(90_000);
   assert.deepEqual([stage.warmed, stage.asked], [["b:1"], []]);
+});
+
+Deno.test("--no-warm also applies to a scheduled switchover", async () => {
+  const stage = new Stage();
+  await (await stage.start()).order(600_000, null, false);
+  await stage.clock.advance(601_000);
+  assert.deepEqual([stage.warmed, stage.asked.length], [[], 1]);
 });
