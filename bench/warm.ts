@@ -41,9 +41,9 @@ const percent = (share: number) => `${Math.round(100 * share)}%`;
 
 print(table(["Row", "First 5 s", "Old primary, reads/s", "Until the new primary, s"], []));
 await measureXenon();
-if (events.some((event) => selected(`cloned group ${event}`))) {
+if (layoutsFor(["group"]).length > 0) {
   await using stack = new AsyncDisposableStack();
-  await measureEvents(await startGroup({ gigabytes: rows / 1e6 }, stack), "cloned", "group");
+  await measureLayouts(await startGroup({ gigabytes: rows / 1e6 }, stack), ["group"]);
 }
 print(await conditions(await findMysqld(), `${readsPerSecond} disk reads/s`));
 
@@ -53,13 +53,22 @@ async function measureXenon(): Promise<void> {
   // A restarting server would take CPU time from the new primary.
   for (const node of system.cluster!.nodes) await node.xenonOk("mysql", "stopmonitor");
   if (selected("steady")) await measureSteady(system);
+  await measureLayouts(system, ["off", "on"]);
+}
+
+/** Each layout builds on the previous one. */
+function layoutsFor(modes: readonly string[]) {
   const layouts = Object.entries({ cloned: () => {}, written: splitPages, dumped: reloadReplicas });
   const last = layouts.findLastIndex(([name]) =>
-    events.some((event) => selected(`${name} on ${event}`) || selected(`${name} off ${event}`))
+    modes.some((mode) => events.some((event) => selected(`${name} ${mode} ${event}`)))
   );
-  for (const [name, prepare] of layouts.slice(0, last + 1)) {
+  return layouts.slice(0, last + 1);
+}
+
+async function measureLayouts(system: System, modes: readonly string[]): Promise<void> {
+  for (const [name, prepare] of layoutsFor(modes)) {
     await prepare(system);
-    for (const mode of ["off", "on"]) await measureEvents(system, name, mode);
+    for (const mode of modes) await measureEvents(system, name, mode);
   }
 }
 
@@ -169,7 +178,8 @@ async function readRate(server: Sandbox, hotRows: number, ms = windowMs): Promis
 }
 
 /** Concurrent updates, of which 5% roll back, split about half of the pages. */
-async function splitPages({ primary, all }: System): Promise<void> {
+async function splitPages({ all }: System): Promise<void> {
+  const primary = await writable(all);
   await sql(primary, `ALTER TABLE ${largeTable} MODIFY body VARBINARY(3000)`);
   await Promise.all(Array.from({ length: clients }, (_, client) => {
     const ids = () => Array.from({ length: 10 }, () => random(rows / clients) * clients + client);
@@ -184,15 +194,18 @@ async function splitPages({ primary, all }: System): Promise<void> {
 }
 
 /** Inserts the rows into a new table in key order, as the import of a dump does. */
-async function reloadReplicas({ cluster }: System): Promise<void> {
-  for (const node of (await cluster!.roles()).replicas) {
-    await node.stopAgent("SIGKILL");
-    await node.sql(
+async function reloadReplicas({ cluster, all }: System): Promise<void> {
+  const primary = await writable(all);
+  for (const server of all.filter((server) => server !== primary)) {
+    const node = cluster?.nodes.find(({ sandbox }) => sandbox === server);
+    await node?.stopAgent("SIGKILL");
+    await sql(
+      server,
       "SET sql_log_bin = 0, GLOBAL super_read_only = OFF",
       `ALTER TABLE ${largeTable} FORCE, ALGORITHM = COPY`,
       "SET GLOBAL super_read_only = ON",
     );
-    await node.startAgent();
-    await cluster!.waitHealthy();
+    await node?.startAgent();
+    await cluster?.waitHealthy();
   }
 }

@@ -228,6 +228,7 @@ export const impureFiles: readonly string[] = [
   "mysql/binary_log/position.ts",
   "mysql/binary_log/rotate_event.ts",
   "mysql/buffer_pool/buffer_pool.ts",
+  "mysql/buffer_pool/data_files.ts",
   "mysql/client/client.ts",
   "mysql/client/client_wire.ts",
   "mysql/client/driver.ts",

@@ -6,8 +6,7 @@ import { unlessMissing } from "../../lib/files.ts";
 import { createClock, pause } from "../../lib/real_clock.ts";
 import { integer, type Query, text } from "../sql/rows.ts";
 import { parseVersion } from "../version.ts";
-import { dataFilesQuery } from "./data_files.ts";
-import { fingerprint } from "./fingerprint.ts";
+import { DataFiles, dataFilesQuery } from "./data_files.ts";
 import { type PageSet, parseDump } from "./page_set.ts";
 import { type Journal, TemporaryVariables } from "./temporary_variables.ts";
 
@@ -26,9 +25,6 @@ const endPollMs = { dump: 100, load: 25 };
 const requestsMax = 5;
 /** The status of a load has the time in whole seconds. */
 const statusResolutionMs = 1_100;
-/** Smaller files are assumed not to be compressed, which saves a read for each. */
-const smallFileBytes = 2 ** 20;
-const flagsOffset = 54;
 /** About ten times the size of a line in the dump. */
 const freeBytesPerPage = 128;
 
@@ -72,6 +68,7 @@ async function readSettings(query: Query) {
 }
 
 export class BufferPool {
+  readonly files: DataFiles;
   readonly #clock = createClock();
   #loadedAt = Infinity;
 
@@ -79,7 +76,9 @@ export class BufferPool {
     readonly variables: TemporaryVariables,
     readonly settings: Awaited<ReturnType<typeof readSettings>>,
     readonly signal: AbortSignal,
-  ) {}
+  ) {
+    this.files = new DataFiles(settings, signal);
+  }
 
   static async open(query: Query, journal: Journal, signal: AbortSignal): Promise<BufferPool> {
     const variables = new TemporaryVariables(query, journal);
@@ -117,42 +116,12 @@ export class BufferPool {
   }
 
   /** Paths by tablespace ID, without the system, dictionary, undo and temporary tablespaces. */
-  async dataFiles(): Promise<ReadonlyMap<number, string>> {
+  async paths(): Promise<ReadonlyMap<number, string>> {
     const rows = await this.variables.query(dataFilesQuery(this.settings.version));
     return new Map(
       rows.filter((row) => /^(?!(\.\/)?mysql[./]|.*\/#sql).*\.ibd$/.test(text(row, "path", "")))
         .map((row) => [integer(row, "id"), text(row, "path")]),
     );
-  }
-
-  async filePages(path: string): Promise<number> {
-    const { size = 0 } =
-      await unlessMissing(Deno.stat(resolve(this.settings.dataDirectory, path))) ?? {};
-    const compressed = size > smallFileBytes ? await this.#compressedPageBytes(path) : null;
-    return Math.floor(size / (compressed ?? this.settings.pageBytes));
-  }
-
-  async fingerprint(path: string, page: number): Promise<string | null> {
-    const compressed = await this.#compressedPageBytes(path);
-    const bytes = compressed ?? this.settings.pageBytes;
-    return fingerprint(await this.#read(path, page * bytes, bytes), compressed !== null);
-  }
-
-  /** Bits 1 to 4 of the tablespace flags give the KEY_BLOCK_SIZE. */
-  async #compressedPageBytes(path: string): Promise<number | null> {
-    const shift = new DataView((await this.#read(path, flagsOffset, 4)).buffer).getUint32(0) >> 1 &
-      15;
-    return shift === 0 ? null : 512 << shift;
-  }
-
-  /** What the file lacks is read as zeros. */
-  async #read(path: string, offset: number, length: number): Promise<Uint8Array> {
-    this.signal.throwIfAborted();
-    using file = await unlessMissing(Deno.open(resolve(this.settings.dataDirectory, path)));
-    const bytes = new Uint8Array(length);
-    await file?.seek(offset, Deno.SeekMode.Start);
-    await file?.read(bytes);
-    return bytes;
   }
 
   /** The most recently used pages. */

@@ -1,8 +1,6 @@
 /** Tells whether a page number stands for the same rows on two servers. */
 import { createHash } from "node:crypto";
-
-const offsets = { lsn: 16, type: 24, format: 42, records: 54, infimum: 99 };
-const indexPage = 17_855;
+import { indexPageType, nextRecord, offsets } from "./page_format.ts";
 
 /**
  * A short hash of the page's first key, or null if the page shows nothing. The key is cut after the
@@ -12,16 +10,14 @@ const indexPage = 17_855;
  */
 export function fingerprint(page: Uint8Array, isCompressed = false): string | null {
   const view = new DataView(page.buffer, page.byteOffset, page.length);
-  const isReadable = view.getUint16(offsets.type) === indexPage &&
-    !isCompressed && view.getInt16(offsets.format) < 0;
+  const isReadable = view.getUint16(offsets.type) === indexPageType &&
+    !isCompressed && view.getInt16(offsets.heapRecords) < 0;
   if (!isReadable || view.getUint16(offsets.records) < 2) {
     const lsn = view.getBigUint64(offsets.lsn);
     return lsn === 0n ? null : hash(String(lsn));
   }
-  // A page that is being written may contain any offset.
-  const next = (record: number) => Math.max(2, (record + view.getUint16(record - 2)) % page.length);
-  const first = next(offsets.infimum);
-  const second = next(first);
+  const first = nextRecord(view, offsets.infimum);
+  const second = nextRecord(view, first);
   const common = page.subarray(first).findIndex((byte, at) => byte !== page[second + at]);
   return hash(page.subarray(first, first + common + 1));
 }

@@ -27,7 +27,7 @@ export async function parseDump(chunks: AsyncIterable<Uint8Array>): Promise<Page
     chunk.forEach((byte) => {
       const isDigit = byte >= zero && byte < zero + 10;
       if (byte === comma) space = number;
-      else if (byte === newline) add(set, space, number);
+      else if (byte === newline) addPage(set, space, number);
       else if (!isDigit) throw new SyntaxError("the buffer pool dump has an unknown format");
       number = isDigit ? number * 10 + byte - zero : 0;
     });
@@ -35,7 +35,7 @@ export async function parseDump(chunks: AsyncIterable<Uint8Array>): Promise<Page
   return set;
 }
 
-function add(set: PageSet, space: number, page: number): void {
+export function addPage(set: PageSet, space: number, page: number): void {
   const key = segmentKey(space, page);
   const at = page % segmentPages >> 3;
   let bits = set.get(key);
@@ -45,6 +45,20 @@ function add(set: PageSet, space: number, page: number): void {
     set.set(key, bits = larger);
   }
   bits[at]! |= 1 << page % 8;
+}
+
+export function removePage(set: PageSet, space: number, page: number): void {
+  if (!hasPage(set, space, page)) return;
+  set.get(segmentKey(space, page))![page % segmentPages >> 3]! ^= 1 << page % 8;
+}
+
+/** Adds the pages of `other` to `set`. */
+export function unite(set: PageSet, other: PageSet): void {
+  for (const [key, bits] of other) {
+    const own = set.get(key) ?? bits;
+    const longer = own.length > bits.length ? own : bits;
+    set.set(key, longer.map((_, at) => (own[at] ?? 0) | (bits[at] ?? 0)));
+  }
 }
 
 export function hasPage(set: PageSet, space: number, page: number): boolean {
@@ -57,6 +71,10 @@ export function countPages(bits: Uint8Array): number {
   let count = 0;
   for (let at = 0; at < bits.length; at++) count += bitCounts[bits[at]!]!;
   return count;
+}
+
+export function sizeOf(set: PageSet): number {
+  return set.values().reduce((sum, bits) => sum + countPages(bits), 0);
 }
 
 /** Keeps only the first `pages` positions. */

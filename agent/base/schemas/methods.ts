@@ -117,6 +117,7 @@ export const methods = {
   "variables.write": admin(settings.writeParams, settings.memberVariablesSchema),
 
   "warm.pages": internal(warm.pagesParams, warm.pagesSchema),
+  "warm.ranges": internal(warm.rangesParams, warm.rangesSchema),
   "warm.measure": change(none, warm.progressSchema),
   "warm.start": change(none, warm.progressSchema),
   "warm.progress": inspect(none, warm.progressSchema),

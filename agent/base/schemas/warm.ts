@@ -26,12 +26,23 @@ export type Segment = v.InferOutput<typeof segmentSchema>;
 
 export const pagesSchema = v.object({ segments: v.array(segmentSchema), next: v.nullable(count) });
 
+export const rangesParams = v.object({ poolBytes: count, name: v.string(), from: v.string() });
+
+/** Ranges of the primary key in ascending order, and the primary's pages that hold them. */
+export const rangesSchema = v.object({
+  ranges: v.array(v.object({ from: v.string(), to: v.string() })),
+  pages: v.array(count),
+  next: v.nullable(v.string()),
+});
+
+export type KeyRanges = v.InferOutput<typeof rangesSchema>;
+
 export const measurementSchema = v.object({
   /** The primary's most recently used pages, as far as they fit into this buffer pool. */
   listedBytes: count,
   /** Those of them that this server could load, but has not cached. */
   missingBytes: count,
-  /** An estimate of those whose rows have other page numbers here, and may or may not be cached. */
+  /** An estimate of those whose rows were not located here, and may or may not be cached. */
   unmatchedBytes: count,
   measuredAt: v.string(),
 });

@@ -1,7 +1,9 @@
 /** Serves the primary's page list. Replicas with equal buffer pools share one. */
 import { type BufferPool, readPoolStatus } from "../../../mysql/buffer_pool/buffer_pool.ts";
+import type { DataFiles } from "../../../mysql/buffer_pool/data_files.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import type { AgentContext } from "../context.ts";
+import { readRanges } from "./key_ranges.ts";
 import type { LocalPool } from "./local_pool.ts";
 import { buildList, type PageList, readList } from "./page_list.ts";
 
@@ -15,8 +17,15 @@ const instancePagesMax = 2 ** 18;
 /** A list is reused for at least this multiple of the time that its dump took. */
 const reuseFactor = 20;
 
+interface StoredList {
+  readonly list: PageList;
+  readonly files: DataFiles;
+  readonly at: number;
+  readonly reuseMs: number;
+}
+
 export class PrimaryLists {
-  readonly #byPoolBytes = new Map<number, { list: PageList; at: number; reuseMs: number }>();
+  readonly #byPoolBytes = new Map<number, StoredList>();
 
   constructor(
     readonly context: Pick<AgentContext, "clock" | "config" | "node" | "query">,
@@ -34,9 +43,18 @@ export class PrimaryLists {
       if ((await readPoolStatus(query)).dataBytes <= smallBytes) return readList([], 0);
       await this.pool.use(async (pool) => needsDump() && await this.#dump(pool, poolBytes));
     }
-    const { list } = this.#byPoolBytes.get(poolBytes) ?? {};
-    if (list === undefined) throw new Error("the list has expired");
-    return readList(list, from);
+    return readList(this.#stored(poolBytes).list, from);
+  }
+
+  async ranges({ poolBytes, name, from }: Params<"warm.ranges">) {
+    const { list, files } = this.#stored(poolBytes);
+    return await readRanges(files, list.filter((segment) => segment.name === name), from);
+  }
+
+  #stored(poolBytes: number): StoredList {
+    const stored = this.#byPoolBytes.get(poolBytes);
+    if (stored === undefined) throw new Error("the list has expired");
+    return stored;
   }
 
   expire(): void {
@@ -60,6 +78,6 @@ export class PrimaryLists {
     );
     const reuseMs = reuseFactor * (clock.now() - startedAt);
     const list = await buildList(pool, pages);
-    this.#byPoolBytes.set(poolBytes, { list, reuseMs, at: clock.now() });
+    this.#byPoolBytes.set(poolBytes, { list, files: pool.files, reuseMs, at: clock.now() });
   }
 }

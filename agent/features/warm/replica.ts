@@ -150,8 +150,18 @@ export class ReplicaWarming {
       for (; reply.next !== null; reply = await read(reply.next)) yield* reply.segments;
       yield* reply.segments;
     })();
+    const ranges = async (name: string, from: string) => {
+      const call = {
+        params: { poolBytes: request.poolBytes, name, from },
+        deadlineMs: transferMs,
+        signal,
+      };
+      const answer = await callPeer(peers, leader, { ...call, method: "warm.ranges" });
+      if ("ok" in answer) return answer.ok;
+      throw new Error(`${leader} sent no key ranges: ${answer.failed.message}`);
+    };
     const isLagging = () => !(parseInt(node()!.status().mysql.secondsBehind) <= lagSecondsMax);
-    const options = { ...this.#context, ...round, segments, isLagging };
+    const options = { ...this.#context, ...round, primary: { segments, ranges }, isLagging };
     await this.pool.use((pool) => runRound({ ...options, pool }), signal);
   }
 }

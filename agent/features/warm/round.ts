@@ -8,9 +8,9 @@ import {
   type PageSet,
   subtract,
 } from "../../../mysql/buffer_pool/page_set.ts";
-import type { Measurement, Progress, Segment } from "../../base/schemas/warm.ts";
+import type { Measurement, Progress } from "../../base/schemas/warm.ts";
 import type { Context } from "../context.ts";
-import { translateList } from "./page_list.ts";
+import { type PrimaryList, translateList, type Translation } from "./translation.ts";
 
 /** "background" loads at a limited rate, and "switchover" as fast as one thread reads. */
 export type Mode = "measure" | "background" | "switchover";
@@ -18,7 +18,7 @@ export type Mode = "measure" | "background" | "switchover";
 export interface Round extends Pick<Context, "clock" | "date"> {
   readonly mode: Mode;
   readonly pool: BufferPool;
-  readonly segments: AsyncIterable<Segment>;
+  readonly primary: PrimaryList;
   readonly isLagging: () => boolean;
   /** Updated in place. */
   readonly progress: Progress;
@@ -51,7 +51,7 @@ export function needsLoad({ missingBytes, listedBytes }: Measurement): boolean {
 
 export async function runRound(round: Round): Promise<void> {
   const { pool, progress } = round;
-  const list = await translateList(pool, round.segments);
+  const list = await translateList(pool, round.primary);
   if (round.mode !== "measure") await waitForServer(round, () => false);
   let state = await measure(round, list);
   if (round.mode === "measure" || !state.isWorthLoading) return;
@@ -69,7 +69,7 @@ export async function runRound(round: Round): Promise<void> {
 /** Finds the missing pages, and records the measurement. */
 async function measure(
   { pool, progress, clock, date }: Round,
-  { wanted, verified, listed, matched, accuracy }: Awaited<ReturnType<typeof translateList>>,
+  { wanted, verified, listed, matched, accuracy }: Translation,
 ) {
   const cached = await pool.dump();
   const missing: PageSet = new Map();

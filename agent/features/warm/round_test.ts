@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import type { BufferPool } from "../../../mysql/buffer_pool/buffer_pool.ts";
+import type { DataFiles } from "../../../mysql/buffer_pool/data_files.ts";
+import type { TreePage } from "../../../mysql/buffer_pool/index_tree.ts";
 import { parseDump, segmentKey } from "../../../mysql/buffer_pool/page_set.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { Progress } from "../../base/schemas/warm.ts";
+import { readRanges } from "./key_ranges.ts";
 import { buildList, readList } from "./page_list.ts";
 import { type Round, runRound } from "./round.ts";
 
@@ -14,16 +17,32 @@ class Pool {
   readonly signal = new AbortController().signal;
   readonly enlargeOldSublist = () => {};
   rowsSelected = 0;
+  hasKeys = false;
   size = 1_000;
   rowOf = (page: number) => page;
 
   constructor(readonly space: number, public cached: number[]) {}
 
-  dataFiles = () => Promise.resolve(new Map([[this.space, `/data${this.space}/shop/t.ibd`]]));
-  filePages = () => Promise.resolve(this.size);
-  fingerprint = (_: string, page: number) => Promise.resolve(String(this.rowOf(page)));
+  paths = () => Promise.resolve(new Map([[this.space, `/data${this.space}/shop/t.ibd`]]));
+  readonly files = {
+    pageCount: () => Promise.resolve(this.size),
+    fingerprint: (_: string, page: number) => Promise.resolve(String(this.rowOf(page))),
+    walk: (_: string, accept: (page: TreePage) => boolean) => this.#walk(accept),
+  } as unknown as DataFiles;
   status = () =>
     Promise.resolve({ busy: false, dataPages: 120, freePages: 0, rowsSelected: this.rowsSelected });
+
+  /** Each page has one row, and each parent ten leaves. */
+  *#walk(accept: (page: TreePage) => boolean) {
+    const key = (row: number) => String(row).padStart(4, "0");
+    const leaves = range(0, this.hasKeys ? this.size : 0)
+      .sort((a, b) => this.rowOf(a) - this.rowOf(b))
+      .map((page, row) => ({ page, level: 0, from: key(row), to: key(row + 1) }));
+    for (let row = 0; row < leaves.length; row += 10) {
+      const parent = { page: this.size - 1, level: 1, from: key(row), to: key(row + 10) };
+      if (accept(parent)) yield { ...parent, leaves: leaves.slice(row, row + 10).filter(accept) };
+    }
+  }
 
   dump() {
     const text = this.cached.map((page) => `${this.space},${page}\n`).join("");
@@ -38,15 +57,18 @@ class Pool {
 
 /** The primary has cached pages 0 to 99. */
 async function warm(replica: Pool, options: Partial<Round> = {}) {
-  const primary = new Pool(1, range(0, 100));
-  const { segments } = readList(await buildList(primary, await primary.dump()), 0);
+  const primary = Object.assign(new Pool(1, range(0, 100)), { hasKeys: true });
+  const list = await buildList(primary, await primary.dump());
   const progress: Progress = { running: true, measurement: null, loadedBytes: 0, reason: null };
   await runRound({
     mode: "switchover",
     clock: new FakeClock(),
     date: () => 0,
     pool: replica as unknown as BufferPool,
-    segments: ReadableStream.from(segments),
+    primary: {
+      segments: ReadableStream.from(readList(list, 0).segments),
+      ranges: (_, from) => readRanges(primary.files, list, from),
+    },
     isLagging: () => false,
     progress,
     ...options,
@@ -77,6 +99,20 @@ Deno.test("a half-matching list is loaded into a cold pool, but not into a warm 
   assert.deepEqual(await warm(pool), { loaded: 100, missing: 0, unmatched: 50 });
 });
 
+Deno.test("rows with other page numbers are found by their keys", async () => {
+  for (
+    const rowOf of [
+      (page: number) => (page + 300) % 1_000,
+      (page: number) => page % 2 ? page : 998 - page,
+    ]
+  ) {
+    const pool = Object.assign(new Pool(2, []), { rowOf, hasKeys: true });
+    assert.deepEqual(await warm(pool), { loaded: 101, missing: 0, unmatched: 0 });
+    assert.ok(new Set(pool.cached.map(rowOf)).isSupersetOf(new Set(range(0, 100))));
+    assert.equal((await warm(pool)).loaded, 0);
+  }
+});
+
 Deno.test("loading pauses while replication lags", async () => {
   const [pool, clock] = [new Pool(2, []), new FakeClock()];
   const isLagging = () => pool.cached.length > 0 && clock.now() < 9_000;
@@ -103,6 +139,7 @@ Deno.test("a list of 256 GB and 30,000 tablespaces is sent in small replies", ()
     name: `shop/t${space}.ibd`,
     bits: new Uint8Array(space <= 256 ? 8_192 : 1).fill(255),
     samples: [],
+    path: "",
   }));
   let count = 0;
   for (let from: number | null = 0; from !== null;) {

@@ -28,6 +28,7 @@ export function openWarming(context: AgentContext, resources: AsyncDisposableSta
   resources.use(new Periodic({ clock, run, onError, intervalMs })).start();
   const methods = serve({
     "warm.pages": (params) => refusing(() => lists.read(params)),
+    "warm.ranges": (params) => refusing(() => lists.ranges(params)),
     "warm.measure": () => replica.request("measure"),
     "warm.start": () => replica.request("switchover"),
     "warm.progress": () => replica.progress(),

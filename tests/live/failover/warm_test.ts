@@ -37,6 +37,8 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
     serverLines: ["innodb_buffer_pool_size=96M"],
   });
   const { primary, replica, other } = await cluster.roles();
+  await movePages(replica);
+  await cluster.waitHealthy();
   await cluster.startWorkload({ writers: 1, everyMs: 200 }).waitForWrites();
   await Promise.all(cluster.nodes.map(evict));
   await cacheRows(primary.sandbox, hot);
@@ -98,6 +100,24 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   });
   await cluster.assertNothingLost();
 });
+
+/** Gives the rows other page numbers than they have on the other members. */
+async function movePages(node: ClusterNode): Promise<void> {
+  await node.stopAgent("SIGKILL");
+  await node.sql(
+    "SET sql_log_bin = 0, GLOBAL super_read_only = OFF",
+    `RENAME TABLE ${largeTable} TO ${largeTable}_old`,
+    `CREATE TABLE ${largeTable} LIKE ${largeTable}_old`,
+    ...[`NOT (${hot})`, hot].map((rows) =>
+      `INSERT INTO ${largeTable} SELECT * FROM ${largeTable}_old WHERE ${rows}`
+    ),
+    `DROP TABLE ${largeTable}_old`,
+    `FLUSH LOCAL TABLES ${largeTable} FOR EXPORT`,
+    "UNLOCK TABLES",
+    "SET GLOBAL super_read_only = ON",
+  );
+  await node.startAgent();
+}
 
 /** Leaves background warming on, at a low rate. */
 async function keepsCache(node: ClusterNode): Promise<void> {

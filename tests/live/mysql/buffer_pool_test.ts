@@ -60,6 +60,10 @@ async function check(options: StartOptions, kinds = tables): Promise<void> {
     "CREATE DATABASE d",
     ...Object.entries(kinds).flatMap(([table, options]) => [create(table, options), fill(table)]),
     ...["zip", "sparse", "secret"].map((table) => `DROP INDEX body ON d.${table}`),
+    "CREATE TABLE d.keyless (id INT, body CHAR(200))",
+    fill("keyless"),
+    "CREATE TABLE d.text (id VARCHAR(9) PRIMARY KEY, body CHAR(200))",
+    fill("text"),
     "SET GLOBAL innodb_buffer_pool_dump_at_shutdown = OFF",
   );
   // After a restart, the loads read every page from disk, including the freed ones.
@@ -76,14 +80,9 @@ async function check(options: StartOptions, kinds = tables): Promise<void> {
   const pool = await BufferPool.open(query, { read: () => changes, write }, signal);
   await waitFor(async () => !(await pool.status()).busy, "the load at startup does not end");
 
-  const first = await pool.fingerprint("d/a.ibd", 10);
-  assert.equal(await pool.fingerprint("d/b.ibd", 10), first);
-  assert.notEqual(await pool.fingerprint("d/b.ibd", 11), first);
-
-  const files = [...await pool.dataFiles()].filter(([, path]) => path.startsWith("./d/"));
-  assert.equal(files.length, 8);
-  const { size } = Deno.statSync(`${node.sandbox.dataDirectory}/d/zip.ibd`);
-  assert.equal(await pool.filePages("d/zip.ibd"), size / 4_096);
+  const files = [...await pool.paths()].filter(([, path]) => path.startsWith("./d/"));
+  assert.equal(files.length, 10);
+  await checkFiles(pool);
   const pages = [...Array(800).keys(), 2 ** 31, 2 ** 32 - 2];
   const lines = [...files.map(([space]) => space), 99_999]
     .flatMap((space) => pages.map((page) => `${space},${page}\n`));
@@ -116,4 +115,30 @@ async function check(options: StartOptions, kinds = tables): Promise<void> {
   );
   assert.equal(Object.values(row!).join(), "50,25,mine");
   assert.deepEqual([Deno.readTextFileSync(own), existsSync(pool.settings.path)], ["0,1\n", false]);
+}
+
+async function checkFiles(pool: BufferPool): Promise<void> {
+  const { size } = Deno.statSync(`${pool.settings.dataDirectory}/d/zip.ibd`);
+  assert.equal(await pool.files.pageCount("d/zip.ibd"), size / 4_096);
+  const first = await pool.files.fingerprint("d/a.ibd", 10);
+  assert.equal(await pool.files.fingerprint("d/b.ibd", 10), first);
+  assert.notEqual(await pool.files.fingerprint("d/b.ibd", 11), first);
+
+  const leavesOf = async (table: string) =>
+    (await Array.fromAsync(pool.files.walk(`d/${table}.ibd`, () => true))).flatMap(({ leaves }) =>
+      leaves
+    );
+  for (const table of ["zip", "keyless", "text"]) {
+    assert.deepEqual(await leavesOf(table), [], table);
+  }
+  const leaves = await leavesOf("a");
+  assert.ok(leaves.length > 100);
+  const file = Deno.readFileSync(`${pool.settings.dataDirectory}/d/a.ibd`);
+  for (const { page, from } of leaves.slice(1)) {
+    const text = new TextDecoder().decode(file.subarray(page * 16_384, (page + 1) * 16_384));
+    assert.ok(
+      text.includes(`${parseInt(from, 16) - 2 ** 31}   `),
+      `page ${page} lacks the key ${from}`,
+    );
+  }
 }
