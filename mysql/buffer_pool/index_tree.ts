@@ -63,12 +63,16 @@ function childrenOf(parent: TreePage, bytes: Uint8Array): TreePage[] {
     from: at === 0 ? parent.from : key,
     to: pointers[at + 1]?.key ?? parent.to,
   }));
-  return children.slice(1, -1).every(({ from, to }) => from < to) ? children : [];
+  const isSorted = children.slice(1, -1).every(({ from, to }) => from < to);
+  // The parent may be newer than this page, or the page may belong to another index by now.
+  return children.filter(({ from }) => isSorted && from >= parent.from && from < parent.to);
 }
 
 /** Each record has a header, a key and a page number. A record's offset is that of its key. */
 function pointersOf(bytes: Uint8Array): { key: string; page: number }[] {
   const view = new DataView(bytes.buffer);
+  // A completely written page repeats the low half of its LSN at its end.
+  if (view.getUint32(offsets.lsn + 4) !== view.getUint32(bytes.length - 4)) return [];
   const heapTop = view.getUint16(offsets.heapTop);
   // Without the flag of the COMPACT format, and without infimum and supremum.
   const slots = view.getUint16(offsets.heapRecords) - 0x8000 - 2;

@@ -47,6 +47,13 @@ export function addPage(set: PageSet, space: number, page: number): void {
   bits[at]! |= 1 << page % 8;
 }
 
+export function addFile(set: PageSet, space: number, pages: number): void {
+  for (let first = 0; first < pages; first += segmentPages) {
+    const bytes = Math.ceil(Math.min(segmentPages, pages - first) / 8);
+    set.set(segmentKey(space, first), truncate(new Uint8Array(bytes).fill(255), pages - first));
+  }
+}
+
 export function removePage(set: PageSet, space: number, page: number): void {
   if (!hasPage(set, space, page)) return;
   set.get(segmentKey(space, page))![page % segmentPages >> 3]! ^= 1 << page % 8;

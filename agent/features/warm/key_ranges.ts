@@ -8,11 +8,11 @@ import { type PageList, replyBytesMax } from "./page_list.ts";
 const readsPerReply = 16;
 /**
  * Range scans and the adaptive hash index bypass the parents of leaves. Parents that are not cached
- * are therefore read too, unless less than this share of the table is listed.
+ * are therefore read too, unless the table is large or little of it is listed.
  */
-const denseShare = 0.05;
-/** A list takes 85% of the buffer pool, so its translation fits up to this factor. */
-const growthMax = 1.15;
+const allParents = { pagesMax: 2 ** 20, shareMin: 0.05 };
+/** A leaf is at least half full. Fewer local pages mean that their parents are not on disk yet. */
+const shrinkageMax = 2;
 /** Ends the search in a table that has far more rows in the ranges than the primary's. */
 const searchFactor = 4;
 
@@ -23,7 +23,8 @@ export async function readRanges(files: DataFiles, table: PageList, from: string
   const [path, space] = [table[0].path, spaceOf(table[0].key)];
   const listed = new Map(table.map(({ key, bits }) => [key, bits]));
   const count = table.reduce((sum, { bits }) => sum + countPages(bits), 0);
-  const filteredLevel = count >= denseShare * await files.pageCount(path) ? 0 : 1;
+  const size = await files.pageCount(path);
+  const filteredLevel = size <= allParents.pagesMax && count >= allParents.shareMin * size ? 0 : 1;
   const accept = ({ page, level, to }: TreePage) =>
     to > from && (level > filteredLevel || hasPage(listed, space, page));
   let reads = 0;
@@ -54,6 +55,5 @@ export async function findPages(files: DataFiles, path: string, { ranges, pages 
     if (leaves.length > 0) found.push(page, ...leaves.map(({ page }) => page));
     if (++reads > searchFactor * readsPerReply) return { pages: [], share: 0 };
   }
-  const kept = found.slice(0, Math.ceil(growthMax * pages.length));
-  return { pages: kept, share: kept.length / (found.length || 1) };
+  return { pages: found, share: Math.min(1, shrinkageMax * found.length / (pages.length || 1)) };
 }

@@ -22,6 +22,7 @@ interface StoredList {
   readonly files: DataFiles;
   readonly at: number;
   readonly reuseMs: number;
+  readAt: number;
 }
 
 export class PrimaryLists {
@@ -54,14 +55,15 @@ export class PrimaryLists {
   #stored(poolBytes: number): StoredList {
     const stored = this.#byPoolBytes.get(poolBytes);
     if (stored === undefined) throw new Error("the list has expired");
+    stored.readAt = this.context.clock.now();
     return stored;
   }
 
   expire(): void {
     const { clock, config } = this.context;
-    for (const [key, { at, reuseMs }] of this.#byPoolBytes) {
+    for (const [key, { readAt, reuseMs }] of this.#byPoolBytes) {
       const keepMs = Math.max(config.mysql.warmIntervalMs, reuseMs) + transferMs;
-      if (!this.#isPrimary() || clock.now() - at > keepMs) this.#byPoolBytes.delete(key);
+      if (!this.#isPrimary() || clock.now() - readAt > keepMs) this.#byPoolBytes.delete(key);
     }
   }
 
@@ -78,6 +80,7 @@ export class PrimaryLists {
     );
     const reuseMs = reuseFactor * (clock.now() - startedAt);
     const list = await buildList(pool, pages);
-    this.#byPoolBytes.set(poolBytes, { list, files: pool.files, reuseMs, at: clock.now() });
+    const at = clock.now();
+    this.#byPoolBytes.set(poolBytes, { list, files: pool.files, reuseMs, at, readAt: at });
   }
 }

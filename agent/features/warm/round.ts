@@ -6,6 +6,7 @@ import {
   dumpLines,
   hasPage,
   type PageSet,
+  sizeOf,
   subtract,
 } from "../../../mysql/buffer_pool/page_set.ts";
 import type { Measurement, Progress } from "../../base/schemas/warm.ts";
@@ -88,7 +89,7 @@ async function measure(
   const bytes = (pages: number) => Math.round(pages) * pool.settings.pageBytes;
   progress.measurement = {
     listedBytes: bytes(listed),
-    missingBytes: bytes(hasDrifted ? matched * (1 - hitRate) : count * accuracy),
+    missingBytes: bytes(matched * (hasDrifted ? 1 - hitRate : count / (sizeOf(wanted) || 1))),
     unmatchedBytes: bytes(listed - matched),
     measuredAt: new Date(date()).toISOString(),
   };

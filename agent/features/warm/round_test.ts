@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { BufferPool } from "../../../mysql/buffer_pool/buffer_pool.ts";
 import type { DataFiles } from "../../../mysql/buffer_pool/data_files.ts";
-import type { TreePage } from "../../../mysql/buffer_pool/index_tree.ts";
+import { allKeys, type TreePage } from "../../../mysql/buffer_pool/index_tree.ts";
 import { parseDump, segmentKey } from "../../../mysql/buffer_pool/page_set.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { Progress } from "../../base/schemas/warm.ts";
@@ -32,15 +32,15 @@ class Pool {
   status = () =>
     Promise.resolve({ busy: false, dataPages: 120, freePages: 0, rowsSelected: this.rowsSelected });
 
-  /** Each page has one row, and each parent ten leaves. */
+  /** Each page has one row, and each parent twenty leaves. */
   *#walk(accept: (page: TreePage) => boolean) {
     const key = (row: number) => String(row).padStart(4, "0");
     const leaves = range(0, this.hasKeys ? this.size : 0)
       .sort((a, b) => this.rowOf(a) - this.rowOf(b))
       .map((page, row) => ({ page, level: 0, from: key(row), to: key(row + 1) }));
-    for (let row = 0; row < leaves.length; row += 10) {
-      const parent = { page: this.size - 1, level: 1, from: key(row), to: key(row + 10) };
-      if (accept(parent)) yield { ...parent, leaves: leaves.slice(row, row + 10).filter(accept) };
+    for (let row = 0; row < leaves.length; row += 20) {
+      const parent = { page: this.size - 1, level: 1, from: key(row), to: key(row + 20) };
+      if (accept(parent)) yield { ...parent, leaves: leaves.slice(row, row + 20).filter(accept) };
     }
   }
 
@@ -89,6 +89,11 @@ Deno.test("a table with other page numbers is loaded only as a whole, up to its 
   assert.deepEqual(await warm(pool), { loaded: 0, missing: 0, unmatched: 100 });
   pool.size = 70;
   assert.deepEqual(await warm(pool), { loaded: 70, missing: 0, unmatched: 0 });
+  pool.size = 105;
+  assert.deepEqual(await warm(pool), { loaded: 35, missing: 0, unmatched: 0 });
+  // It no longer fits.
+  pool.size = 125;
+  assert.deepEqual(await warm(pool), { loaded: 0, missing: 0, unmatched: 100 });
 });
 
 Deno.test("a half-matching list is loaded into a cold pool, but not into a warm one", async () => {
@@ -111,6 +116,14 @@ Deno.test("rows with other page numbers are found by their keys", async () => {
     assert.ok(new Set(pool.cached.map(rowOf)).isSupersetOf(new Set(range(0, 100))));
     assert.equal((await warm(pool)).loaded, 0);
   }
+});
+
+Deno.test("rows whose parent pages are not on disk yet do not count as cached", async () => {
+  const pool = Object.assign(new Pool(2, []), { rowOf: (page: number) => page + 7 });
+  const onlyLeaf = { ...allKeys, page: 5, level: 0 };
+  pool.files.walk = () =>
+    ReadableStream.from([{ ...allKeys, page: 4, level: 1, leaves: [onlyLeaf] }]);
+  assert.equal((await warm(pool)).unmatched, 96);
 });
 
 Deno.test("loading pauses while replication lags", async () => {

@@ -3,6 +3,7 @@ import type { BufferPool } from "../../../mysql/buffer_pool/buffer_pool.ts";
 import type { DataFiles } from "../../../mysql/buffer_pool/data_files.ts";
 import { allKeys } from "../../../mysql/buffer_pool/index_tree.ts";
 import {
+  addFile,
   addPage,
   countPages,
   hasPage,
@@ -29,7 +30,7 @@ export interface Translation {
   readonly listed: number;
   /** An estimate of the listed pages whose rows are in `wanted`. */
   readonly matched: number;
-  /** Matched pages for each wanted page. */
+  /** The share of the wanted pages that hold listed rows. */
   readonly accuracy: number;
 }
 
@@ -44,59 +45,79 @@ interface Table {
   verified: number[];
 }
 
+/** What all tables of a list share. */
+interface Search {
+  readonly files: DataFiles;
+  readonly primary: PrimaryList;
+  readonly sampleStep: number;
+  requests: number;
+  /** The same rows may need more pages here than on the primary. */
+  sparePages: number;
+}
+
+/** The share of the buffer pool that a translation may take. */
+const poolShare = 0.9;
 /** A file with fewer samples is judged by those of all files. */
 const samplesMin = 4;
 /** Below these shares of matching samples, keys are used too, and page numbers are not used. */
 const [keysShare, numbersShare] = [0.95, 0.3];
-/** If this share of a file is listed, the order of its pages does not matter. */
+/** If this share of a file is listed, all of it is loaded rather than searched. */
 const wholeFile = 0.75;
 /** Limits the reads on the primary. The tables with the most listed pages come first. */
 const rangeRequestsMax = 256;
 
-export async function translateList(
-  pool: Pick<BufferPool, "paths" | "files">,
-  primary: PrimaryList,
-): Promise<Translation> {
+export async function translateList(pool: BufferPool, primary: PrimaryList): Promise<Translation> {
   const { tables, all } = await compareSamples(pool, primary.segments);
-  const sampleStep = Math.ceil(all.listed / sampleCount);
-  const search = { files: pool.files, primary, sampleStep, requests: 0 };
-  let matched = 0;
+  const { dataPages, freePages } = await pool.status();
+  const search: Search = {
+    files: pool.files,
+    primary,
+    sampleStep: Math.ceil(all.listed / sampleCount),
+    requests: 0,
+    sparePages: Math.max(0, Math.floor(poolShare * (dataPages + freePages)) - all.listed),
+  };
+  let [matched, wrong] = [0, 0];
   for (const table of tables.sort((a, b) => b.listed - a.listed)) {
     const share = table.samples < samplesMin
       ? all.matches / (all.samples || 1)
       : table.verified.length / table.samples;
-    const covered = sizeOf(table.wanted) / table.size;
-    if (covered >= wholeFile) {
-      matched += Math.max(share, covered) * table.listed;
-      continue;
-    }
-    if (share < numbersShare) table.wanted.clear();
-    const byKey = share < keysShare ? await translateKeys(table, search) : null;
-    matched += share * sizeOf(table.wanted) + (byKey?.matched ?? 0);
-    table.verified = table.verified.filter((page) => hasPage(table.wanted, table.space, page))
-      .concat(byKey?.verified ?? []);
-    if (byKey !== null) unite(table.wanted, byKey.pages);
+    const result = await translateTable(table, share, search);
+    matched += result.matched;
+    wrong += result.wrong;
   }
   const wanted = new Map(tables.flatMap((table) => [...table.wanted]));
-  const verified = tables.flatMap(({ space, verified }) =>
-    verified.map((page) => ({ space, page }))
-  );
-  // The primary may have replaced its list between two requests.
-  matched = Math.min(matched, all.listed);
   return {
     wanted,
-    verified,
+    verified: tables.flatMap(({ space, verified }) => verified.map((page) => ({ space, page }))),
     listed: all.listed,
-    matched,
-    accuracy: matched / (sizeOf(wanted) || 1),
+    // The primary may have replaced its list between two requests.
+    matched: Math.min(matched, all.listed),
+    accuracy: 1 - wrong / (sizeOf(wanted) || 1),
   };
 }
 
+/** Updates `wanted` and `verified`. `share` of the table's page numbers are equal. */
+async function translateTable(table: Table, share: number, search: Search) {
+  const { space, size, listed, wanted } = table;
+  if (
+    share < keysShare && size > 0 && listed >= wholeFile * size &&
+    size - listed <= search.sparePages
+  ) {
+    search.sparePages -= size - listed;
+    addFile(wanted, space, size);
+    return { matched: listed, wrong: 0 };
+  }
+  if (share < numbersShare) wanted.clear();
+  const byKey = share < keysShare ? await translateKeys(table, search) : null;
+  const byNumber = sizeOf(wanted);
+  table.verified = table.verified.filter((page) => hasPage(wanted, space, page))
+    .concat(byKey?.verified ?? []);
+  if (byKey !== null) unite(wanted, byKey.pages);
+  return { matched: share * byNumber + (byKey?.matched ?? 0), wrong: (1 - share) * byNumber };
+}
+
 /** The listed tables that exist here, with the primary's page numbers. */
-async function compareSamples(
-  pool: Pick<BufferPool, "paths" | "files">,
-  segments: AsyncIterable<Segment>,
-) {
+async function compareSamples(pool: BufferPool, segments: AsyncIterable<Segment>) {
   const local = new Map(
     (await pool.paths()).entries().map(([space, path]) => [nameOf(path), { space, path }]),
   );
@@ -130,10 +151,7 @@ async function compareSamples(
 }
 
 /** Removes the primary's numbers of the translated pages from `wanted`. */
-async function translateKeys(
-  { name, space, path, wanted }: Table,
-  search: { files: DataFiles; primary: PrimaryList; sampleStep: number; requests: number },
-) {
+async function translateKeys({ name, space, path, wanted }: Table, search: Search) {
   const result = { pages: new Map() as PageSet, verified: [] as number[], matched: 0 };
   let from: string | null = allKeys.from;
   let count = 0;
@@ -143,11 +161,13 @@ async function translateKeys(
     const { pages, share } = await findPages(search.files, path, reply);
     if (pages.length === 0) continue;
     for (const page of reply.pages) removePage(wanted, space, page);
-    for (const page of pages) {
+    const kept = pages.slice(0, reply.pages.length + search.sparePages);
+    search.sparePages -= kept.length - reply.pages.length;
+    for (const page of kept) {
       addPage(result.pages, space, page);
       if (++count % search.sampleStep === 0) result.verified.push(page);
     }
-    result.matched += share * reply.pages.length;
+    result.matched += share * reply.pages.length * kept.length / pages.length;
   }
   return result;
 }

@@ -79,8 +79,10 @@ export function coldLines({ nodes }: Pick<Gathered, "nodes">): readonly string[]
 function describeCold({ listedBytes, missingBytes, unmatchedBytes }: Measurement): string | null {
   const share = (bytes: number) =>
     `${Math.round(100 * bytes / listedBytes)}% of the primary's ${megabytes(listedBytes)}`;
-  if (missingBytes > coldShare * listedBytes) return `is cold: it lacks ${share(missingBytes)}`;
-  if (unmatchedBytes <= coldShare * listedBytes) return null;
+  if (missingBytes + unmatchedBytes <= coldShare * listedBytes) return null;
+  if (missingBytes > Math.min(unmatchedBytes, coldShare * listedBytes)) {
+    return `is cold: it lacks ${share(missingBytes)}`;
+  }
   return `may be cold: page numbers differ for ${share(unmatchedBytes)}`;
 }
 
