@@ -75,6 +75,8 @@ export class Administration {
   readonly #deletedLogs = new DeletedLogFinder();
   #dumps: { connection: Connection; ids: string; results: Record<string, readonly Row[]> } | null =
     null;
+  /** Saves a login for each check of the disk. */
+  #logDirectory: string | null = null;
 
   constructor(parts: AdministrationParts) {
     this.#parts = parts;
@@ -238,7 +240,8 @@ export class Administration {
 
   /** Null if the agent cannot access the binary log directory. */
   async binaryLogDisk(): Promise<DiskSpace | null> {
-    return await diskSpace(await this.#binaryLogDirectory()).catch(() => null);
+    const directory = this.#logDirectory ?? await this.#binaryLogDirectory();
+    return await diskSpace(directory).catch(() => this.#logDirectory = null);
   }
 
   /** Every session that reads the binary log, those of members included. */
@@ -295,7 +298,7 @@ export class Administration {
 
   async #binaryLogDirectory(): Promise<string> {
     const [row = {}] = await this.#ask("SELECT @@GLOBAL.log_bin_basename AS base");
-    return text(row, "base").replace(/[^/]*$/, "");
+    return this.#logDirectory = text(row, "base").replace(/[^/]*$/, "");
   }
 
   async #planAccount(request: AccountRequest): Promise<AccountPlan & { readonly kind: "run" }> {

@@ -73,7 +73,7 @@ export const checks = {
   outsider_acknowledges: ["error", "An unmanaged replica acknowledges commits"],
   transactions_out_of_reach: ["error", "A replica needs binary logs that were purged"],
   history_forgotten: ["error", "The replica's GTID history was reset"],
-  binlog_space: ["warning", "Binary logs that are kept for an absent member will fill the disk"],
+  binlog_space: ["warning", "Binary logs will fill the disk"],
   gtid_set_large: ["warning", "gtid_executed is longer than xenon supports"],
   only_copy: ["error", "A rebuild would delete data that only this node has"],
   diverged: ["error", "Errant transactions may have changed data"],

@@ -4,7 +4,8 @@
  * keeps everything if one is unreachable, until the disk is about to fill.
  *
  * A file is purged one full interval after it first became removable. By then the members have
- * their executed transactions on disk, and a node being rebuilt has had time to join.
+ * their executed transactions on disk, and a node being rebuilt has had time to join. The
+ * interval is shorter while the disk fills quickly.
  *
  * Files within the minimum retention stay for readers outside the cluster, unless the disk is short
  * of space.
@@ -24,10 +25,11 @@ import {
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { Membership } from "../../../raft/types.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
 import type { Context } from "../context.ts";
 import { recentStandbys } from "../../base/schemas/standby.ts";
 import type { State } from "../../../raft/state.ts";
-import { formatDuration } from "../../../raft/reason_messages.ts";
+import { keptForMember, notPurged } from "./space_warnings.ts";
 
 type PurgeContext = Pick<
   Context,
@@ -63,7 +65,9 @@ const joinMs = 3_600_000;
 /** How often an unreachable member is rechecked, so that its warning is cleared soon. */
 const recheckMs = 5_000;
 const statusMs = 5_000;
-const warnMs = 7 * 86_400_000;
+/** The time between rounds while the disk would be full within `fillingIntervals`. */
+const diskCheckMs = 15_000;
+const fillingIntervals = 6;
 
 const notArchived = "they are not archived in the backup repository yet";
 const notReplicated = "a standby cluster has not applied them yet";
@@ -78,6 +82,8 @@ export class BinlogPurger {
   #unreachable: string | null = null;
   /** The previous round's target, which has now waited one interval. */
   #pendingTarget: string | null = null;
+  #freeBytes = 0;
+  #fillingAt = -Infinity;
   #copiedAt = -Infinity;
   #purgedEarlyAt = -Infinity;
   /** When each closed file was first seen, which bounds the age of one whose time cannot be read. */
@@ -116,16 +122,29 @@ export class BinlogPurger {
     });
   }
 
-  #startRounds(): void {
-    const { clock, config, log } = this.#options;
-    this.#cancel = clock.after(config.raft.purgeBinlogIntervalMs, () => {
-      this.round().catch((error) => {
-        const reason = messageOf(error);
-        log.write("warning", `Cannot remove binary logs: ${reason}`, {});
-      }).finally(() => {
-        if (!this.#stopped) this.#startRounds();
-      });
+  #startRounds(leftMs = this.#options.config.raft.purgeBinlogIntervalMs): void {
+    const { clock, log } = this.#options;
+    this.#cancel = clock.after(Math.min(leftMs, diskCheckMs), async () => {
+      const isDue = await this.#isFilling() || leftMs <= diskCheckMs;
+      if (isDue && !this.#stopped) {
+        await this.round().catch((error) =>
+          log.write("warning", `Cannot remove binary logs: ${messageOf(error)}`, {})
+        );
+      }
+      if (!this.#stopped) this.#startRounds(isDue ? undefined : leftMs - diskCheckMs);
     });
+  }
+
+  /** Stays true for one interval, because a purge hides the growth. */
+  async #isFilling(): Promise<boolean> {
+    const { administration, clock, config, facts } = this.#options;
+    const intervalMs = config.raft.purgeBinlogIntervalMs;
+    const disk = facts() && await administration.binaryLogDisk().catch(() => null);
+    if (disk === null) return false;
+    const bytesPerMs = (this.#freeBytes - disk.freeBytes) / diskCheckMs;
+    this.#freeBytes = disk.freeBytes;
+    if (bytesPerMs * fillingIntervals * intervalMs > disk.freeBytes) this.#fillingAt = clock.now();
+    return clock.now() - this.#fillingAt < intervalMs;
   }
 
   stop(): void {
@@ -155,17 +174,18 @@ export class BinlogPurger {
     const own = facts();
     const members = state().durable.membership;
     const member = members?.members.some(({ id }) => id === this.#options.self) === true;
-    const operatorChoice = store.current.memory.purge;
-    const enabled = operatorChoice ?? config.raft.purgeBinlog;
-    if (!enabled || members === null || !member || own === null) return this.#reset();
+    if (members === null || !member || own === null) return this.#reset();
     // An adopted cluster leaves retention to MySQL's own expiry settings, however full the disk.
-    if (members.adoptedPrimary !== undefined && operatorChoice !== true) return this.#reset();
+    const enabled = store.current.memory.purge ??
+      (config.raft.purgeBinlog && members.adoptedPrimary === undefined);
+    if (!enabled) return this.#reset(notPurged(await this.#timeLeftWithoutPurge()));
     const reports = await this.#ask(members, own);
     if (reports.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
     const { expired, removable: unheld, forSpace, ...forecast } = await this.#retention(logs);
     const absent = reports.filter((member) => member.absent).map(({ id }) => id);
-    this.#warn(absent, forecast);
+    this.#unreachable = absent[0] ?? null;
+    this.#options.reportFindings("purge", keptForMember(this.#unreachable, forecast.leftMs));
     const { archived, released } = releasable(
       logs,
       this.#options.archiveHold(),
@@ -261,27 +281,20 @@ export class BinlogPurger {
     };
   }
 
-  #warn([id]: readonly string[], { leftMs }: Pick<SpaceForecast, "leftMs">): void {
-    this.#unreachable = id ?? null;
-    if (id === undefined || leftMs > warnMs) return this.#options.reportFindings("purge", []);
-    const unitMs = leftMs > 3_600_000 ? 3_600_000 : 60_000;
-    const message = leftMs === 0
-      ? `the disk of the binary logs is about to fill, so they are no longer kept for ${id}, which may need a rebuild`
-      : `binary logs can be kept for ${id} for about ${
-        formatDuration(Math.max(1, Math.floor(leftMs / unitMs)) * unitMs)
-      } ` +
-        "more, after which it needs a rebuild";
-    const fix = "start or rebuild that member, or add disk space";
-    this.#options.reportFindings("purge", [{
-      name: "binlog_space",
-      message,
-      fix,
-      countsAt: Infinity,
-    }]);
+  /** Infinite while the free space exceeds the binary logs, so that a burst causes no warning. */
+  async #timeLeftWithoutPurge(): Promise<number> {
+    const { administration } = this.#options;
+    const disk = await administration.binaryLogDisk();
+    if (disk === null || disk.freeBytes > disk.totalBytes / 2) return Infinity;
+    const logs = await administration.binaryLogs();
+    const { leftMs } = await this.#retention(logs);
+    const isLarge = logs.reduce((sum, { bytes }) => sum + bytes, 0) > disk.freeBytes;
+    return logs.length > 2 && (isLarge || leftMs === 0) ? leftMs : Infinity;
   }
 
-  #reset(): void {
-    this.#warn([], { leftMs: Infinity });
+  #reset(findings: readonly Finding[] = []): void {
+    this.#unreachable = null;
+    this.#options.reportFindings("purge", findings);
     this.#keep(null);
   }
 

@@ -336,3 +336,33 @@ Deno.test("a file that a member may need goes only if it is absent, the disk is 
   );
   assert.ok(givenUp > 0);
 });
+
+/** Writes a file of 64 MB every 15 s to a disk of 3 GB. Returns the warnings until it is full. */
+async function fillQuickly(world: World): Promise<string> {
+  const [bytes, totalBytes] = [2 ** 26, 3 * 2 ** 30];
+  const warnings = new Set<string>();
+  world.files = [];
+  world.rounds.start();
+  for (let number = 1; number <= 100 && world.disk.freeBytes > 0; number++) {
+    const file = { name: `binlog.${number}`, bytes, previous: "", writtenAt: world.clock.now() };
+    world.files = [...world.files, file];
+    world.disk = { totalBytes, freeBytes: 2 ** 30 - world.files.length * bytes };
+    await world.clock.advance(15_000);
+    warnings.add(world.warning);
+  }
+  world.rounds.stop();
+  return [...warnings].join();
+}
+
+Deno.test("a disk that would fill within one interval is freed in time", async () => {
+  const world = new World();
+  world.executed.c = null;
+  assert.match(await fillQuickly(world), /can be kept for c.*no longer kept/);
+  assert.ok(world.disk.freeBytes > 0);
+});
+
+Deno.test("where purging is off, a filling disk is reported and nothing is removed", async () => {
+  const world = Object.assign(new World(), { leftToMysql: true });
+  assert.match(await fillQuickly(world), /in about 1 min.*xenon does not purge/);
+  assert.equal(world.files.length, 16);
+});

@@ -38,7 +38,11 @@ Deno.test(
         }
         await warns(/can be kept for \S+ for about \d+/);
         assert.ok(await logs(primary) > 4);
+        await primary.xenonOk("raft", "disablepurgebinlog");
         await leaveFree(primary, (used) => 0.07 * used);
+        await warns(/xenon does not purge.*xenon raft enablepurgebinlog/);
+        assert.ok(await logs(primary) > 4);
+        await primary.xenonOk("raft", "enablepurgebinlog");
         await warns(/no longer kept/);
         await cluster.waitFor(async () => await logs(primary) === 2);
         await leaveFree(primary, () => 2 ** 30);
