@@ -2,6 +2,7 @@
  * Adds tables outside InnoDB to a clone of the local server, which leaves them empty. Locking them for the whole copy
  * would stop replication, so a table is added only if its files have not changed since before the clone began.
  */
+import { readdir } from "node:fs/promises";
 import { type EngineTable, quoteTable } from "../../mysql/facts/engines.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
 
@@ -24,19 +25,20 @@ export async function watchTables(
   tables: readonly EngineTable[],
 ): Promise<CopyIdleTables> {
   const data = text((await query("SELECT @@datadir AS path"))[0] ?? {}, "path");
-  const watched = new Map<EngineTable, string>();
-  for (const table of tables.filter((one) => filesOf(one).length > 0)) {
-    if (!await flush(query, table)) continue;
-    const state = await stateOf(data, table);
-    if (state !== null) watched.set(table, state);
+  const watched: { table: EngineTable; paths: readonly string[]; state: string }[] = [];
+  for (const table of tables) {
+    const paths = await filesOf(data, table).catch(() => []);
+    if (paths.length === 0 || !await flush(query, table)) continue;
+    const state = await stateOf(data, paths);
+    if (state !== null) watched.push({ table, paths, state });
   }
   return async (target, signal) => {
     const copied: EngineTable[] = [];
-    for (const [table, state] of watched) {
+    for (const { table, paths, state } of watched) {
       signal.throwIfAborted();
-      const isUnchanged = async () => await stateOf(data, table) === state;
+      const isUnchanged = async () => await stateOf(data, paths) === state;
       if (!await isUnchanged()) continue;
-      const files = filesOf(table).map((file) => [file, `${target}/${file}.new`] as const);
+      const files = paths.map((file) => [file, `${target}/${file}.new`] as const);
       for (const [file, copy] of files) {
         await Deno.copyFile(`${data}/${file}`, copy);
       }
@@ -63,18 +65,33 @@ async function flush(
   return true;
 }
 
-/** MySQL encodes some accented letters differently. Such a table's files are not found, so it is not added. */
-function filesOf({ schema, name, engine }: EngineTable): readonly string[] {
-  const encode = (word: string) =>
-    word.replace(/\W/g, (character) => `@${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
-  return (extensions[engine.toUpperCase()] ?? []).map((end) =>
-    `${encode(schema)}/${encode(name)}.${end}`
+/** Relative paths. Rejects if they cannot be determined. */
+async function filesOf(data: string, { schema, name, engine }: EngineTable): Promise<string[]> {
+  const directory = await entryOf(data, schema, "");
+  return await Promise.all(
+    (extensions[engine.toUpperCase()] ?? []).map(async (end) =>
+      `${directory}/${await entryOf(`${data}/${directory}`, name, `.${end}`)}`
+    ),
   );
 }
 
+/** MySQL encodes a character as "@" and its code, but many non-ASCII letters as "@" and two characters. */
+async function entryOf(directory: string, name: string, suffix: string): Promise<string> {
+  const encoded = name.replace(
+    /\W/g,
+    (one) => `@${one.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  const pattern = encoded.replace(/@(?!00[0-7])..../g, "($&|@..)");
+  if (pattern === encoded) return encoded + suffix;
+  const expression = new RegExp(`^${pattern}${RegExp.escape(suffix)}$`);
+  const found = (await readdir(directory)).filter((entry) => expression.test(entry));
+  if (found.length !== 1) throw new Error(`${found.length} files match "${name}"`);
+  return found[0]!;
+}
+
 /** Null if the agent cannot read a file. */
-async function stateOf(data: string, table: EngineTable): Promise<string | null> {
-  const states = filesOf(table).map(async (path) => {
+async function stateOf(data: string, paths: readonly string[]): Promise<string | null> {
+  const states = paths.map(async (path) => {
     using file = await Deno.open(`${data}/${path}`);
     const { ino, size, ctime } = await file.stat();
     return [ino, size, ctime];

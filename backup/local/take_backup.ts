@@ -217,7 +217,9 @@ function copyProblems(
   inventory: Inventory,
   { name }: CopyMethod,
 ) {
-  return inventoryProblems(watchTables ? { ...inventory, tables: [] } : inventory, {
+  // MySQL does not start on a clone that has a table outside InnoDB with a backtick in its name.
+  const tables = inventory.tables.filter((table) => describeTable(table).includes("`"));
+  return inventoryProblems(watchTables ? { ...inventory, tables } : inventory, {
     method: name,
     purpose: "backup",
     storesKeys,

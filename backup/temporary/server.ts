@@ -143,23 +143,28 @@ export async function runServer(
   await killServerIn(workDirectory);
   signal?.throwIfAborted();
   if (succeeded(result)) return;
-  const log = lastErrors(workDirectory, startErrorsMax);
+  // The log is deleted with the failed job's directory, so the error does not refer to it.
+  const log = quoteErrors(`${workDirectory}/error.log`, startErrorsMax);
   throw new ServerFailure(failure, `${describeResult(result)}; ${log}`);
 }
 
-/** Quotes the last lines of the server's log. A long line is cut after a word. */
 export function lastErrors(directory: string, count = 3): string {
   const path = `${directory}/error.log`;
+  return `${quoteErrors(path, count)} (see ${path})`;
+}
+
+/** The last lines of the server's log. A long line is cut after a word. */
+function quoteErrors(path: string, count: number): string {
   using file = Deno.openSync(path);
   file.seekSync(Math.max(0, file.statSync().size - logBytesMax), Deno.SeekMode.Start);
   const bytes = new Uint8Array(logBytesMax);
   const lines = new TextDecoder().decode(bytes.subarray(0, file.readSync(bytes) ?? 0)).trimEnd()
     .split("\n");
-  const errors = lines.filter((line) => line.includes("[ERROR]"));
-  const quoted = (errors.length > 0 ? errors : lines).slice(-count)
+  // A copy of a replica always logs MY-010529, because it has no relay logs.
+  const errors = lines.filter((line) => line.includes("[ERROR]") && !line.includes("[MY-010529]"));
+  return (errors.length > 0 ? errors : lines).slice(-count)
     .map((line) => line.length > 600 ? `${line.slice(0, 600).replace(/\s+\S*$/, "")} ...` : line)
     .join(" ");
-  return `${quoted} (see ${path})`;
 }
 
 function commandLine(

@@ -95,7 +95,13 @@ async function backUpMany(primary: ClusterNode): Promise<void> {
     "CREATE DATABASE legacy",
     ...tables,
     "INSERT INTO legacy.t99 VALUES (1)",
+    "CREATE TABLE legacy.`a-é全` (n INT) ENGINE=MyISAM",
+    "CREATE TABLE legacy.`a``b` (n INT) ENGINE=MyISAM",
   );
+  const { stderrTail } = await primary.xenon(["backup", "now"]);
+  const [, advice] = /"(ALTER TABLE .*? ENGINE=InnoDB)"/.exec(stderrTail) ?? [];
+  assert.ok(advice, stderrTail);
+  await writeArchived(primary, advice);
   assert.match(
     await primary.xenonOk("backup", "now"),
     /lacks the rows of shop\.in-MEMORY \(MEMORY\)\n/,
