@@ -251,7 +251,8 @@ export class MemberProbes {
   /** Waits for a second run, because transactions that were just purged may be in transit. */
   #checkPurged(self: NodeInfo, primary: NodeInfo | undefined): readonly Finding[] {
     const { protocol, state } = this.#options;
-    const missing = primary === undefined || self.server === null || state().server.errant
+    const { errant, health } = state().server;
+    const missing = primary === undefined || self.server === null || errant || health !== "alive"
       ? EMPTY_POSITION
       : protocol.positions.subtract(position(primary.purged), position(self.held));
     this.#lacking = missing === EMPTY_POSITION ? 0 : this.#lacking + 1;

@@ -78,10 +78,11 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
   let held = "";
   let reported: readonly string[] = [];
   const members = ["a:1", "b:1"].map((id) => ({ id, member: id, kind: "voter" }));
+  const server = { errant: false, health: "alive" };
   const state = {
     role: "follower",
     leader: { id: "a:1" },
-    server: { errant: false },
+    server,
     durable: { membership: { cluster: "c", epoch: 1, members } },
   } as unknown as State;
   const probes = new MemberProbes({
@@ -104,6 +105,11 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
   await clock.advance(5_000);
   await probes.run((findings) => reported = findings.map(({ name }) => name));
   assert.deepEqual(reported, ["transactions_out_of_reach"]);
+  server.health = "dead";
+  await probes.run((findings) => reported = findings.map(({ name }) => name));
+  assert.deepEqual(reported, [], "a server that is down has no known GTID set");
+  server.health = "alive";
+  await probes.run(() => {});
   held = dump;
   await clock.advance(5_000);
   await probes.run((findings) => reported = findings.map(({ name }) => name));

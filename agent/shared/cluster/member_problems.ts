@@ -113,12 +113,12 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   return problems.map((problem) => whenSafe(problem, status.id, { nodes: cluster.nodes, view }));
 }
 
-function warningsOf({ troubles, role }: NodeStatus, view: NodeStatus): readonly Problem[] {
+function warningsOf({ troubles, role, mysql }: NodeStatus, view: NodeStatus): readonly Problem[] {
   const sourceFails = view.troubles.some(({ name }) => name === "binlog_missing");
   return troubles.map((warning) => {
     const [{ name }, message] = [warning, oneLine(warning.sentence)];
     // Clients get errors before the server stalls enough for a failover.
-    if (name === "disk_nearly_full" && role === "LEADER") {
+    if (name === "disk_nearly_full" && role === "LEADER" && mysql.state === "ALIVE") {
       const what = `${message}; until then, move the primary`;
       return { name, ...remedy(what, "xenon cluster switchover") };
     }
