@@ -30,7 +30,8 @@ const freeBytesPerPage = 128;
 
 export async function readPoolStatus(query: Query) {
   const rows = await query(
-    "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Innodb_buffer_pool%' OR Variable_name LIKE 'Innodb_rows%'",
+    "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Innodb%' " +
+      "OR Variable_name IN ('Created_tmp_disk_tables', 'Threads_connected')",
   );
   const row = Object.fromEntries(rows.map((row) => [text(row, "Variable_name"), row["Value"]]));
   const number = (name: string) => integer(row, `Innodb_${name}`);
@@ -44,6 +45,9 @@ export async function readPoolStatus(query: Query) {
     dataPages: number("buffer_pool_pages_data"),
     freePages: number("buffer_pool_pages_free"),
     dataBytes: number("buffer_pool_bytes_data"),
+    addedBytes: (number("pages_read") + number("pages_created")) * number("page_size"),
+    diskTables: integer(row, "Created_tmp_disk_tables"),
+    connections: integer(row, "Threads_connected"),
     /** The applier reads each row that it updates or deletes. */
     rowsSelected: number("rows_read") - number("rows_updated") - number("rows_deleted"),
   };

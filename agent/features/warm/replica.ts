@@ -20,6 +20,8 @@ const roundMs = 900_000;
 export class ReplicaWarming {
   readonly #context: AgentContext;
   #askedAt = 0;
+  /** The server's counter at the end of the last complete round. */
+  #addedBytes = 0;
   #reads: ReadCount & { readonly scope: string } | null = null;
   #round = {
     mode: "measure" as Mode,
@@ -73,8 +75,7 @@ export class ReplicaWarming {
     if (intervalMs === 0 || scope === "" || before && clock.now() - before.at < intervalMs) return;
     const status = node()?.status();
     if (status?.role !== "FOLLOWER" || status.unfit !== null) return;
-    const { rowsSelected } = await readPoolStatus(query);
-    const reads = this.#reads = { scope, rowsSelected, at: clock.now() };
+    const reads = this.#reads = { ...await readPoolStatus(query), scope, at: clock.now() };
     if (before === null) return;
     const call = { method: "raft.successors", params: {}, deadlineMs: replyMs } as const;
     const answer = await callPeer(peers, status.leader, call);
@@ -86,10 +87,13 @@ export class ReplicaWarming {
 
   async request(mode: Mode): Promise<Progress> {
     const { warmIntervalMs, warmTimeoutMs } = this.#context.config.mysql;
+    const { addedBytes } = await readPoolStatus(this.#context.query);
     const { progress, mode: current } = this.#round;
     const measurement = this.measurement(progress.running ? undefined : warmIntervalMs);
     const isKnown = measurement !== null &&
-      (mode === "measure" ? progress.running : !needsLoad(measurement));
+      (mode === "measure"
+        ? progress.running
+        : !needsLoad(measurement, addedBytes - this.#addedBytes));
     if (isKnown || warmTimeoutMs === 0) {
       return { running: false, measurement, loadedBytes: 0, reason: null };
     }
@@ -163,5 +167,6 @@ export class ReplicaWarming {
     const isLagging = () => !(parseInt(node()!.status().mysql.secondsBehind) <= lagSecondsMax);
     const options = { ...this.#context, ...round, primary: { segments, ranges }, isLagging };
     await this.pool.use((pool) => runRound({ ...options, pool }), signal);
+    this.#addedBytes = (await readPoolStatus(query)).addedBytes;
   }
 }

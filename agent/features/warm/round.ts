@@ -35,19 +35,27 @@ const lagMsMax = 10_000;
 const sliceMs = 5;
 /** Above this rate, a replica serves reads of its own. */
 const rowsPerSecondMax = 20;
+/** An allowance for the rows of the process list that are not connections. */
+const systemThreads = 50;
 
 export interface ReadCount {
   readonly rowsSelected: number;
+  readonly diskTables: number;
+  readonly connections: number;
   readonly at: number;
 }
 
 export function servesReads(before: ReadCount, now: ReadCount): boolean {
   const seconds = Math.max(1, (now.at - before.at) / 1_000);
-  return now.rowsSelected - before.rowsSelected > rowsPerSecondMax * seconds;
+  // Monitoring reads the process list, which MySQL copies to a temporary InnoDB table.
+  const lists = Math.min(now.diskTables - before.diskTables, seconds);
+  const monitoring = lists * (now.connections + systemThreads);
+  return now.rowsSelected - before.rowsSelected - monitoring > rowsPerSecondMax * seconds;
 }
 
-export function needsLoad({ missingBytes, listedBytes }: Measurement): boolean {
-  return missingBytes > startShare * listedBytes;
+/** Each page that was added to the pool since the measurement may have evicted a listed one. */
+export function needsLoad({ missingBytes, listedBytes }: Measurement, addedBytes: number): boolean {
+  return missingBytes + addedBytes > startShare * listedBytes;
 }
 
 export async function runRound(round: Round): Promise<void> {

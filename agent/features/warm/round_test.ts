@@ -7,7 +7,7 @@ import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { Progress } from "../../base/schemas/warm.ts";
 import { readRanges } from "./key_ranges.ts";
 import { buildList, readList } from "./page_list.ts";
-import { type Round, runRound } from "./round.ts";
+import { type Round, runRound, servesReads } from "./round.ts";
 
 const range = (from: number, count: number) => Array.from({ length: count }, (_, n) => from + n);
 
@@ -30,7 +30,14 @@ class Pool {
     walk: (_: string, accept: (page: TreePage) => boolean) => this.#walk(accept),
   } as unknown as DataFiles;
   status = () =>
-    Promise.resolve({ busy: false, dataPages: 120, freePages: 0, rowsSelected: this.rowsSelected });
+    Promise.resolve({
+      busy: false,
+      dataPages: 120,
+      freePages: 0,
+      rowsSelected: this.rowsSelected,
+      diskTables: 0,
+      connections: 0,
+    });
 
   /** Each page has one row, and each parent twenty leaves. */
   *#walk(accept: (page: TreePage) => boolean) {
@@ -162,4 +169,11 @@ Deno.test("a list of 256 GB and 30,000 tablespaces is sent in small replies", ()
     from = reply.next;
   }
   assert.equal(count, list.length);
+});
+
+Deno.test("queries of the process list do not count as reads", () => {
+  const before = { at: 0, rowsSelected: 0, diskTables: 0, connections: 5_000 };
+  assert.ok(!servesReads(before, { ...before, at: 2_000, rowsSelected: 5_020, diskTables: 1 }));
+  assert.ok(servesReads(before, { ...before, at: 2_000, rowsSelected: 5_020 }));
+  assert.ok(servesReads(before, { ...before, at: 2_000, rowsSelected: 50_000, diskTables: 100 }));
 });

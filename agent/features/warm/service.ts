@@ -29,8 +29,8 @@ export function openWarming(context: AgentContext, resources: AsyncDisposableSta
   const methods = serve({
     "warm.pages": (params) => refusing(() => lists.read(params)),
     "warm.ranges": (params) => refusing(() => lists.ranges(params)),
-    "warm.measure": () => replica.request("measure"),
-    "warm.start": () => replica.request("switchover"),
+    "warm.measure": () => refusing(() => replica.request("measure")),
+    "warm.start": () => refusing(() => replica.request("switchover")),
     "warm.progress": () => replica.progress(),
   });
   return { methods, measurement: () => replica.measurement() };

@@ -14,6 +14,7 @@ import { assessCluster } from "./verdict.ts";
 import { describe, switchoverBlocker } from "../../base/schemas/checks.ts";
 import { assessMember } from "./assessment.ts";
 import { callPeer, isError, isUnreachable } from "../../base/schemas/calls.ts";
+import { plural } from "../../../lib/text.ts";
 import { pollUntil } from "../../../lib/clock.ts";
 import { fromReleased } from "../../base/schemas/released_keys.ts";
 
@@ -157,7 +158,9 @@ export function describePlan(
       return { node: id, message: `not eligible: ${oneLine(refused.sentence)}` };
     }
     const time = unappliedMs > 0 ? `, about ${seconds(unappliedMs)}` : "";
-    const lag = unapplied === 0 ? "caught up" : `${unapplied} transactions to apply first${time}`;
+    const lag = unapplied === 0
+      ? "caught up"
+      : `${plural(unapplied, "transaction")} to apply first${time}`;
     const rank = id === to ? "would be promoted" : "also eligible";
     return { node: id, message: `${rank}: ${lag}${describePolicy(policy)}` };
   });

@@ -11,6 +11,8 @@ const measurePollsMax = 10;
 const pollsPerReport = 5;
 /** A smaller share of missing or unmatched pages is not reported. */
 const coldShare = 0.2;
+/** The same after a load, which would otherwise seem complete. */
+const incompleteShare = 0.05;
 
 /** Returns true if it took so long that the cluster may have changed. */
 export async function warmTarget(
@@ -30,7 +32,7 @@ export async function warmTarget(
     if (polls % pollsPerReport !== 0) continue;
     const state = measurement === null
       ? "comparing it with the primary's"
-      : `read ${megabytes(loadedBytes)} for a list of ${megabytes(measurement.listedBytes)}`;
+      : `loaded ${megabytes(loadedBytes)}; the primary uses ${megabytes(measurement.listedBytes)}`;
     report(`Warming the buffer pool of ${to}: ${reason === null ? state : `waiting, ${reason}`}`);
   }
 }
@@ -64,7 +66,8 @@ export function describeResult(id: string, progress: Progress): string | null {
   const { measurement, loadedBytes, reason } = progress;
   const [pool, loaded] = [`buffer pool of ${id}`, megabytes(loadedBytes)];
   if (reason !== null) return `Stopped warming the ${pool} after ${loaded}: ${oneLine(reason)}`;
-  const cold = measurement && describeCold(measurement);
+  const cold = measurement &&
+    describeCold(measurement, loadedBytes > 0 ? incompleteShare : coldShare);
   if (loadedBytes === 0) return cold && `The ${pool} ${cold}`;
   return `Loaded ${loaded} into the ${pool}${cold === null ? "" : `, which ${cold}`}`;
 }
@@ -76,10 +79,13 @@ export function coldLines({ nodes }: Pick<Gathered, "nodes">): readonly string[]
   });
 }
 
-function describeCold({ listedBytes, missingBytes, unmatchedBytes }: Measurement): string | null {
+function describeCold(
+  { listedBytes, missingBytes, unmatchedBytes }: Measurement,
+  shareMin = coldShare,
+): string | null {
   const share = (bytes: number) =>
     `${Math.round(100 * bytes / listedBytes)}% of the primary's ${megabytes(listedBytes)}`;
-  if (missingBytes + unmatchedBytes <= coldShare * listedBytes) return null;
+  if (missingBytes + unmatchedBytes <= shareMin * listedBytes) return null;
   if (missingBytes > Math.min(unmatchedBytes, coldShare * listedBytes)) {
     return `is cold: it lacks ${share(missingBytes)}`;
   }

@@ -142,6 +142,16 @@ async function keptWarm(node: ClusterNode): Promise<void> {
   await node.sql("SET GLOBAL innodb_io_capacity = 2000");
   await configure(node, "interval", "1s");
   await waitFor(() => /Loaded \d+ MB/.test(node.log().slice(length)), () => node.logTail());
-  await configure(node, "interval", "0");
+  await configure(node, "interval", "5m");
   await assertWarm(node);
+  const warm = async (method: "warm.start" | "warm.progress") => Object(await node.call(method));
+  const finished = () =>
+    waitFor(async () => !(await warm("warm.progress")).running, "warming does not end");
+  await finished();
+  // A scan outdates the recent measurement.
+  await evict(node);
+  await warm("warm.start");
+  await finished();
+  await assertWarm(node);
+  await configure(node, "interval", "0");
 }
