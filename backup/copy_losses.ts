@@ -34,7 +34,7 @@ export function uncopiedTables(
 }
 
 /** The first names of a list, and how many more there are. */
-export function listed(names: readonly string[]): string {
+export function abbreviateNames(names: readonly string[]): string {
   const shown = names.slice(0, shownMax).join(", ");
   const more = names.length - shownMax;
   if (more <= 0) return shown;
@@ -60,7 +60,7 @@ function engineProblem(inventory: Inventory, { method, seeds }: CopyKind): strin
     : uncopiedTables(inventory, "xtrabackup").length === 0
     ? ", or use --method=xtrabackup"
     : "";
-  return `the rows of ${listed(tables.map(describeTable))} are not copied: ` +
+  return `the rows of ${abbreviateNames(tables.map(describeTable))} are not copied: ` +
     `convert ${tables.length === 1 ? "the table" : "each table"} ${how}${other}`;
 }
 
@@ -83,7 +83,9 @@ function encryptionProblem(
     ? "use --method=clone"
     : "it is backed up only by clone, with a file keyring, into a [repository] that was created with a key-file; " +
       "otherwise use a backup tool that manages keys, or turn the encryption off";
-  return `encrypted data (${listed(names)}) would be unreadable without the keyring: ${remedy}`;
+  return `encrypted data (${
+    abbreviateNames(names)
+  }) would be unreadable without the keyring: ${remedy}`;
 }
 
 /** A clone writes such files to the donor's own paths, and xtrabackup does not put them back there. */
@@ -97,6 +99,6 @@ function externalProblem(
     ? "use --method=clone"
     : `use another backup tool, or move their tables on the primary with "${move}innodb_system" ` +
       `and "${move}innodb_file_per_table" and drop the empty general tablespaces`;
-  const files = listed(externalFiles);
+  const files = abbreviateNames(externalFiles);
   return `tablespaces outside the data directory, such as ${files}, are not copied: ${remedy}`;
 }

@@ -3,11 +3,11 @@
  * primary if no replica qualifies.
  */
 
-/** A member and its status. `seen` is null if its agent did not respond. */
+/** A member. Its `status` is null if its agent did not respond. */
 export interface DonorCandidate {
   /** `host:port` of its agent. */
   readonly id: string;
-  readonly seen: {
+  readonly status: {
     readonly role: string;
     readonly alive: boolean;
     /** Both replication threads run. */
@@ -62,18 +62,18 @@ export function chooseDonor(
   const judged = others.map((candidate) => ({
     candidate,
     problem: problemOf(candidate) ?? leaderContactProblem(candidate, candidates) ??
-      (from === null && candidate.seen?.delayed ? `${candidate.id} is a delayed replica` : null),
+      (from === null && candidate.status?.delayed ? `${candidate.id} is a delayed replica` : null),
   }));
   const able = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
-  const trusted = able.filter(({ seen }) => !seen?.suspect);
+  const trusted = able.filter(({ status }) => !status?.suspect);
   const fit = trusted.length > 0 ? trusted : able;
   const caveat = trusted.length > 0 ? "" : "; its data is suspect, and so is the copy";
-  const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");
+  const followers = fit.filter(({ status }) => status?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);
   if (best !== undefined) {
     return { kind: "donor", donor: best, why: preferenceOf(best) + caveat };
   }
-  const leader = fit.find(({ seen }) => seen?.role === "LEADER");
+  const leader = fit.find(({ status }) => status?.role === "LEADER");
   if (leader !== undefined) {
     const why = from === null ? "the primary, because no replica qualifies" : "the primary";
     return { kind: "donor", donor: leader, why: why + caveat };
@@ -85,36 +85,38 @@ export function chooseDonor(
  * Why a member cannot be the donor, or null. With `maySend` it may already be busy with this copy.
  */
 export function problemOf(
-  { id, seen }: DonorCandidate,
+  { id, status }: DonorCandidate,
   { maySend }: { readonly maySend: boolean } = { maySend: false },
 ): string | null {
-  if (seen === null) return `${id} cannot be the donor: its agent is not responding`;
+  if (status === null) return `${id} cannot be the donor: its agent is not responding`;
   const refuse = (why: string) => `${id} cannot be the donor: ${why}`;
-  if (!seen.alive) return refuse("its MySQL server is not responding");
-  if (seen.role === "WITNESS") return refuse("it is a witness and has no data");
-  if (seen.role === "INVALID") return refuse("it is INVALID (diverged from the primary)");
-  if (seen.errant) return refuse('it has errant transactions; see "xenon errant list"');
-  if (seen.backup !== "NONE" && !maySend) return refuse(`it is busy (backup state ${seen.backup})`);
-  if (seen.role === "LEADER") return null;
+  if (!status.alive) return refuse("its MySQL server is not responding");
+  if (status.role === "WITNESS") return refuse("it is a witness and has no data");
+  if (status.role === "INVALID") return refuse("it is INVALID (diverged from the primary)");
+  if (status.errant) return refuse('it has errant transactions; see "xenon errant list"');
+  if (status.backup !== "NONE" && !maySend) {
+    return refuse(`it is busy (backup state ${status.backup})`);
+  }
+  if (status.role === "LEADER") return null;
   // xtrabackup may have stopped the applier for this copy.
-  if (!seen.replicates && !(maySend && seen.backup !== "NONE")) {
+  if (!status.replicates && !(maySend && status.backup !== "NONE")) {
     return refuse("it is not replicating");
   }
-  const behind = seen.secondsBehind ?? 0;
+  const behind = status.secondsBehind ?? 0;
   return behind > secondsBehindMax ? refuse(`it is ${behind} s behind the primary`) : null;
 }
 
 export function isSuspect(members: readonly DonorCandidate[], id: string): boolean {
-  return members.some((member) => member.id === id && member.seen?.suspect === true);
+  return members.some((member) => member.id === id && member.status?.suspect === true);
 }
 
 /** A node without contact to the leader may have diverged without knowing it. */
 function leaderContactProblem(
-  { id, seen }: DonorCandidate,
+  { id, status }: DonorCandidate,
   all: readonly DonorCandidate[],
 ): string | null {
-  const led = all.some((one) => one.seen?.role === "LEADER");
-  return led && seen?.hasNoLeader === true
+  const led = all.some((member) => member.status?.role === "LEADER");
+  return led && status?.hasNoLeader === true
     ? `${id} cannot be the donor: it has no contact with the leader`
     : null;
 }
@@ -122,17 +124,17 @@ function leaderContactProblem(
 /** Voters before idle nodes and learners, then the least lag, then by name. */
 function byPreference(left: DonorCandidate, right: DonorCandidate): number {
   return rankOf(left) - rankOf(right) ||
-    (left.seen?.secondsBehind ?? 0) - (right.seen?.secondsBehind ?? 0) ||
+    (left.status?.secondsBehind ?? 0) - (right.status?.secondsBehind ?? 0) ||
     (left.id < right.id ? -1 : 1);
 }
 
-function rankOf({ seen }: DonorCandidate): number {
-  return seen?.role === "FOLLOWER" ? 0 : 1;
+function rankOf({ status }: DonorCandidate): number {
+  return status?.role === "FOLLOWER" ? 0 : 1;
 }
 
-function preferenceOf({ seen }: DonorCandidate): string {
-  const behind = seen?.secondsBehind ?? null;
-  const kind = seen?.role === "FOLLOWER" ? "healthy replica" : `healthy ${seen?.role} node`;
+function preferenceOf({ status }: DonorCandidate): string {
+  const behind = status?.secondsBehind ?? null;
+  const kind = status?.role === "FOLLOWER" ? "healthy replica" : `healthy ${status?.role} node`;
   return behind === null ? kind : `${kind}, ${behind} s behind`;
 }
 

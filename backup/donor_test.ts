@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { chooseDonor, type DonorCandidate, problemOf } from "./donor.ts";
 
-type Seen = NonNullable<DonorCandidate["seen"]>;
+type Seen = NonNullable<DonorCandidate["status"]>;
 
-function member(id: string, seen: Partial<Seen> | null): DonorCandidate {
-  if (seen === null) return { id, seen };
+function member(id: string, status: Partial<Seen> | null): DonorCandidate {
+  if (status === null) return { id, status };
   return {
     id,
-    seen: {
+    status: {
       role: "FOLLOWER",
       alive: true,
       replicates: true,
@@ -16,7 +16,7 @@ function member(id: string, seen: Partial<Seen> | null): DonorCandidate {
       mysql: { host: "h", port: 3306 },
       version: "8.0.36",
       executed: "",
-      ...seen,
+      ...status,
     },
   };
 }

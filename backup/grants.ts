@@ -67,7 +67,7 @@ interface Grant {
 function readGrant(line: string): Grant | null {
   const [, privileges = "", scope = ""] = /^GRANT (.+?) ON (\S+) TO /.exec(line) ?? [];
   if (scope === "") return null;
-  const names = privileges.split(",").map((one) => one.trim().toUpperCase());
+  const names = privileges.split(",").map((privilege) => privilege.trim().toUpperCase());
   return { privileges: new Set(names), scope: scope.replaceAll("`", "") };
 }
 

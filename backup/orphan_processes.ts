@@ -24,7 +24,7 @@ export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promi
     for (const { pid } of found) kill(pid);
     // A killed process loses its arguments before its last thread has closed the files.
     const exiting = left.filter(({ pid, startTime }) =>
-      !found.some((one) => one.pid === pid) && !isReleased(readStat(pid), startTime)
+      !found.some((stat) => stat.pid === pid) && !isReleased(readStat(pid), startTime)
     );
     left = [...found, ...exiting];
     if (left.length === 0) return;

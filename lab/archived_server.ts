@@ -9,7 +9,7 @@ import type { Repository } from "../backup/repository/repository.ts";
 import { type ObservedSettings, observeSettings } from "../backup/server_settings.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import type { Row } from "../mysql/client/client.ts";
-import { readVariables } from "../mysql/server/server_location.ts";
+import { readStartVariables } from "../mysql/server/server_location.ts";
 import {
   connectAsRoot,
   type CreateSandbox,
@@ -156,5 +156,5 @@ export class ArchivedServer implements AsyncDisposable {
 }
 
 export async function labRestoreHost(mysqld: string): Promise<RestoreHost> {
-  return { mysqld, variables: await readVariables({ mysqld, args: ["--no-defaults"] }) };
+  return { mysqld, variables: await readStartVariables({ mysqld, args: ["--no-defaults"] }) };
 }

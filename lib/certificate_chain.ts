@@ -72,7 +72,10 @@ export async function peerProblem(
     }
     const outdated = validityProblem(leaf);
     if (outdated !== null) return `the certificate is invalid: ${outdated}`;
-    const chain: Chain = [leaf, ...intermediates.filter((one) => validityProblem(one) === null)];
+    const chain: Chain = [
+      leaf,
+      ...intermediates.filter((issuer) => validityProblem(issuer) === null),
+    ];
     const authorities = pemCertificates(ca).flatMap(parseAuthority);
     if (authorities.some(({ raw }) => raw.equals(leaf.raw))) return null;
     if ((await authoritiesOf(chain, authorities)).length > 0) return null;
@@ -148,7 +151,9 @@ function parseAuthority(pem: string): X509Certificate[] {
 function presented(peer: PresentedCertificate | undefined): X509Certificate[] {
   const chain = new Set<PresentedCertificate>();
   // A self-signed certificate is its own issuer.
-  for (let one = peer; one?.raw && !chain.has(one); one = one.issuerCertificate) chain.add(one);
+  for (let link = peer; link?.raw && !chain.has(link); link = link.issuerCertificate) {
+    chain.add(link);
+  }
   return [...chain].slice(0, chainLengthMax).map(({ raw }) => new X509Certificate(raw));
 }
 

@@ -111,8 +111,8 @@ export async function run(
   let exited = false;
   const written = options.stdin === undefined
     ? Promise.resolve()
-    : writeAll(child.stdin, options.stdin, () => exited);
-  const ended = await endOf(child, options);
+    : writeInput(child.stdin, options.stdin, () => exited);
+  const ended = await waitForChild(child, options);
   exited = true;
   await drain(pipes);
   await valueWithin(written, pipeDrainMs);
@@ -207,7 +207,7 @@ function notStartedReason(error: unknown): string {
 }
 
 /** Waits for the child. On timeout or abort it sends SIGTERM, then SIGKILL. */
-async function endOf(child: Deno.ChildProcess, options: RunOptions): Promise<ProcessEnd> {
+async function waitForChild(child: Deno.ChildProcess, options: RunOptions): Promise<ProcessEnd> {
   const stop = stopRequest(options);
   const first = await Promise.race([child.status, stop.requested]);
   stop.cancel();
@@ -292,7 +292,7 @@ async function drain(pipes: readonly Pipe[]): Promise<void> {
   if (ended === undefined) await Promise.all(pipes.map((pipe) => pipe.cancel()));
 }
 
-async function writeAll(
+async function writeInput(
   stream: WritableStream<Uint8Array>,
   input: string | AsyncIterable<string>,
   exited: () => boolean,

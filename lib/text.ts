@@ -9,8 +9,8 @@ export function messageOf(error: unknown): string {
 }
 
 /** "1 file", "2 files". */
-export function plural(count: number | bigint, one: string, many = `${one}s`): string {
-  return `${count} ${Number(count) === 1 ? one : many}`;
+export function plural(count: number | bigint, singular: string, many = `${singular}s`): string {
+  return `${count} ${Number(count) === 1 ? singular : many}`;
 }
 
 /** Formats an address for messages as `host:port`, with an IPv6 host in brackets. */

@@ -17,7 +17,7 @@ import {
   type WaitCountChange,
 } from "./operations/primary.ts";
 import { CloneDonor, type CloneDonorParts } from "./operations/clone_donor.ts";
-import { demote, type DemoteParts } from "./operations/demote.ts";
+import { type DemoteParts, demotePrimary } from "./operations/demote.ts";
 import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
 import type {
   DatabaseSettings,
@@ -298,7 +298,7 @@ export class MysqlDatabase implements AsyncDisposable {
     return this.#executor.change("demote", { scope }, async (_, signal) => {
       const refusal = rollbackRefusal(await this.#executor.readFacts("work"));
       if (refusal !== null) throw new Error(`Cannot stop writes: ${refusal}`);
-      return await demote({ ...scope, ...parts, ...how, closeLater, signal });
+      return await demotePrimary({ ...scope, ...parts, ...how, closeLater, signal });
     });
   }
 
@@ -352,9 +352,9 @@ export class MysqlDatabase implements AsyncDisposable {
       "reconcile",
       { warn },
       async (runner, signal) => {
-        const seen = fresh ? facts : await this.#executor.readFacts("work");
+        const current = fresh ? facts : await this.#executor.readFacts("work");
         const parts = { runner, signal, goal, accounts: this.#accounts, events: this.#events };
-        return await reconcile(parts, seen);
+        return await reconcile(parts, current);
       },
     );
     if (mustFence) await this.fence(this.#settings.fenceMs);

@@ -431,7 +431,7 @@ function isLastToWrite(config: Config, state: Leader, id: NodeId): boolean {
   const { membership } = state.durable;
   if (readOnlyPolicy(config) === null || membership === null) return false;
   const able = ackers(membership).map((member) => member.id)
-    .filter((one) => one !== config.id && !isNeverPrimary(state, one));
+    .filter((voter) => voter !== config.id && !isNeverPrimary(state, voter));
   return able.includes(id) && able.length === 1;
 }
 

@@ -124,12 +124,12 @@ function couldLead(
 ): boolean {
   if (membership === null) return false;
   const { n, k } = quorum(membership);
-  const certain = voters.filter((one) => one.ineligibleName !== "transactions_uncertain");
+  const certain = voters.filter((voter) => voter.ineligibleName !== "transactions_uncertain");
   const elected = voters.length === n ||
     certain.includes(successor) && certain.length >= votesNeeded(membership);
   const servers = voters.filter(({ id, ineligibleName }) =>
     (id === successor.id || ineligibleName !== "transactions_extra") &&
-    ackers(membership).some((one) => one.id === id)
+    ackers(membership).some((member) => member.id === id)
   );
   return elected && servers.includes(successor) && servers.length > k;
 }

@@ -106,8 +106,8 @@ export function assess(
 ): Assessment | null {
   const membership = newestList(replies);
   if (membership === null) return null;
-  const unreachable = membership.members.map((member) => member.id).filter((one) =>
-    !replies.has(one)
+  const unreachable = membership.members.map((member) => member.id).filter((node) =>
+    !replies.has(node)
   );
   const known = { membership, replies };
   const excluded = [...replies.keys()].filter((node) => isExcluded(config, { id, node }, known));
@@ -122,7 +122,7 @@ export function assess(
   const waits = own?.leader === id && own.blocked && unreachable.length + excluded.length > 0;
   const commits = canCommit(stable) && !waits;
   const leader = [...replies.values()].map((reply) => reply.leader)
-    .find((one) => one !== null && (commits || one !== id)) ?? null;
+    .find((node) => node !== null && (commits || node !== id)) ?? null;
   const lasting = electableAmong(config, stable).filter((node) => electable.includes(node));
   const refused: Reason | null = leader !== null
     ? { name: "cluster_led", node: leader }
@@ -302,7 +302,9 @@ export function listWithout(
     alone && member.kind === "witness" ? { ...member, kind: "learner" } : member
   );
   const former = before.members
-    .filter((member) => !members.some((one) => one.id === member.id && one.since === member.since))
+    .filter((member) =>
+      !members.some((kept) => kept.id === member.id && kept.since === member.since)
+    )
     .map((member) => replicaOf(member));
   const index = before.members.findIndex((member) => member.id === id);
   const terms = [...replies.values()].map(({ term }) => term);

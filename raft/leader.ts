@@ -292,14 +292,14 @@ export function leaderServer(
   const durable = withUnsafeSettings(state.durable, view);
   const written = durable === state.durable ? [] : [persisting(durable)];
   const why = state.why?.name === "server_stalled" ? null : state.why;
-  const seen = { ...state, durable, server: view, stalledSince: null, why };
+  const updated = { ...state, durable, server: view, stalledSince: null, why };
   // Decided on a fresh poll, because the promotion continues as soon as the applier is done.
-  const node = soonerSuccessor(config, seen, at);
+  const node = soonerSuccessor(config, updated, at);
   if (node !== null) {
     const why = { name: "successor_sooner", node } as const;
-    return resign(config, { ...seen, yieldedAt: at }, { at, why });
+    return resign(config, { ...updated, yieldedAt: at }, { at, why });
   }
-  return [{ ...seen, durable: withCommitted(seen, view) }, written];
+  return [{ ...updated, durable: withCommitted(updated, view) }, written];
 }
 
 /** Resigns for a stalled server as soon as a failover is better than waiting. */

@@ -18,8 +18,8 @@ export function quorumOf(n: number): Quorum {
 }
 
 /** Formats a count: "1 acknowledgement", "2 acknowledgements". */
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
+export function counted(count: number, singular: string, many = `${singular}s`): string {
+  return `${count} ${count === 1 ? singular : many}`;
 }
 
 /** Sizes for a member list; a leaving member still votes. */

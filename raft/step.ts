@@ -199,22 +199,25 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
     ? state.receiverStopped
     : null;
   const [noticed, noticing] = noticeSkipped(config, { ...state, durable }, view);
-  const seen: State = { ...noticed, server: view, receiverStopped };
+  const updated: State = { ...noticed, server: view, receiverStopped };
   const written = [...persistingPoll(state.durable, durable), ...noticing];
   if (
-    seen.role === "candidate" && seen.phase === "voting" && receiverStopped === null &&
+    updated.role === "candidate" && updated.phase === "voting" && receiverStopped === null &&
     !view.superWritable
   ) {
     // The GTID set in the vote requests is no longer valid.
-    const [lost, answers] = yieldToRival(config, seen, { at, why: { name: "vote_interrupted" } });
+    const [lost, answers] = yieldToRival(config, updated, {
+      at,
+      why: { name: "vote_interrupted" },
+    });
     return [lost, [...written, ...answers]];
   }
   const mustFence = isManaged(durable) && view.superWritable && view.health !== "dead";
-  if (seen.role === "fencing" || !mustFence) return [seen, written];
+  if (updated.role === "fencing" || !mustFence) return [updated, written];
   const why = { name: "server_open" } as const;
-  const from = seen.role === "candidate"
-    ? yieldToRival(config, seen, { at, why })
-    : [seen, []] as const;
+  const from = updated.role === "candidate"
+    ? yieldToRival(config, updated, { at, why })
+    : [updated, []] as const;
   const [fencing, effects] = fenceServer(from[0], why);
   return [fencing, [...written, ...from[1], ...effects]];
 }

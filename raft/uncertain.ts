@@ -122,9 +122,9 @@ function seenNow(view: ServerView): Forgets {
 export function withRelayLog(
   config: Config,
   { durable: before, server: last }: State,
-  seen: { readonly durable: Durable; readonly view: ServerView },
+  observed: { readonly durable: Durable; readonly view: ServerView },
 ): Durable {
-  const { durable, view } = seen;
+  const { durable, view } = observed;
   if (view.health !== "alive" && view.health !== "blocked") return durable;
   const { relayLog } = view;
   const kept = sameLog(durable.relayLog, relayLog) ? durable : { ...durable, relayLog };
@@ -175,9 +175,9 @@ export function mayDiscardRelayLog(state: State | null): boolean {
  */
 function emptied(
   config: Config,
-  seen: { readonly before: Durable; readonly last: ServerView; readonly view: ServerView },
+  observed: { readonly before: Durable; readonly last: ServerView; readonly view: ServerView },
 ): string | null {
-  const { before, last, view } = seen;
+  const { before, last, view } = observed;
   // The node has led since: everything received is in `promised`, and a promotion resets
   // replication.
   if (before.relayLog === null) return null;

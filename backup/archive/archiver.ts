@@ -36,7 +36,7 @@ import {
   settingsAt,
 } from "../server_settings.ts";
 import { chooseHistory } from "./choose_history.ts";
-import { openLog } from "../../mysql/binary_log/files.ts";
+import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
 import { newSegmentName } from "./pieces.ts";
 import { StatementIndex } from "./statement_index.ts";
@@ -233,7 +233,7 @@ export class Archiver {
     };
     await this.#repository.write(keys.lease(cluster), lease);
     this.#renewedAt = performance.now();
-    const others = catalog.leases.filter((one) => one.cluster !== cluster);
+    const others = catalog.leases.filter((lease) => lease.cluster !== cluster);
     this.#catalog = { ...catalog, leases: [...others, lease] };
   }
 
@@ -292,7 +292,7 @@ export class Archiver {
       parts,
     };
     if (segment.pieces.length === 0) this.#statements = new StatementIndex();
-    using file = openLog(cut.path);
+    using file = openLogFile(cut.path);
     await this.#statements.addLog(file, cut.start, cut.end);
     const pieces = [...segment.pieces, piece];
     const { recipients } = this.#repository;
@@ -320,7 +320,7 @@ export class Archiver {
 function afterUnreadable(log: LocalLog): LocalLog | null {
   const previous = log.paths.map((path) => {
     try {
-      using file = openLog(path);
+      using file = openLogFile(path);
       return file.previous;
     } catch {
       // The caller has this error already.

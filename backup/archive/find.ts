@@ -6,7 +6,7 @@ import type { Repository } from "../repository/repository.ts";
 import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
 import { type OpenPiece, openPieces, piecesOf } from "./pieces.ts";
 import { indexedStatements } from "./statement_index.ts";
-import { type Statement, statementsOf, summarize, touchesTable } from "./statements.ts";
+import { type Statement, statementsOf, summarizeStatements, touchesTable } from "./statements.ts";
 
 export interface Search {
   readonly table: string | null;
@@ -42,11 +42,16 @@ export async function findTransactions(
     lastAt >= search.since && firstAt <= search.until;
   let matches: Match[] = [];
   const damage: string[] = [];
-  let seen: GtidSet = emptySet;
+  let searched: GtidSet = emptySet;
   // An intact duplicate makes a damaged segment unnecessary.
-  const intact = segments.reduce((all, one) => one.damaged ? all : union(all, one.gtids), emptySet);
+  const intact = segments.reduce(
+    (all, segment) => segment.damaged ? all : union(all, segment.gtids),
+    emptySet,
+  );
   const { recipients } = repository;
-  if (!segments.some((one) => isReadable(one, recipients))) repository.assertKeysFor(segments);
+  if (!segments.some((segment) => isReadable(segment, recipients))) {
+    repository.assertKeysFor(segments);
+  }
   const candidates = segments.filter(inTime).filter((segment) => {
     const statements = indexedStatements(repository, segment);
     return statements === null || matching(statements, search) !== null;
@@ -61,14 +66,14 @@ export async function findTransactions(
     }
     if (segment.damaged && contains(intact, segment.gtids)) continue;
     try {
-      const unseen = subtract(segment.gtids, seen);
+      const unseen = subtract(segment.gtids, searched);
       const pieces = await Array.fromAsync(piecesOf(repository, [segment], unseen));
       for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
         matches = [...await matchesIn(opened, segment.history, search), ...matches];
         if (matches.length >= search.limit) {
           return { matches: matches.slice(-search.limit), damage };
         }
-        seen = union(seen, opened.piece.gtids);
+        searched = union(searched, opened.piece.gtids);
         search.progress?.(bytesDone += opened.piece.bytes, bytesTotal);
       }
     } catch (error) {
@@ -90,7 +95,12 @@ async function matchesIn(
     if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
     const statements = matching(await statementsOf(file, transaction), search);
     if (statements === null) continue;
-    found.push({ gtid: gtidOf(transaction), at, history, statement: summarize(statements) });
+    found.push({
+      gtid: gtidOf(transaction),
+      at,
+      history,
+      statement: summarizeStatements(statements),
+    });
     if (found.length > search.limit) found.shift();
   }
   return found;

@@ -1,7 +1,7 @@
 /** Selects the next run of transactions to archive from a server's binary log. Only GTIDs decide, never file names. */
 import { Buffer } from "node:buffer";
 import { contains, type GtidSet, intersect, isEmpty, union } from "../../mysql/gtid.ts";
-import { openLog } from "../../mysql/binary_log/files.ts";
+import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { GtidCollector, holds, LogFile } from "../../mysql/binary_log/log_file.ts";
 
 /** Consecutive transactions of one file. */
@@ -40,11 +40,11 @@ export class LogCutter {
   next(paths: readonly string[], wanted: GtidSet, splitAt: readonly number[] = []): Cut | null {
     if (isEmpty(wanted)) return null;
     const first = paths.findLastIndex((path) => {
-      using file = openLog(path);
+      using file = openLogFile(path);
       return isEmpty(intersect(file.previous, wanted));
     });
     for (const path of paths.slice(Math.max(0, first))) {
-      using file = openLog(path);
+      using file = openLogFile(path);
       const cut = this.#cut(file, wanted, splitAt);
       if (cut === null) continue;
       const before = union(cut.before, cut.gtids);
@@ -89,7 +89,7 @@ export class LogCutter {
 
 /** The bytes of a cut as a binary log of its own. */
 export async function* contentOf({ path, start, end }: Cut): AsyncIterable<Uint8Array> {
-  using file = openLog(path);
+  using file = openLogFile(path);
   yield file.header;
   yield* file.copy(start, end);
 }

@@ -4,7 +4,7 @@ import { formatLine, parse, subtract } from "../../mysql/gtid.ts";
 import { fakeBinaryLog } from "../../tests/fakes/binary_log.ts";
 import { upTo, uuid } from "../../tests/fakes/catalog.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
-import { openLog } from "../../mysql/binary_log/files.ts";
+import { openLogFile } from "../../mysql/binary_log/files.ts";
 
 /** Three files with the transactions 1-4, 5-8 and 9-12. A number is also the commit time. */
 function writeLogs() {
@@ -29,7 +29,7 @@ function writeLogs() {
 
 async function numbersIn(cut: Cut, path: string): Promise<readonly number[]> {
   await Deno.writeFile(path, ReadableStream.from(contentOf(cut)));
-  using file = openLog(path);
+  using file = openLogFile(path);
   return [...file.transactions()].map(({ number }) => Number(number));
 }
 

@@ -1,7 +1,7 @@
 /** The periodic work on a repository: the search for damage, retention, merging and indexing. */
 import { messageOf } from "../../lib/text.ts";
 import { type Catalog, type Damage, isReadable, withDamage } from "../repository/catalog.ts";
-import { CatalogReader, directoryOf, findDamage } from "../repository/catalog_reader.ts";
+import { CatalogReader, findDamage, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { removeItems, removeLeftovers, renew } from "../repository/expire.ts";
 import { leaseOf, ownHistories } from "../repository/ownership.ts";
 import { DamagedObject, formatVersion } from "../repository/records.ts";
@@ -76,7 +76,9 @@ class Maintenance {
     if (upgradable) await this.#step("upgrade the format", () => repository.upgradeFormat());
     // Without deletions, merging would only add objects.
     if (deleted && repository.format === formatVersion) {
-      const segments = catalog.segments.filter((one) => isOwn(one) && !obsolete.has(one));
+      const segments = catalog.segments.filter((segment) =>
+        isOwn(segment) && !obsolete.has(segment)
+      );
       await this.#merge({ ...catalog, segments });
     }
     await this.#step("renew the oldest records", () => renew(repository, now));
@@ -103,7 +105,9 @@ class Maintenance {
     const repository = this.#repository;
     const elapsedMs = () => performance.now() - this.#startedAt;
     const endsAt = performance.now() + mergingMs;
-    const segments = catalog.segments.filter((one) => isReadable(one, repository.recipients));
+    const segments = catalog.segments.filter((segment) =>
+      isReadable(segment, repository.recipients)
+    );
     const groups = [...mergeGroups({ ...catalog, segments }, this.#options)];
     for (const group of groups) {
       this.#behind = performance.now() > endsAt;
@@ -113,7 +117,7 @@ class Maintenance {
           await mergeSegments(repository, group, () => this.#options.now + elapsedMs());
         } catch (error) {
           if (!(error instanceof DamagedObject)) throw error;
-          const at = group.findIndex((segment) => error.key.startsWith(directoryOf(segment)));
+          const at = group.findIndex((segment) => error.key.startsWith(storeDirectoryOf(segment)));
           if (at < 0) throw error;
           await this.#reportCorrupt(group[at]!.name, error.key);
           for (const [first, ...rest] of [group.slice(0, at), group.slice(at + 1)]) {
@@ -128,7 +132,9 @@ class Maintenance {
   async #reportCorrupt(name: string, key: string): Promise<void> {
     this.#corrupt.set(name, key);
     const { catalog } = await this.#inspect();
-    const replaced = replacedIn(catalog, this.#options.now).filter((one) => one.name === name);
+    const replaced = replacedIn(catalog, this.#options.now).filter((segment) =>
+      segment.name === name
+    );
     await removeItems(this.#repository, replaced);
     if (replaced.length > 0) this.#corrupt.delete(name);
   }

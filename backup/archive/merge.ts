@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { emptySet, formatLine, union } from "../../mysql/gtid.ts";
-import { directoryOf } from "../repository/catalog_reader.ts";
+import { storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { removeDirectory } from "../repository/expire.ts";
 import { DamagedObject, keys, type Piece, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -70,8 +70,8 @@ async function* readSources(
     for await (
       const { piece, file } of downloadPieces(repository, piecesOf(repository, [segment]))
     ) {
-      if (!piece.key.startsWith(directoryOf(segment))) {
-        throw new Error(`Another process has merged ${directoryOf(segment)}`);
+      if (!piece.key.startsWith(storeDirectoryOf(segment))) {
+        throw new Error(`Another process has merged ${storeDirectoryOf(segment)}`);
       }
       if (file.size - file.header.length !== piece.bytes) {
         throw new DamagedObject(piece.key, "differs in size from its record");

@@ -10,7 +10,7 @@ import {
   union,
 } from "../../mysql/gtid.ts";
 import type { Encrypted, Segment } from "../repository/catalog.ts";
-import { CatalogReader, directoryOf, readCatalog } from "../repository/catalog_reader.ts";
+import { CatalogReader, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { DamagedObject, keys, padded, type Piece, segmentSchema } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { mapAhead } from "../repository/streams.ts";
@@ -93,8 +93,8 @@ function mergedWith(
   segments: readonly Segment[],
   { history, gtids }: Pick<Segment, "history" | "gtids">,
 ): Segment | undefined {
-  return segments.find((one) =>
-    one.merged && one.history === history && contains(one.gtids, gtids)
+  return segments.find((segment) =>
+    segment.merged && segment.history === history && contains(segment.gtids, gtids)
   );
 }
 
@@ -128,7 +128,7 @@ async function* openBatch(
   } catch (error) {
     if (!(error instanceof DamagedObject)) throw error;
     const { segments } = await readCatalog(repository);
-    const current = new Set(segments.map(directoryOf));
+    const current = new Set(segments.map(storeDirectoryOf));
     const moved = pending.slice(done).flatMap((piece) => {
       const merged = current.has(piece.key.replace(/\d+$/, ""))
         ? undefined

@@ -2,11 +2,11 @@
 import { Buffer } from "node:buffer";
 import { zstdDecompressSync } from "node:zlib";
 import {
+  dataViewOf,
   eventType,
   headerBytes,
   readHeader,
   readQuery,
-  viewOf,
   withoutPasswords,
 } from "../../mysql/binary_log/events.ts";
 import { decompress } from "../repository/streams.ts";
@@ -100,7 +100,7 @@ class Collector {
       pending = Buffer.concat([pending, chunk.subarray(skip)]);
       skip = Math.max(0, skip - chunk.length);
       while (pending.length >= headerBytes) {
-        const { type, bytes } = readHeader(viewOf(pending));
+        const { type, bytes } = readHeader(dataViewOf(pending));
         const needed = Math.min(bytes, textBytesMax);
         if (pending.length < needed) break;
         this.add(type, pending.subarray(headerBytes, needed));
@@ -142,7 +142,7 @@ function tableId(body: Uint8Array): string {
 }
 
 /** One line that is safe to print in a terminal. */
-export function summarize(statements: readonly Statement[], lengthMax = 200): string {
+export function summarizeStatements(statements: readonly Statement[], lengthMax = 200): string {
   const text = statements.map((statement) => withoutPasswords(statement.text)).join("; ")
     .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ").trim() || "(empty transaction)";
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 3)}...` : text;

@@ -4,15 +4,15 @@ import { zstdCompressSync } from "node:zlib";
 import { formatLine } from "../../mysql/gtid.ts";
 import { fakeBinaryLog, insertEvents, payloadEvent, query } from "../../tests/fakes/binary_log.ts";
 import { uuid } from "../../tests/fakes/catalog.ts";
-import { openLog } from "../../mysql/binary_log/files.ts";
+import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { gtidOf, LogFile } from "../../mysql/binary_log/log_file.ts";
-import { statementsOf, summarize, touchesTable } from "./statements.ts";
+import { statementsOf, summarizeStatements, touchesTable } from "./statements.ts";
 
 function open(content: Uint8Array): LogFile {
   const path = Deno.makeTempFileSync();
   try {
     Deno.writeFileSync(path, content);
-    return openLog(path);
+    return openLogFile(path);
   } finally {
     Deno.removeSync(path);
   }
@@ -23,7 +23,7 @@ async function summaryOf(events: readonly Uint8Array[]): Promise<string> {
     fakeBinaryLog({ transactions: [{ gtid: `${uuid}:1`, ends: "innodb", events }] }),
   );
   const [transaction] = file.transactions();
-  return summarize(await statementsOf(file, transaction!));
+  return summarizeStatements(await statementsOf(file, transaction!));
 }
 
 Deno.test("a compressed transaction of any size names exactly its tables", async () => {
@@ -74,7 +74,7 @@ for (const series of ["5.7", "8.0", "8.4", "9.7"]) {
       end: found.at(-1)?.end,
     }, listed);
     const summaries: string[] = [];
-    for (const one of found) summaries.push(summarize(await statementsOf(file, one)));
+    for (const one of found) summaries.push(summarizeStatements(await statementsOf(file, one)));
     assert.deepEqual(summaries, [
       "CREATE TABLE shop.orders (id INT PRIMARY KEY, note TEXT)",
       ...["INSERT", "UPDATE", "DELETE"].map((verb) => `${verb} rows in shop.orders`),

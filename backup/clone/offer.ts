@@ -70,17 +70,17 @@ export function versionProblem(donor: string, joiner: Version): string | null {
   const read = parseVersion(donor);
   if (!read.ok) return read.reason;
   const { version } = read;
-  const both = `the donor runs ${release(version)} and this host ${release(joiner)}`;
-  if (![version, joiner].every((one) => has(one, "the plugin clone"))) {
-    return `cloning requires MySQL 8.0.17 or later: ${both}`;
+  const versions = `the donor runs ${release(version)} and this host ${release(joiner)}`;
+  if (![version, joiner].every((server) => has(server, "the plugin clone"))) {
+    return `cloning requires MySQL 8.0.17 or later: ${versions}`;
   }
   if (version.major !== joiner.major || version.minor !== joiner.minor) {
-    return `both servers must be of the same release series: ${both}`;
+    return `both servers must be of the same release series: ${versions}`;
   }
   const strict = version.major === 8 && version.minor === 0 &&
     (version.patch < 37 || joiner.patch < 37);
   if (strict && version.patch !== joiner.patch) {
-    return `both servers must run the same version: ${both}`;
+    return `both servers must run the same version: ${versions}`;
   }
   return null;
 }

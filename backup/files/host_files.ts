@@ -98,7 +98,7 @@ function namedEntries(variables: ServerVariables, real: string): Set<string> {
     if (!pathVariable.test(variable) && !["secure_file_priv", "log_error"].includes(variable)) {
       continue;
     }
-    const root = [written, real, "."].find((one) => value.startsWith(`${one}/`));
+    const root = [written, real, "."].find((prefix) => value.startsWith(`${prefix}/`));
     names.add(value.slice(root === undefined ? 0 : root.length + 1).split("/")[0] ?? "");
   }
   return names;

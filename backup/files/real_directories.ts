@@ -73,7 +73,9 @@ export const realDirectories: Directories = {
   async ownerNamed(user) {
     const self = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
     if (user === undefined || self.uid !== 0) return self;
-    const line = (await Deno.readTextFile("/etc/passwd")).split("\n").map((one) => one.split(":"))
+    const line = (await Deno.readTextFile("/etc/passwd")).split("\n").map((entry) =>
+      entry.split(":")
+    )
       .find(([name, , uid]) => name === user || uid === user);
     if (line === undefined) throw new Error(`The server's OS user "${user}" does not exist`);
     return { uid: Number(line[2]), gid: Number(line[3]) };

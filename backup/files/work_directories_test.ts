@@ -9,7 +9,7 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import { jobDirectories, mountPointProblem } from "./work_directories.ts";
-import { rebuild } from "../rebuild/rebuild.ts";
+import { rebuildServer } from "../rebuild/rebuild.ts";
 import type { CopyMethod, CopyMethodName } from "../copy_method.ts";
 
 Deno.test("jobDirectories() skips a number that is used in any location", async () => {
@@ -40,7 +40,9 @@ Deno.test("old data kept by an earlier job with the same number is left intact",
       task.report(line);
       if (fails && line.startsWith("Started MySQL")) node.failing = "forgetSource";
     };
-    const end = await rebuild(optionsOf(node), { ...task, report }, rebuildRequest).catch(String);
+    const end = await rebuildServer(optionsOf(node), { ...task, report }, rebuildRequest).catch(
+      String,
+    );
     assert.equal(node.data, fails ? "old" : "new", end);
     for (const [path, text] of Object.entries(kept)) assert.equal(node.disk.files.get(path), text);
     assert.ok(lines.includes("Moved the old data to /db/data/.xenon-old-8"));
@@ -80,7 +82,9 @@ async function endWith(mounts: readonly string[], name: CopyMethodName) {
   };
   const options = optionsOf(node, { ...method, name, copy });
   const host = { ...options.host, variables: () => Promise.resolve(variables) };
-  const end = await rebuild({ ...options, host }, taskOf().task, rebuildRequest).catch(String);
+  const end = await rebuildServer({ ...options, host }, taskOf().task, rebuildRequest).catch(
+    String,
+  );
   return { end, calls: node.calls, files: node.disk.files };
 }
 

@@ -79,7 +79,7 @@ async function filesOf(data: string, { schema, name, engine }: EngineTable): Pro
 async function entryOf(directory: string, name: string, suffix: string): Promise<string> {
   const encoded = name.replace(
     /\W/g,
-    (one) => `@${one.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    (character) => `@${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
   const pattern = encoded.replace(/@(?!00[0-7])..../g, "($&|@..)");
   if (pattern === encoded) return encoded + suffix;

@@ -21,7 +21,7 @@ import {
   targetOf,
   workOf,
 } from "../files/moves.ts";
-import { listed, uncopiedTables } from "../copy_losses.ts";
+import { abbreviateNames, uncopiedTables } from "../copy_losses.ts";
 import type { Directories, Host, JobTask } from "../ports.ts";
 import { gtidsOfCopy, waitForServer } from "../started_copy.ts";
 import { decodeRestoreRequest } from "./request.ts";
@@ -40,7 +40,7 @@ import {
 const completed = "completed OK!";
 
 /** Starts or resumes a restore. Returns the job's final message. */
-export async function restore(options: RestoreOptions, task: JobTask): Promise<string> {
+export async function restoreLocalBackup(options: RestoreOptions, task: JobTask): Promise<string> {
   if (task.resumed) return await resume(options, task);
   const { checkpoint, manifest } = await checkRestore(options, task);
   await stopAndRecheck(options, task, { checkpoint, manifest });
@@ -191,8 +191,8 @@ async function refuseIncomplete(
   const { inventory, unreadable } = await host.inspect();
   const empty = uncopiedTables(inventory, checkpoint.method).map(describeTable);
   const problems = [
-    empty.length > 0 && `it has no rows of ${listed(empty)}`,
-    unreadable.length > 0 && `this host's keyring has no key for ${listed(unreadable)}`,
+    empty.length > 0 && `it has no rows of ${abbreviateNames(empty)}`,
+    unreadable.length > 0 && `this host's keyring has no key for ${abbreviateNames(unreadable)}`,
     inventory.missingGrant !== null && "the agent's account cannot see all of its tables",
   ].filter((problem) => problem !== false).join("; ");
   if (problems === "") return;

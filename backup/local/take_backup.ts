@@ -36,7 +36,7 @@ import { chooseDonor } from "../donor.ts";
 import { syncDirectory } from "../files/trees.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
 import type { Inventory } from "../inventory.ts";
-import { inventoryProblems, listed, uncopiedTables } from "../copy_losses.ts";
+import { abbreviateNames, inventoryProblems, uncopiedTables } from "../copy_losses.ts";
 import { dataName, manifestName, whyNotVerifiable } from "./manifest.ts";
 import { realPathOf } from "../files/locations.ts";
 import { plural } from "../../lib/text.ts";
@@ -141,9 +141,9 @@ async function choose(
   const choice = chooseDonor(untried, { self: host.self, from: request.from });
   const { owner, problems } = await checkDestination(options, request.to);
   if (choice.kind === "none") throw cannot([...damaged.values(), ...choice.problems, ...problems]);
-  const { id, seen } = choice.donor;
-  if (seen === null) throw cannot([`${id} is not responding`, ...problems]);
-  const { mysql, version, executed } = seen;
+  const { id, status } = choice.donor;
+  if (status === null) throw cannot([`${id} is not responding`, ...problems]);
+  const { mysql, version, executed } = status;
   const [dataBytes, settings, inventory] = await Promise.all([
     host.dataBytes(id, task),
     host.fixedSettings(id),
@@ -161,11 +161,13 @@ async function choose(
     ? `the size of ${id} is unknown, so the copy might fill the disk: use another donor`
     : await spaceProblem(options, request.to, dataBytes);
   const methods = byPreference(options, inventory);
-  const method = await chooseMethod(methods, request.method, async (one) => [
-    ...inventory === null ? [] : copyProblems(options, inventory, one),
-    ...await one.check(draft.copy, task),
+  const method = await chooseMethod(methods, request.method, async (candidate) => [
+    ...inventory === null ? [] : copyProblems(options, inventory, candidate),
+    ...await candidate.check(draft.copy, task),
   ]);
-  const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
+  const found = [full, whyNotVerifiable(version, serverVersion)].filter((problem) =>
+    problem !== null
+  );
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
   task.report(`Donor: ${id} (${choice.why}); method: ${method.method.name}`);
@@ -306,7 +308,9 @@ async function verify(
     !added.includes(describeTable(table))
   );
   if (excluded.length > 0) {
-    task.report(`Warning: the backup lacks the rows of ${listed(excluded.map(describeTable))}`);
+    task.report(
+      `Warning: the backup lacks the rows of ${abbreviateNames(excluded.map(describeTable))}`,
+    );
   }
   await directories.write(`${backup.part}/${manifestName}`, "", owner);
   return await writeManifest(backup.part, {

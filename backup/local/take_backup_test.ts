@@ -42,10 +42,10 @@ const method: CopyMethod = {
   },
 };
 
-function candidate(change: Partial<DonorCandidate["seen"]> = {}): DonorCandidate {
+function candidate(change: Partial<DonorCandidate["status"]> = {}): DonorCandidate {
   return {
     id: "donor:8801",
-    seen: {
+    status: {
       role: "FOLLOWER",
       alive: true,
       replicates: true,

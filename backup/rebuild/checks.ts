@@ -131,7 +131,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   ]);
   problems.push(...fixedProblems({ of: id, settings }, found.variables));
   problems.push(...await gtidModeProblems(options, found, local));
-  const open = whyWritable(choice.donor.seen?.version ?? "", found.variables);
+  const open = whyWritable(choice.donor.status?.version ?? "", found.variables);
   if (open !== null) problems.push(open);
   const external = await tablespaceLocations(options.directories, {
     variables: found.variables,
@@ -142,18 +142,26 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, cluster));
   const locations = [...found.locations, ...external.locations];
   const named = await jobDirectories(options.directories, locations, options.job);
-  const seen = { choice, cluster, found: { ...found, locations }, local, extra, dataBytes, named };
-  const draft = initialCheckpoint(options, seen);
+  const findings = {
+    choice,
+    cluster,
+    found: { ...found, locations },
+    local,
+    extra,
+    dataBytes,
+    named,
+  };
+  const draft = initialCheckpoint(options, findings);
   const { method, problems: unusable } = await chooseMethod(
     methods,
     request.method,
-    async (one) => [
+    async (candidate) => [
       ...inventory === null ? [] : inventoryProblems(inventory, {
-        method: one.name,
+        method: candidate.name,
         purpose: "rebuild",
         seeds: options.seeds,
       }),
-      ...await one.check(copyRequestOf(draft, limits), control),
+      ...await candidate.check(copyRequestOf(draft, limits), control),
     ],
   );
   problems.push(...unusable, ...await spaceProblems(options.directories, draft, request));
@@ -202,7 +210,7 @@ async function gtidModeProblems(
  * With one voter fewer the primary may need no acknowledgement. A witness must be removed first.
  */
 function blockedProblem(donor: string, self: string, { members }: ClusterState): string {
-  const leaving = members.find(({ seen }) => seen?.role === "WITNESS")?.id ?? self;
+  const leaving = members.find(({ status }) => status?.role === "WITNESS")?.id ?? self;
   return `Commits on ${donor} are waiting for a replica, which blocks any copy of it: bring ` +
     `another replica back, or run "xenon cluster remove ${leaving} --wait" on the primary, rebuild ` +
     `with --from=${donor}, and add ${leaving} again`;
@@ -219,13 +227,13 @@ async function readClusterState({ host, request }: CheckOptions) {
  * the last poll are included. If the server does not respond, the set is unknown.
  */
 async function freshLocal(host: Host): Promise<LocalNode> {
-  const seen = host.local();
-  if (seen.position === null) return seen;
+  const local = host.local();
+  if (local.position === null) return local;
   try {
-    const position = formatLine(union(parse(seen.position), parse(await host.executed())));
-    return { ...seen, position };
+    const position = formatLine(union(parse(local.position), parse(await host.executed())));
+    return { ...local, position };
   } catch {
-    return { ...seen, position: null };
+    return { ...local, position: null };
   }
 }
 
@@ -262,12 +270,14 @@ function clusterProblems(
       `This node is the primary: run "xenon cluster switchover" first`,
     );
   }
-  const others = members.filter(({ id, seen }) =>
-    id !== host.self && voters.includes(id) && isHealthy(seen, local)
+  const others = members.filter(({ id, status }) =>
+    id !== host.self && voters.includes(id) && isHealthy(status, local)
   );
   const matters = request.automatic ||
     ((local.follows || local.acknowledges) && voters.includes(host.self) && !request.force);
-  const receivers = others.filter(({ seen }) => seen?.role === "FOLLOWER" && seen.acknowledges);
+  const receivers = others.filter(({ status }) =>
+    status?.role === "FOLLOWER" && status.acknowledges
+  );
   if (matters && others.length < quorum) {
     problems.push(
       `Only ${plural(others.length, "other voter is", "other voters are")} healthy, but ` +
@@ -280,11 +290,11 @@ function clusterProblems(
         "--force, which can stop all writes until the job is canceled",
     );
   }
-  const before = members.find(({ id, seen }) => id < host.self && seen?.role === "INVALID");
+  const before = members.find(({ id, status }) => id < host.self && status?.role === "INVALID");
   if (request.automatic && before !== undefined) {
     problems.push(`${before.id} is also INVALID and will be rebuilt first`);
   }
-  const rebuilding = members.filter(({ id, seen }) => id !== host.self && busy(seen));
+  const rebuilding = members.filter(({ id, status }) => id !== host.self && busy(status));
   if (rebuilding.length > 0 && !request.force) {
     const ids = rebuilding.map(({ id }) => id).join(", ");
     problems.push(
@@ -295,21 +305,22 @@ function clusterProblems(
 }
 
 /** Whether this voter can vote and, if this node acknowledges commits now, can take that over. */
-function isHealthy(seen: DonorCandidate["seen"], { follows }: LocalNode): boolean {
-  if (seen === null || seen.role === "WITNESS") return seen !== null;
-  if (!seen.alive) return false;
-  return seen.role === "LEADER" || (seen.role === "FOLLOWER" && (seen.replicates || !follows));
+function isHealthy(status: DonorCandidate["status"], { follows }: LocalNode): boolean {
+  if (status === null || status.role === "WITNESS") return status !== null;
+  if (!status.alive) return false;
+  return status.role === "LEADER" ||
+    (status.role === "FOLLOWER" && (status.replicates || !follows));
 }
 
-function busy(seen: DonorCandidate["seen"]): boolean {
-  return seen !== null && seen.backup !== "NONE";
+function busy(status: DonorCandidate["status"]): boolean {
+  return status !== null && status.backup !== "NONE";
 }
 
 async function errantProblems(
   { host, request, localTransactionsMax, control }: CheckOptions,
-  seen: { readonly local: LocalNode; readonly extra: GtidSet | null; readonly empty: boolean },
+  findings: { readonly local: LocalNode; readonly extra: GtidSet | null; readonly empty: boolean },
 ): Promise<readonly string[]> {
-  const { extra, empty, local } = seen;
+  const { extra, empty, local } = findings;
   if (empty) return [];
   if (extra === null) {
     if (request.force) return [];
@@ -343,7 +354,7 @@ async function errantProblems(
 
 function initialCheckpoint(
   { keepOld, request }: CheckOptions,
-  seen: {
+  findings: {
     readonly choice: DonorChoice & { readonly kind: "donor" };
     readonly cluster: ClusterState;
     readonly found: FoundLocations;
@@ -353,9 +364,9 @@ function initialCheckpoint(
     readonly named: JobDirectories;
   },
 ): RebuildCheckpoint {
-  const { choice, cluster, found, local, extra, dataBytes, named } = seen;
+  const { choice, cluster, found, local, extra, dataBytes, named } = findings;
   const { id } = choice.donor;
-  const { mysql = { host: "", port: 0 }, version = "", executed = "" } = choice.donor.seen ?? {};
+  const { mysql = { host: "", port: 0 }, version = "", executed = "" } = choice.donor.status ?? {};
   return {
     phase: "checking",
     method: "clone",
@@ -423,7 +434,7 @@ async function findLocations(
     problems.push(
       pathProblem(directory, role),
       role === "data"
-        ? contentProblem(directory, names.filter((one) => !expected.includes(one)))
+        ? contentProblem(directory, names.filter((name) => !expected.includes(name)))
         : null,
       await mountPointProblem(directories, location),
     );

@@ -11,7 +11,7 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import { plainInventory } from "../inventory.ts";
-import { rebuild } from "./rebuild.ts";
+import { rebuildServer } from "./rebuild.ts";
 
 const myisam = { ...plainInventory, tables: [{ schema: "shop", name: "a`b", engine: "MyISAM" }] };
 
@@ -20,7 +20,7 @@ Deno.test("neither --force nor an automatic rebuild copies a MyISAM table by clo
     const node = new FakeNode();
     node.donorInventory = myisam;
     await assert.rejects(
-      rebuild(optionsOf(node), taskOf().task, { ...rebuildRequest, ...change }),
+      rebuildServer(optionsOf(node), taskOf().task, { ...rebuildRequest, ...change }),
       /nothing was changed: clone: .*"ALTER TABLE `shop`\.`a``b` ENGINE=InnoDB"/,
     );
     assert.ok(!node.calls.includes("stopServer"));
@@ -38,7 +38,7 @@ Deno.test("data from a donor with an older agent is checked after the copy and r
     const node = new FakeNode();
     node.donorInventory = null;
     node.inspection = inspection;
-    await assert.rejects(rebuild(optionsOf(node), taskOf().task, rebuildRequest), said);
+    await assert.rejects(rebuildServer(optionsOf(node), taskOf().task, rebuildRequest), said);
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
   }
 });
@@ -51,7 +51,7 @@ Deno.test("the position of xtrabackup extends the server's GTID set and never sh
       ...await method.copy(...asked),
       gtids: `${others}:1-${last}`,
     });
-    await rebuild(optionsOf(node, { ...method, copy }), taskOf().task, rebuildRequest);
+    await rebuildServer(optionsOf(node, { ...method, copy }), taskOf().task, rebuildRequest);
     assert.deepEqual(node.calls.filter((call) => call.startsWith("setPurged")), set);
   }
 });
@@ -60,13 +60,16 @@ Deno.test("host files stay in place, and stale server files are removed", async 
   const kept = { "/db/data/server-key.pem": "key", "/db/data/keys/ring": "ring" };
   const stale = { "/db/data/old-bin.000003": "old", "/db/data/gone/t_7.sdi": "old" };
   const node = new FakeNode({ ...oldFiles, ...kept, ...stale });
-  await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
+  await rebuildServer(optionsOf(node), taskOf().task, rebuildRequest);
   const { "/db/data/mysqld-auto.cnf": _, ...files } = Object.fromEntries(node.disk.files);
   assert.deepEqual(files, { ...kept, "/db/data/ibdata1": "new" });
 });
 
 Deno.test("a new host may hold TLS files before its first rebuild", async () => {
   const node = new FakeNode({ "/db/data/ca.pem": "ca" });
-  assert.equal(await rebuild(optionsOf(node), taskOf().task, rebuildRequest), "completed OK!");
+  assert.equal(
+    await rebuildServer(optionsOf(node), taskOf().task, rebuildRequest),
+    "completed OK!",
+  );
   assert.equal(node.disk.files.get("/db/data/ca.pem"), "ca");
 });

@@ -14,7 +14,7 @@ import {
 } from "../../tests/fakes/rebuild_node.ts";
 import type { Host } from "../ports.ts";
 import type { RebuildOptions } from "./checks.ts";
-import { rebuild } from "./rebuild.ts";
+import { rebuildServer } from "./rebuild.ts";
 
 const discarding = { ...rebuildRequest, discardOld: true };
 
@@ -37,7 +37,7 @@ Deno.test("a damaged copy never replaces the old data", async () => {
   for (const [damaged, from] of [[["b:1", "c:1"], null], [["b:1"], "b:1"]] as const) {
     const node = Object.assign(new FakeNode(), { damaged });
     await assert.rejects(
-      rebuild(optionsOf(node), taskOf().task, { ...rebuildRequest, from }),
+      rebuildServer(optionsOf(node), taskOf().task, { ...rebuildRequest, from }),
       /damaged InnoDB page in a.ibd; rolled back/,
     );
     assert.deepEqual(filesOf(node), oldFiles);
@@ -54,7 +54,7 @@ Deno.test("fetching the backlog may take hours, but must not stall", async () =>
         readPosition: String(Math.min(last, minutes())),
       }),
     }));
-    return rebuild(options, taskOf().task, rebuildRequest);
+    return rebuildServer(options, taskOf().task, rebuildRequest);
   };
   assert.equal(await stallingAt(Infinity), "completed OK!");
   await assert.rejects(stallingAt(100), /no progress for 10 minutes/);
@@ -77,7 +77,7 @@ Deno.test("MySQL keeps running while the donor catches up, and the checks are re
         });
       },
     }));
-    const result = await rebuild(options, taskOf().task, rebuildRequest).catch(String);
+    const result = await rebuildServer(options, taskOf().task, rebuildRequest).catch(String);
     assert.match(result, outcome);
     assert.equal(node.calls.includes("stopServer"), result === "completed OK!");
   }
@@ -85,7 +85,10 @@ Deno.test("MySQL keeps running while the donor catches up, and the checks are re
 
 Deno.test("an unknown size does not pass the disk check", async () => {
   const options = slowly(new FakeNode(), () => ({ dataBytes: () => Promise.resolve(null) }));
-  await assert.rejects(rebuild(options, taskOf().task, rebuildRequest), /size of b:1 is unknown/);
+  await assert.rejects(
+    rebuildServer(options, taskOf().task, rebuildRequest),
+    /size of b:1 is unknown/,
+  );
 });
 
 Deno.test("--discard-old deletes nothing that may exist only here, even with --force", async () => {
@@ -99,7 +102,7 @@ Deno.test("--discard-old deletes nothing that may exist only here, even with --f
     const node = Object.assign(new FakeNode(), change);
     const options = slowly(node, () => ({ saveTransactions: () => Promise.resolve(unsaved) }));
     await assert.rejects(
-      rebuild(options, taskOf().task, { ...discarding, force: true }),
+      rebuildServer(options, taskOf().task, { ...discarding, force: true }),
       /nothing was changed: --discard-old/,
     );
     assert.deepEqual(filesOf(node), oldFiles);
@@ -111,7 +114,10 @@ Deno.test("--discard-old rolls back if the primary is lost while MySQL stops", a
   const options = slowly(node, () => ({
     cluster: () => Promise.resolve({ ...node.cluster, ...!node.running && { leader: null } }),
   }));
-  await assert.rejects(rebuild(options, taskOf().task, discarding), /needs a primary; rolled back/);
+  await assert.rejects(
+    rebuildServer(options, taskOf().task, discarding),
+    /needs a primary; rolled back/,
+  );
   assert.deepEqual(filesOf(node), oldFiles);
 });
 
@@ -129,9 +135,9 @@ Deno.test("partly discarded data is never restored, and the next rebuild needs n
       ...optionsOf(node, methodOf(node, "fails")),
       directories: { ...node.disk, removeTree },
     };
-    let result = await rebuild(options, task, discarding).catch(String);
+    let result = await rebuildServer(options, task, discarding).catch(String);
     if (interrupted) {
-      result = await rebuild(
+      result = await rebuildServer(
         optionsOf(node),
         taskOf(undefined, journal.checkpoint, true).task,
         discarding,
@@ -139,7 +145,10 @@ Deno.test("partly discarded data is never restored, and the next rebuild needs n
     }
     assert.match(result, /the old data was discarded/);
     assert.deepEqual([filesOf(node), node.running], [settings, false]);
-    assert.equal(await rebuild(optionsOf(node), taskOf().task, rebuildRequest), "completed OK!");
+    assert.equal(
+      await rebuildServer(optionsOf(node), taskOf().task, rebuildRequest),
+      "completed OK!",
+    );
   }
 });
 
@@ -147,9 +156,9 @@ Deno.test("--discard-old needs --force if only one other server remains", async 
   const node = new FakeNode();
   const members = node.cluster.members.filter(({ id }) => id !== "b:1");
   node.cluster = { ...node.cluster, members, voters: ["c:1"], quorum: 1 };
-  await assert.rejects(rebuild(optionsOf(node), taskOf().task, discarding), /only one copy/);
+  await assert.rejects(rebuildServer(optionsOf(node), taskOf().task, discarding), /only one copy/);
   assert.equal(
-    await rebuild(optionsOf(node), taskOf().task, { ...discarding, force: true }),
+    await rebuildServer(optionsOf(node), taskOf().task, { ...discarding, force: true }),
     "completed OK!",
   );
 });
@@ -172,14 +181,14 @@ Deno.test("--discard-old deletes only if two healthy servers have all commits af
         const healthy = clusterOf(`${others}:1-${node.running ? 10 : 11}`);
         const executed = `${others}:1-${node.running ? 10 : applied}`;
         const changes = [{}, donor && { ...donor, executed }, primary];
-        const members = healthy.members.map(({ id, seen }, at) => ({
+        const members = healthy.members.map(({ id, status }, at) => ({
           id,
-          seen: changes[at] ? { ...seen!, ...changes[at] } : null,
+          status: changes[at] ? { ...status!, ...changes[at] } : null,
         }));
         return Promise.resolve({ ...healthy, members });
       };
       const options = { ...slowly(node, () => ({ cluster })), methods: [methodOf(node, "fails")] };
-      await assert.rejects(rebuild(options, taskOf().task, { ...discarding, force }));
+      await assert.rejects(rebuildServer(options, taskOf().task, { ...discarding, force }));
       if (node.data === "old") return assert.deepEqual(filesOf(node), oldFiles);
       deletions++;
       assert.deepEqual({ ...after }, { donor: {}, primary: {}, applied: 11 });
@@ -192,18 +201,19 @@ Deno.test("--discard-old deletes only if two healthy servers have all commits af
 Deno.test("a witness or a stopped receiver does not replace this node's acknowledgements", async () => {
   for (const other of [{ role: "WITNESS" }, { acknowledges: false }, { acknowledges: true }]) {
     const node = new FakeNode();
-    const members = node.cluster.members.map(({ id, seen }) => ({
+    const members = node.cluster.members.map(({ id, status }) => ({
       id,
-      seen: { ...seen!, ...id === "b:1" && { replicates: false, ...other } },
+      status: { ...status!, ...id === "b:1" && { replicates: false, ...other } },
     }));
     node.cluster = { ...node.cluster, members };
     const options = slowly(
       node,
       (_, host) => ({ local: () => ({ ...host.local(), follows: false, acknowledges: true }) }),
     );
-    const result = await rebuild(options, taskOf().task, { ...rebuildRequest, dryRun: true }).catch(
-      String,
-    );
+    const result = await rebuildServer(options, taskOf().task, { ...rebuildRequest, dryRun: true })
+      .catch(
+        String,
+      );
     assert.match(result, other.acknowledges ? /^Dry run/ : /Commits need this node/);
   }
 });

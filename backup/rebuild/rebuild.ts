@@ -41,7 +41,7 @@ const checksValidMs = 5_000;
 const noOldData = "the old data was discarded, so this node has none";
 
 /** Starts a rebuild, or resumes one from its checkpoint. */
-export async function rebuild(
+export async function rebuildServer(
   options: RebuildOptions,
   task: JobTask,
   request: RebuildRequest,

@@ -11,7 +11,7 @@ import {
   rebuildRequest,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
-import { rebuild } from "./rebuild.ts";
+import { rebuildServer } from "./rebuild.ts";
 
 const newFiles = ["/db/data/ibdata1", "/db/data/mysqld-auto.cnf"];
 
@@ -43,7 +43,7 @@ const output = [
 Deno.test("rebuild() reports all steps in order", async () => {
   const node = new FakeNode();
   const { task, lines, journal } = taskOf();
-  assert.equal(await rebuild(optionsOf(node), task, rebuildRequest), "completed OK!");
+  assert.equal(await rebuildServer(optionsOf(node), task, rebuildRequest), "completed OK!");
   assert.deepEqual(lines.map((line) => line.replace(/^Copied .*/, "Copied")), output);
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
   assert.equal(journal.controlReason, null);
@@ -60,7 +60,7 @@ Deno.test("any failure before the agent takes over the new server restores the o
     const method = methodOf(node, fault === "copy" ? "fails" : "works");
     const { task, journal } = taskOf();
     await assert.rejects(
-      rebuild(optionsOf(node, method), task, rebuildRequest),
+      rebuildServer(optionsOf(node, method), task, rebuildRequest),
       /rolled back to the old data, nothing was lost/,
       fault,
     );
@@ -72,11 +72,14 @@ Deno.test("any failure before the agent takes over the new server restores the o
 
 Deno.test("the copy starts before the server stops, and is abandoned if the stop fails", async () => {
   const node = new FakeNode();
-  await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
+  await rebuildServer(optionsOf(node), taskOf().task, rebuildRequest);
   assert.ok(node.calls.indexOf("begin") < node.calls.indexOf("stopServer"));
   const failing = new FakeNode();
   failing.failing = "stopServer";
-  await assert.rejects(rebuild(optionsOf(failing), taskOf().task, rebuildRequest), /as it rains/);
+  await assert.rejects(
+    rebuildServer(optionsOf(failing), taskOf().task, rebuildRequest),
+    /as it rains/,
+  );
   assert.deepEqual(failing.calls.slice(-3), ["stopServer", "abandon", "startServer"]);
   assert.deepEqual(Object.fromEntries(failing.disk.files), oldFiles);
 });
@@ -96,14 +99,17 @@ Deno.test("a transient donor failure while the server stops only delays the copy
   const report = (line: string) =>
     void (line.startsWith("Automatic restarts") && (node.failing = "cluster"));
   const task = { ...taskOf().task, report };
-  assert.equal(await rebuild(optionsOf(node, waiting), task, rebuildRequest), "completed OK!");
+  assert.equal(
+    await rebuildServer(optionsOf(node, waiting), task, rebuildRequest),
+    "completed OK!",
+  );
   assert.equal(node.failing, "", "it was missed");
 });
 
 Deno.test("a cancel during the copy restores the old data", async () => {
   const node = new FakeNode();
   const { task, abort } = taskOf();
-  const running = rebuild(optionsOf(node, methodOf(node, "hangs")), task, rebuildRequest);
+  const running = rebuildServer(optionsOf(node, methodOf(node, "hangs")), task, rebuildRequest);
   while (!node.calls.includes("copy")) await Promise.resolve();
   abort.abort(new Error("An operator canceled the job"));
   await assert.rejects(running, /canceled the job; rolled back to the old data/);
@@ -117,7 +123,9 @@ Deno.test("a cancel at any step rolls back until the agent takes over the new se
     const report = (line: string) => {
       if (line.startsWith(step)) abort.abort(new Error("An operator canceled the job"));
     };
-    const ended = await rebuild(optionsOf(node), { ...task, report }, rebuildRequest).catch(String);
+    const ended = await rebuildServer(optionsOf(node), { ...task, report }, rebuildRequest).catch(
+      String,
+    );
     if (index < output.indexOf(handedBack)) {
       assert.match(ended, /An operator canceled the job/, step);
       assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, step);
@@ -134,14 +142,18 @@ Deno.test("a cancel at any step rolls back until the agent takes over the new se
 Deno.test("a restarted agent rolls back an interrupted copy and ends its processes", async () => {
   const node = new FakeNode();
   const first = taskOf();
-  const running = rebuild(optionsOf(node, methodOf(node, "hangs")), first.task, rebuildRequest);
+  const running = rebuildServer(
+    optionsOf(node, methodOf(node, "hangs")),
+    first.task,
+    rebuildRequest,
+  );
   while (!node.calls.includes("copy")) await Promise.resolve();
   first.abort.abort("agentIsStopping");
   await assert.rejects(running);
   assert.notEqual(node.data, "old", "the agent that ends leaves everything as it is");
   assert.match(first.journal.controlReason ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, first.journal.checkpoint, true);
-  await assert.rejects(rebuild(optionsOf(node), next.task, rebuildRequest), /rolled back/);
+  await assert.rejects(rebuildServer(optionsOf(node), next.task, rebuildRequest), /rolled back/);
   assert.ok(node.calls.includes("abandon"));
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
   assert.match(next.lines[0] ?? "", /restarted in the rebuild phase "copying": rolling back/);
@@ -158,9 +170,9 @@ Deno.test("a restarted agent resumes once the new data is in place", async () =>
     return Promise.reject(new Error("the agent is gone"));
   };
   const dying = { ...options, host: { ...options.host, executed } };
-  await assert.rejects(rebuild(dying, first.task, rebuildRequest));
+  await assert.rejects(rebuildServer(dying, first.task, rebuildRequest));
   const next = taskOf(undefined, first.journal.checkpoint, true);
-  assert.equal(await rebuild(optionsOf(node), next.task, rebuildRequest), "completed OK!");
+  assert.equal(await rebuildServer(optionsOf(node), next.task, rebuildRequest), "completed OK!");
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
 });
 
@@ -179,7 +191,7 @@ Deno.test("after the agent takes over the new server, a cancel keeps both new an
     ticker: { ...options.ticker, wait },
   };
   await assert.rejects(
-    rebuild(stuck, task, rebuildRequest),
+    rebuildServer(stuck, task, rebuildRequest),
     /the old data is kept in .*\.xenon-old-7/,
   );
   assert.equal(node.data, "new");
@@ -191,7 +203,7 @@ Deno.test("all problems are reported at once, and nothing is changed", async () 
   node.role = "LEADER";
   node.cluster = { ...node.cluster, members: node.cluster.members.slice(0, 1) };
   const { task, lines } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /\(4 problems\)/);
+  await assert.rejects(rebuildServer(optionsOf(node), task, rebuildRequest), /\(4 problems\)/);
   const problems = lines.filter((line) => line.startsWith("problem: ")).join("\n");
   assert.match(problems, /This node is the primary/);
   assert.match(problems, /Only 0 other voters/);
@@ -204,7 +216,7 @@ Deno.test("settings fixed at initialization are compared before any file moves",
   const node = new FakeNode();
   node.donorSettings = { lower_case_table_names: "1", innodb_page_size: "16384" };
   const { task, lines } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, { ...rebuildRequest, dryRun: true }));
+  await assert.rejects(rebuildServer(optionsOf(node), task, { ...rebuildRequest, dryRun: true }));
   const problems = lines.filter((line) => line.startsWith("problem: "));
   assert.equal(problems.length, 1);
   assert.match(
@@ -220,7 +232,7 @@ Deno.test("a rebuild is refused if the server has gtid_mode = OFF", async () => 
   const variables = async () => new Map(await options.host.variables()).set("gtid_mode", "OFF");
   const { task } = taskOf();
   await assert.rejects(
-    rebuild({ ...options, host: { ...options.host, variables } }, task, rebuildRequest),
+    rebuildServer({ ...options, host: { ...options.host, variables } }, task, rebuildRequest),
     /gtid_mode is OFF on this host/,
   );
   assert.ok(!node.calls.includes("stopServer"));
@@ -231,12 +243,12 @@ Deno.test("errant transactions block a rebuild, and are saved before a forced on
   node.position = `${others}:1-10,${own}:1-3`;
   const { task } = taskOf();
   await assert.rejects(
-    rebuild(optionsOf(node), task, rebuildRequest),
+    rebuildServer(optionsOf(node), task, rebuildRequest),
     /3 transactions that the primary lacks/,
   );
   assert.deepEqual(node.calls, ["executed", "cluster"]);
   const forced = taskOf();
-  await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
+  await rebuildServer(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   const { calls } = node;
   assert.ok(calls.indexOf("saveTransactions") < calls.indexOf("stopServer"));
   assert.ok(
@@ -252,7 +264,7 @@ Deno.test("transactions committed since the last poll are counted", async () => 
   const executed = () => Promise.resolve(`${others}:1-10,${own}:1-2`);
   const fresh = { ...options, host: { ...options.host, executed } };
   await assert.rejects(
-    rebuild(fresh, taskOf().task, rebuildRequest),
+    rebuildServer(fresh, taskOf().task, rebuildRequest),
     /2 transactions that the primary lacks/,
   );
   assert.deepEqual(node.calls, ["cluster"]);
@@ -263,18 +275,18 @@ Deno.test("a forced rebuild keeps the old data of a dead server", async () => {
   node.running = false;
   const { task } = taskOf();
   await assert.rejects(
-    rebuild(optionsOf(node), task, rebuildRequest),
+    rebuildServer(optionsOf(node), task, rebuildRequest),
     /Cannot check this node for errant/,
   );
   const forced = taskOf();
-  await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
+  await rebuildServer(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
 Deno.test("files left by failed starts in an emptied data directory do not count as data", async () => {
   const node = new FakeNode({ "/db/data/auto.cnf": "old", "/db/data/binlog.index": "" });
   node.running = false;
-  await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
+  await rebuildServer(optionsOf(node), taskOf().task, rebuildRequest);
   assert.equal(node.data, "new");
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/auto.cnf"), undefined);
 });
@@ -285,7 +297,7 @@ Deno.test("a rebuild of a new host ends with the command that adds it", async ()
   node.cluster = { ...node.cluster, member: false, voters: [] };
   const { task, lines } = taskOf();
   assert.equal(
-    await rebuild(optionsOf(node), task, { ...rebuildRequest, from: "b:1" }),
+    await rebuildServer(optionsOf(node), task, { ...rebuildRequest, from: "b:1" }),
     "completed OK!",
   );
   assert.ok(lines.some((line) => line.includes("xenon cluster add a:1")));
@@ -295,7 +307,7 @@ Deno.test("a rebuild of a new host ends with the command that adds it", async ()
 Deno.test("a dry run shows the steps and touches nothing", async () => {
   const node = new FakeNode();
   const { task, lines } = taskOf();
-  const end = await rebuild(optionsOf(node), task, { ...rebuildRequest, dryRun: true });
+  const end = await rebuildServer(optionsOf(node), task, { ...rebuildRequest, dryRun: true });
   assert.equal(end, "Dry run: nothing was changed on this node");
   assert.ok(lines.includes("Would move the old data to /db/data/.xenon-old-7"));
   assert.ok(lines.includes("Would skip (a clone includes its GTID set): set gtid_purged"));
@@ -309,27 +321,27 @@ Deno.test("a rebuild is refused while it would leave too few healthy voters, unl
   const gone = { ...node.cluster, members: members.filter(({ id }) => id !== "c:1") };
   for (const cluster of [gone, clusterOf(`${others}:1-10`, false)]) {
     node.cluster = cluster;
-    const refused = rebuild(optionsOf(node), taskOf().task, rebuildRequest);
+    const refused = rebuildServer(optionsOf(node), taskOf().task, rebuildRequest);
     await assert.rejects(refused, /Only 1 other voter is healthy/);
   }
   node.running = false; // It acknowledges nothing itself, and b votes all the same.
   const forced = { ...rebuildRequest, automatic: true, force: true };
-  assert.equal(await rebuild(optionsOf(node), taskOf().task, forced), "completed OK!");
+  assert.equal(await rebuildServer(optionsOf(node), taskOf().task, forced), "completed OK!");
 });
 
 Deno.test("a node is marked busy from before it reads the cluster until the rebuild ends", async () => {
   const node = new FakeNode();
   const { task, words } = taskOf();
   const options = optionsOf(node);
-  const seen: (string | undefined)[] = [];
+  const status: (string | undefined)[] = [];
   const cluster: typeof options.host.cluster = (from) => {
-    seen.push(words.at(-1));
+    status.push(words.at(-1));
     return options.host.cluster(from);
   };
-  await rebuild({ ...options, host: { ...options.host, cluster } }, task, rebuildRequest);
-  assert.ok(seen.every((backupState) => backupState === "BACKUPING"), seen.join(" "));
+  await rebuildServer({ ...options, host: { ...options.host, cluster } }, task, rebuildRequest);
+  assert.ok(status.every((backupState) => backupState === "BACKUPING"), status.join(" "));
   assert.ok(words.length > 5 && !words.includes("NONE"), words.join(" "));
   const dry = taskOf();
-  await rebuild(options, dry.task, { ...rebuildRequest, dryRun: true });
+  await rebuildServer(options, dry.task, { ...rebuildRequest, dryRun: true });
   assert.deepEqual(dry.words, []);
 });

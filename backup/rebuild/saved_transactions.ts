@@ -41,7 +41,7 @@ const firstEvents = 3;
 /** Writes the transactions and a README. */
 export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransactions> {
   const { connection, gtids } = wanted;
-  const executed = parse(await one(connection, "SELECT @@GLOBAL.gtid_executed AS value"));
+  const executed = parse(await selectValue(connection, "SELECT @@GLOBAL.gtid_executed AS value"));
   const logged = intersect(gtids, executed);
   const paths = await filesWith(connection, { gtids: logged, executed });
   // Never overwrite what an earlier job with the same number saved.
@@ -76,7 +76,7 @@ async function filesWith(
   connection: Connection,
   { gtids, executed }: { readonly gtids: GtidSet; readonly executed: GtidSet },
 ): Promise<readonly string[]> {
-  const base = await one(connection, "SELECT @@GLOBAL.log_bin_basename AS value");
+  const base = await selectValue(connection, "SELECT @@GLOBAL.log_bin_basename AS value");
   const directory = base.slice(0, base.lastIndexOf("/"));
   const logs = rowsOf(await connection.query("SHOW BINARY LOGS", { deadlineMs: statementMs }));
   const names = logs.map((row) => text(row, "Log_name")).reverse().slice(0, filesMax);
@@ -101,7 +101,7 @@ async function coverage(
 ): Promise<GtidSet> {
   const [oldest] = paths;
   if (oldest === undefined) return parse("");
-  const purged = parse(await one(connection, "SELECT @@GLOBAL.gtid_purged AS value"));
+  const purged = parse(await selectValue(connection, "SELECT @@GLOBAL.gtid_purged AS value"));
   return subtract(gtids, union(purged, await previousOf(connection, oldest.split("/").at(-1)!)));
 }
 
@@ -142,7 +142,7 @@ async function gtidsIn(path: string): Promise<GtidSet> {
   return found;
 }
 
-async function one(connection: Connection, sql: string): Promise<string> {
+async function selectValue(connection: Connection, sql: string): Promise<string> {
   const [row = {}] = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
   return text(row, "value", "");
 }

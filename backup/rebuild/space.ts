@@ -63,10 +63,10 @@ export function othersProblem(
   self: string,
   { leader, members, voters }: ClusterState,
 ): string | null {
-  const unhealthy = members.filter(({ id, seen }) => {
-    if (id === self || !voters.includes(id) || seen?.role === "WITNESS") return false;
-    const serves = seen?.role === "LEADER" || (seen?.role === "FOLLOWER" && seen.replicates);
-    return !serves || !seen?.alive || seen.suspect;
+  const unhealthy = members.filter(({ id, status }) => {
+    if (id === self || !voters.includes(id) || status?.role === "WITNESS") return false;
+    const serves = status?.role === "LEADER" || (status?.role === "FOLLOWER" && status.replicates);
+    return !serves || !status?.alive || status.suspect;
   }).map(({ id }) => id);
   if (leader === null) return "--discard-old needs a primary";
   return unhealthy.length === 0

@@ -8,7 +8,7 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import type { Directories } from "../ports.ts";
-import { rebuild } from "./rebuild.ts";
+import { rebuildServer } from "./rebuild.ts";
 import type { RebuildOptions } from "./checks.ts";
 
 /**
@@ -31,7 +31,10 @@ Deno.test("a server started while the donor catches up is stopped before its dat
     task.report(line);
     if (line.startsWith("Donor b:1 is ready")) node.running = true;
   };
-  assert.equal(await rebuild(watched(node), { ...task, report }, rebuildRequest), "completed OK!");
+  assert.equal(
+    await rebuildServer(watched(node), { ...task, report }, rebuildRequest),
+    "completed OK!",
+  );
   assert.ok(lines.some((line) => line.startsWith("MySQL was started outside this job")));
   assert.equal(node.data, "new");
 });
@@ -41,7 +44,7 @@ Deno.test("a server started while files move is not mistaken for the new one", a
   for (const last of ["/db/data/.xenon-old-7/shop", "/db/data/mysqld-auto.cnf"]) {
     const node = new FakeNode();
     const { task, journal } = taskOf();
-    const running = rebuild(watched(node, last), task, rebuildRequest);
+    const running = rebuildServer(watched(node, last), task, rebuildRequest);
     await assert.rejects(
       running,
       /MySQL was started outside this job.*rolled back to the old data/,

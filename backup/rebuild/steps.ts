@@ -4,7 +4,7 @@
  */
 import { type CopyMethod, DamagedPages } from "../copy_method.ts";
 import { chooseDonor, isSuspect, problemOf } from "../donor.ts";
-import { inventoryProblems, listed } from "../copy_losses.ts";
+import { abbreviateNames, inventoryProblems } from "../copy_losses.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import type { RebuildJournal } from "./journal.ts";
 import {
@@ -175,7 +175,7 @@ export async function untilDonorReady(
       ? `${id} is no longer a member`
       : problemOf(donor, { maySend });
     if (problem !== null) throw new Error(`The donor is no longer usable: ${problem}`);
-    const missing = missingFrom(donor?.seen?.executed ?? "", checkpoint.wanted);
+    const missing = missingFrom(donor?.status?.executed ?? "", checkpoint.wanted);
     if (missing === null) return;
     if (polls % pollsPerReport === 10) {
       task.report(`Waiting for ${id} to apply ${plural(count(parse(missing)), "transaction")}`);
@@ -210,8 +210,8 @@ async function copy(
         !tried.includes(id)
       );
       const choice = chooseDonor(members, { self: host.self, from: null });
-      if (choice.kind === "none" || choice.donor.seen === null) throw error;
-      const { id, seen: { mysql, version } } = choice.donor;
+      if (choice.kind === "none" || choice.donor.status === null) throw error;
+      const { id, status: { mysql, version } } = choice.donor;
       task.report(`${error.message}: trying ${id} (${choice.why})`);
       await ensureStopped(run);
       await removeCopy(directories, at);
@@ -238,7 +238,7 @@ async function copyOnce(
   task.report(`Copying data from ${at.donor.id} with ${method.name}`);
   const startedAt = begunAt ?? ticker.now();
   const copied = await method.copy(request, task);
-  task.report(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
+  task.report(`Copied ${describeTransfer(copied.bytes, ticker.now() - startedAt)}`);
   // An unreachable primary is no reason to discard the copy.
   const { members } = await host.cluster(at.donor.id).catch(() => ({ members: [] }));
   at = { ...at, gtids: copied.gtids, suspect: at.suspect || isSuspect(members, at.donor.id) };
@@ -330,7 +330,9 @@ async function refuseIncomplete(host: Host, { method }: RebuildCheckpoint): Prom
   const problems = [
     ...inventoryProblems(inventory, { method, purpose: "rebuild" }),
     ...unreadable.length === 0 ? [] : [
-      `the encrypted tables ${listed(unreadable)} cannot be read: check the keyring of this host`,
+      `the encrypted tables ${
+        abbreviateNames(unreadable)
+      } cannot be read: check the keyring of this host`,
     ],
   ];
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
@@ -402,7 +404,7 @@ async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> 
 }
 
 /** "2.1 GB in 12.0 s, 179.2 MB/s". */
-function sizeOf(bytes: number, ms: number): string {
+function describeTransfer(bytes: number, ms: number): string {
   const seconds = Math.max(0.001, ms / 1_000);
   const megabytes = bytes / 1_048_576;
   const amount = megabytes >= 1_024

@@ -9,7 +9,7 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import type { Directories } from "../ports.ts";
-import { rebuild } from "./rebuild.ts";
+import { rebuildServer } from "./rebuild.ts";
 import type { RebuildOptions } from "./checks.ts";
 
 const oldFiles = {
@@ -45,7 +45,7 @@ async function killedInUndo(node: FakeNode, killedAt: number) {
     return new Promise(() => {});
   };
   const directories = { ...node.disk, move };
-  rebuild({ ...options, directories }, { ...task, report }, rebuildRequest).catch(() =>
+  rebuildServer({ ...options, directories }, { ...task, report }, rebuildRequest).catch(() =>
     killed.resolve()
   );
   await killed.promise;
@@ -57,7 +57,10 @@ Deno.test("after a kill at any point of a rollback, the restarted agent finishes
     const node = new FakeNode(oldFiles);
     const { checkpoint } = await killedInUndo(node, killedAt);
     const next = taskOf(undefined, checkpoint, true);
-    await assert.rejects(rebuild(optionsWith(node), next.task, rebuildRequest), /rolled back/);
+    await assert.rejects(
+      rebuildServer(optionsWith(node), next.task, rebuildRequest),
+      /rolled back/,
+    );
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, `move ${killedAt}`);
     assert.equal(next.journal.controlReason, null);
   }
@@ -73,13 +76,13 @@ Deno.test("after a failed rollback the server stays stopped, and a restarted age
       : node.disk.move(name, from, to);
   const broken = { ...options, directories: { ...node.disk, move } };
   await assert.rejects(
-    rebuild(broken, task, rebuildRequest),
+    rebuildServer(broken, task, rebuildRequest),
     /restart the agent to retry the rollback/,
   );
   assert.match(journal.controlReason ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, journal.checkpoint, true);
   await assert.rejects(
-    rebuild(options, next.task, rebuildRequest),
+    rebuildServer(options, next.task, rebuildRequest),
     /rolled back to the old data/,
   );
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);

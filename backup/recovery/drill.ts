@@ -6,7 +6,7 @@ import { formatLine, parse, subtract } from "../../mysql/gtid.ts";
 import { compareChecksums, type ServerChecksums } from "../../mysql/verify/server_checksums.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { piecesOf } from "../archive/pieces.ts";
-import { listed } from "../copy_losses.ts";
+import { abbreviateNames } from "../copy_losses.ts";
 import { DamagedObject, type Drill, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { firstTransaction, type Plan } from "./plan.ts";
@@ -88,11 +88,11 @@ async function compareData(
     ...checksums,
     excluded,
   }, signal);
-  if (skipped.length > 0) reporter.report(`Not compared: ${listed(skipped)}`);
+  if (skipped.length > 0) reporter.report(`Not compared: ${abbreviateNames(skipped)}`);
   if (differences.length > 0) {
     throw new DataDiffers(
       `The restored data differs from ${node} in ${plural(differences.length, "table")}`,
-      `${listed(differences)}. Compare the members with xenon cluster verify`,
+      `${abbreviateNames(differences)}. Compare the members with xenon cluster verify`,
     );
   }
   const rest = skipped.length === 0 ? "" : `, ${skipped.length} not compared`;

@@ -15,7 +15,7 @@ import { describeTable } from "../../mysql/facts/engines.ts";
 import { whyNotRestorable } from "../local/manifest.ts";
 import { GtidCollector, gtidOf, holds, type Transaction } from "../../mysql/binary_log/log_file.ts";
 import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
-import { statementsOf, summarize } from "../archive/statements.ts";
+import { statementsOf, summarizeStatements } from "../archive/statements.ts";
 import {
   type Backup,
   beginningOf,
@@ -30,7 +30,7 @@ import {
   type Segment,
   withDamage,
 } from "../repository/catalog.ts";
-import { directoryOf, findDamage, readCatalog } from "../repository/catalog_reader.ts";
+import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { usableSizes } from "../repository/damage_marks.ts";
 import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
@@ -103,7 +103,7 @@ export async function planRestore(
   const route = routeTo(gtids, lineage, { ...request, catalog });
   if (typeof route === "string") throw explain(route);
   const wanted = subtract(gtids, route.backup.gtids);
-  const replayed = route.segments.filter((one) => !isEmpty(intersect(one.gtids, wanted)));
+  const replayed = route.segments.filter((segment) => !isEmpty(intersect(segment.gtids, wanted)));
   repository.assertKeysFor([route.backup, ...replayed]);
   const logBytes = await measure(repository, route.segments, wanted).catch((error) => {
     throw error instanceof DamagedObject ? explain(`${error.key} is missing or damaged`) : error;
@@ -127,9 +127,9 @@ function warningsOf(
   const empty = (backup.excluded ?? []).map(describeTable).join(", ");
   const complete = empty === ""
     ? undefined
-    : lineage.backups.findLast((one) =>
-      !one.excluded?.length && contains(gtids, one.gtids) &&
-      contains(chainFrom(one.gtids, lineage.segments).gtids, gtids)
+    : lineage.backups.findLast((candidate) =>
+      !candidate.excluded?.length && contains(gtids, candidate.gtids) &&
+      contains(chainFrom(candidate.gtids, lineage.segments).gtids, gtids)
     );
   const remedy = complete === undefined
     ? ""
@@ -240,7 +240,10 @@ async function resolve(
   }
   const { at } = target;
   // Damaged segments count here, because the pieces before the damage may be all that is needed.
-  const hopeful = { ...lineage, segments: segments.map((one) => ({ ...one, damaged: false })) };
+  const hopeful = {
+    ...lineage,
+    segments: segments.map((segment) => ({ ...segment, damaged: false })),
+  };
   const range = rangesOf(hopeful).find(({ from, to, gtids }) =>
     from <= at && (at <= to || (committed !== undefined && contains(gtids, committed)))
   );
@@ -251,7 +254,9 @@ async function resolve(
   const later = segments.filter(({ lastAt }) => lastAt > at);
   for await (const piece of piecesOf(repository, later)) {
     if (piece.firstAt > at) return piece.before;
-    if (piece.lastAt > at) return await setBefore(repository, piece, (one) => one.at > at);
+    if (piece.lastAt > at) {
+      return await setBefore(repository, piece, (transaction) => transaction.at > at);
+    }
   }
   return range.gtids;
 }
@@ -287,20 +292,20 @@ function routeTo(
   if (!contains(gtids, skip)) {
     return `--skip ${formatLine(subtract(skip, gtids))} is not before the target`;
   }
-  const earlier = named.filter((one) => contains(gtids, one.gtids));
+  const earlier = named.filter((candidate) => contains(gtids, candidate.gtids));
   if (earlier.length === 0) return `the target is earlier than the backup ${named[0]?.name}`;
-  const possible = earlier.filter((one) => isEmpty(intersect(one.gtids, skip)));
-  const backup = possible.findLast((one) =>
-    !isUnreadable(catalog, one) &&
-    whyNotRestorable(one, serverVersion ?? one.serverVersion) === null &&
-    contains(chainFrom(one.gtids, segments).gtids, gtids)
+  const possible = earlier.filter((candidate) => isEmpty(intersect(candidate.gtids, skip)));
+  const backup = possible.findLast((candidate) =>
+    !isUnreadable(catalog, candidate) &&
+    whyNotRestorable(candidate, serverVersion ?? candidate.serverVersion) === null &&
+    contains(chainFrom(candidate.gtids, segments).gtids, gtids)
   ) ?? possible.at(-1);
   if (backup === undefined) {
     return `the backup ${earlier[0]?.name} already has transactions of --skip`;
   }
   const chain = chainFrom(backup.gtids, segments);
   if (contains(chain.gtids, gtids)) return { backup, segments: chain.segments };
-  const archived = segments.reduce((all, one) => union(all, one.gtids), backup.gtids);
+  const archived = segments.reduce((all, segment) => union(all, segment.gtids), backup.gtids);
   const gap = subtract(gtids, archived);
   return `the archive has a gap: ${formatLine(isEmpty(gap) ? subtract(gtids, chain.gtids) : gap)}`;
 }
@@ -311,9 +316,9 @@ async function measure(
   segments: readonly Segment[],
   wanted: GtidSet,
 ): Promise<number> {
-  const doubtful = segments.filter(({ damaged }) => damaged).map(directoryOf);
+  const damagedDirectories = segments.filter(({ damaged }) => damaged).map(storeDirectoryOf);
   const sizes = new Map<string, number>();
-  for (const directory of doubtful) {
+  for (const directory of damagedDirectories) {
     for (const [key, bytes] of await usableSizes(repository.store, directory)) {
       sizes.set(key, bytes);
     }
@@ -321,7 +326,7 @@ async function measure(
   let total = 0;
   for await (const { key, parts, bytes } of piecesOf(repository, segments, wanted)) {
     total += bytes;
-    if (!doubtful.some((directory) => key.startsWith(directory))) continue;
+    if (!damagedDirectories.some((directory) => key.startsWith(directory))) continue;
     const absent = parts.findIndex((part, index) =>
       sizes.get(repository.partKey(key, index)) !== part.bytes
     );
@@ -335,11 +340,12 @@ async function edgesOf(
   { segments }: Lineage,
   gtids: GtidSet,
 ): Promise<Pick<Plan, "lastKept" | "firstLeftOut">> {
-  const keeping = segments.filter((one) => !isEmpty(intersect(one.gtids, gtids)));
-  const reach = (one: Segment) => count(one.before) + count(intersect(one.gtids, gtids));
+  const keeping = segments.filter((segment) => !isEmpty(intersect(segment.gtids, gtids)));
+  const reach = (segment: Segment) =>
+    count(segment.before) + count(intersect(segment.gtids, gtids));
   const last = keeping.toSorted((a, b) => Number(reach(a) - reach(b))).slice(-1);
   const kept = (await Array.fromAsync(piecesOf(repository, last, gtids))).at(-1);
-  const next = segments.find((one) => !contains(gtids, one.gtids));
+  const next = segments.find((segment) => !contains(gtids, segment.gtids));
   return {
     lastKept: await show(repository, kept, "last"),
     firstLeftOut: next === undefined
@@ -377,7 +383,7 @@ async function show(
       return {
         gtid: gtidOf(found),
         at: found.at,
-        statement: summarize(await statementsOf(file, found)),
+        statement: summarizeStatements(await statementsOf(file, found)),
       };
     }
   } catch (error) {

@@ -29,7 +29,7 @@ export function listedRanges(catalog: Catalog): readonly ListedRange[] {
 function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
   // Consecutive backups of one series and key that the same drills affect share their ranges.
   const groups: { key: string; backups: [Backup, ...Backup[]] }[] = [];
-  for (const backup of lineage.backups.filter((one) => !isUnreadable(catalog, one))) {
+  for (const backup of lineage.backups.filter((candidate) => !isUnreadable(catalog, candidate))) {
     const key = `${seriesOf(backup.serverVersion)} ${
       failedDrills(catalog, backup).length
     } ${backup.recipients}`;

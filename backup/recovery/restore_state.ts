@@ -37,7 +37,7 @@ export async function writeState(work: string, state: RestoreState): Promise<Res
 }
 
 /** The kernel releases the lock when its process ends. */
-export async function lockDirectory(directory: string): Promise<Disposable> {
+export async function lockRestoreDirectory(directory: string): Promise<Disposable> {
   const lock = await Deno.open(directory);
   if (await lock.tryLock(true)) return lock;
   lock.close();
@@ -48,7 +48,7 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
 export async function removeRestore(directory: string): Promise<boolean> {
   const work = await realDirectories.realPath(`${directory}/${workName}`);
   if (work === null) return false;
-  using _lock = await lockDirectory(directory);
+  using _lock = await lockRestoreDirectory(directory);
   await killServerIn(work);
   await realDirectories.removeTree(work);
   return true;

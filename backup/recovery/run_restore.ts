@@ -17,7 +17,7 @@ import { directoriesOf, type ServerVariables } from "../../mysql/server/server_v
 import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { syncDirectory } from "../files/trees.ts";
-import { listed } from "../copy_losses.ts";
+import { abbreviateNames } from "../copy_losses.ts";
 import { readInventory } from "../inventory.ts";
 import { assertDecryptable, installKeys, loadKeys } from "../temporary/keyring.ts";
 import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
@@ -35,7 +35,7 @@ import {
   startWithSettings,
 } from "./replay_server.ts";
 import {
-  lockDirectory,
+  lockRestoreDirectory,
   readState,
   type RestoreState,
   workName,
@@ -97,7 +97,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   const request = { ...options.request, serverVersion: (await versionOf(host.mysqld)).text };
   makeOpenDirectory(options.directory);
   const directory = await Deno.realPath(options.directory);
-  using _lock = await lockDirectory(directory);
+  using _lock = await lockRestoreDirectory(directory);
   const run = {
     ...options,
     directory,
@@ -166,7 +166,7 @@ async function reportMemoryTables(
   if (names.length === 0) return;
   reporter.report(
     `Warning: this restore restarts the server, which empties ${
-      listed(names).replace(/\p{Cc}/gu, " ")
+      abbreviateNames(names).replace(/\p{Cc}/gu, " ")
     }`,
   );
 }

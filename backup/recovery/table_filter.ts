@@ -31,7 +31,11 @@ export async function applyFilter(
   const schema = await readSchema(connection);
   const { only, exclude } = withParents(schema, selection);
   await connection.query("SET SESSION foreign_key_checks = OFF", limits);
-  for (const table of schema.tables.filter((one) => !isSelected(schema, { only, exclude }, one))) {
+  for (
+    const table of schema.tables.filter((candidate) =>
+      !isSelected(schema, { only, exclude }, candidate)
+    )
+  ) {
     await connection.query(`DROP TABLE ${quoteTable(table)}`, limits);
   }
   const like = (name: string) => name.replace(/[\\%_]/g, "\\$&");
@@ -99,7 +103,8 @@ function isSelected(
   { only, exclude }: TableSelection,
   table: TableName,
 ): boolean {
-  const isIn = (patterns: readonly TablePattern[]) => patterns.some((one) => matches(one, table));
+  const isIn = (patterns: readonly TablePattern[]) =>
+    patterns.some((pattern) => matches(pattern, table));
   return (only.length === 0 || isIn(only)) && !isIn(exclude);
 }
 

@@ -214,7 +214,7 @@ export function originOf(catalog: Catalog, history: History): GtidSet {
 }
 
 export function parentOf({ histories }: Catalog, { number, parent }: History): History | undefined {
-  return histories.find((one) => one.number === parent && one.number < number);
+  return histories.find((history) => history.number === parent && history.number < number);
 }
 
 /** The segments that continue `start` without a gap, in the order of replay, and the resulting set. */

@@ -133,7 +133,7 @@ export function readCatalog(repository: Repository): Promise<Catalog> {
   return new CatalogReader(repository).read();
 }
 
-export function directoryOf(item: Backup | Segment): string {
+export function storeDirectoryOf(item: Backup | Segment): string {
   return "directory" in item ? keys.backupDirectory(item) : keys.segmentDirectory(item);
 }
 
@@ -167,14 +167,14 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
       totals.set(directory, { objects: total.objects + 1, bytes: total.bytes + bytes });
     }
   }
-  const doubtful = [...catalog.backups, ...catalog.segments, ...catalog.superseded].filter(
+  const suspects = [...catalog.backups, ...catalog.segments, ...catalog.superseded].filter(
     (item) => {
-      const total = totals.get(directoryOf(item));
+      const total = totals.get(storeDirectoryOf(item));
       return total?.objects !== item.objects || total.bytes !== item.storedBytes;
     },
   );
-  const checked = mapAhead(doubtful, requestsInFlight, async (item) => {
-    const sizes = await usableSizes(repository.store, directoryOf(item));
+  const checked = mapAhead(suspects, requestsInFlight, async (item) => {
+    const sizes = await usableSizes(repository.store, storeDirectoryOf(item));
     const missing = (await objectsOf(repository, item)).filter(([key, part]) =>
       sizes.get(key) !== part.bytes
     );
@@ -209,7 +209,9 @@ export async function* verifyObjects(
   }
   const { store } = repository;
   for (const item of [...catalog.backups, ...catalog.segments]) {
-    const present = new Set(await Array.fromAsync(store.list(directoryOf(item)), ({ key }) => key));
+    const present = new Set(
+      await Array.fromAsync(store.list(storeDirectoryOf(item)), ({ key }) => key),
+    );
     yield* mapAhead(await objectsOf(repository, item), 4, async ([key, part]) => {
       const marked = present.has(markOf(key));
       let warning: string | null = null;

@@ -1,6 +1,6 @@
 /** Deletes expired backups and binary logs, old drill results, and the remains of interrupted uploads. */
 import type { Backup, Catalog, Segment } from "./catalog.ts";
-import { directoryOf, recordKeyOf } from "./catalog_reader.ts";
+import { recordKeyOf, storeDirectoryOf } from "./catalog_reader.ts";
 import { keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import { markerKey } from "./store.ts";
@@ -19,7 +19,7 @@ export async function removeItems(
   for (const item of items) {
     // The record goes first, so that a half-deleted backup is not listed.
     await repository.store.remove(recordKeyOf(item));
-    await removeDirectory(repository, directoryOf(item));
+    await removeDirectory(repository, storeDirectoryOf(item));
   }
 }
 
@@ -32,7 +32,7 @@ export async function removeLeftovers(
   const failed = new Set(catalog.drills.filter(({ ok }) => !ok).map(({ backup }) => backup));
   for (const { name, backup } of shared ? [] : catalog.drills.slice(0, -drillsKept)) {
     // These results decide which ranges of the backup are listed.
-    if (failed.has(backup) && catalog.backups.some((one) => one.name === backup)) continue;
+    if (failed.has(backup) && catalog.backups.some((listed) => listed.name === backup)) continue;
     await repository.store.remove(keys.drill(name));
   }
   // The data of an unreadable record would look abandoned.
@@ -63,7 +63,7 @@ async function removeAbandoned(
   now: number,
 ): Promise<void> {
   const listed = new Set(
-    [...catalog.backups, ...catalog.segments, ...catalog.superseded].map(directoryOf),
+    [...catalog.backups, ...catalog.segments, ...catalog.superseded].map(storeDirectoryOf),
   );
   const lastWrites = new Map<string, number>();
   for (const prefix of ["backups/", "binlog/"]) {

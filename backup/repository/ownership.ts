@@ -35,21 +35,23 @@ export function claimFor(
   cluster: string,
   now: number,
 ): Claim | { readonly problem: string; readonly fix: string } {
-  const known = new Set([...catalog.histories, ...catalog.leases].map((one) => one.cluster));
+  const known = new Set([...catalog.histories, ...catalog.leases].map((record) => record.cluster));
   if (!known.has(cluster)) {
     return {
       problem: "that cluster has never opened it",
       fix: "copy the UUID from the warning in xenon cluster status",
     };
   }
-  const active = ownersOf(catalog).find((one) => one !== cluster && isActive(catalog, one, now));
+  const active = ownersOf(catalog).find((owner) =>
+    owner !== cluster && isActive(catalog, owner, now)
+  );
   if (active !== undefined) {
     return {
       problem: `the cluster ${active} is still archiving there`,
       fix: "give one of the two clusters another [repository] url, and wait a minute",
     };
   }
-  return { cluster, at: now, dismissed: [...known].filter((one) => one !== cluster) };
+  return { cluster, at: now, dismissed: [...known].filter((owner) => owner !== cluster) };
 }
 
 /** The history that a restore follows by default. */

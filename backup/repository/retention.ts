@@ -42,15 +42,17 @@ export function expiredIn(
   const intact = candidates.filter(({ damaged }) => !damaged);
   const kept = new Set([newest, ...intact.slice(0, policy.keepCount)]);
   const cutoff = now - policy.keepDays * dayMs;
-  const lineages = catalog.histories.map((one) => lineageOf(catalog, one));
+  const lineages = catalog.histories.map((history) => lineageOf(catalog, history));
   for (const { history: line, backups } of lineages) {
-    const next = catalog.histories.find((one) => one.number > line.number && own.has(one.number));
+    const next = catalog.histories.find((history) =>
+      history.number > line.number && own.has(history.number)
+    );
     // The oldest point to keep needs the last backup before it. Other clusters' histories keep the backups they need.
     const from = own.has(line.number) ? Math.max(cutoff, line.createdAt) : line.createdAt;
     const inWindow = policy.keepDays > 0 && (next?.createdAt ?? now) > cutoff;
     const needed = own.has(line.number)
       ? inWindow
-      : !backups.some((one) => one.history === line.number);
+      : !backups.some((backup) => backup.history === line.number);
     const base = backups.findLast(({ takenAt }) => takenAt <= from);
     if (needed && base !== undefined) kept.add(base);
   }
@@ -83,8 +85,9 @@ export function replacedIn({ segments, superseded }: Catalog, now: number): read
     now - (successors.get(name)?.merged?.at ?? now) > supersededMs
   );
   const repaired = segments.filter(({ damaged, history, gtids }) => {
-    const others = damaged ? intactOf(segments).filter((one) => one.history === history) : [];
-    return damaged && contains(others.reduce((all, one) => union(all, one.gtids), emptySet), gtids);
+    const others = damaged ? intactOf(segments).filter((other) => other.history === history) : [];
+    return damaged &&
+      contains(others.reduce((all, other) => union(all, other.gtids), emptySet), gtids);
   });
   return [...merged, ...repaired];
 }

@@ -6,7 +6,7 @@ import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { temporaryName } from "../../backup/recovery/copy_plan.ts";
 import { copyTables } from "../../backup/recovery/copy_tables.ts";
 import { clientFileOf, connectToRestored } from "../../backup/recovery/replay_server.ts";
-import { lockDirectory, readState, workName } from "../../backup/recovery/restore_state.ts";
+import { lockRestoreDirectory, readState, workName } from "../../backup/recovery/restore_state.ts";
 import { messageOf, quoteShell } from "../../lib/text.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { quoteAccount } from "../../mysql/sql/quote.ts";
@@ -43,7 +43,7 @@ export async function copyToPrimary(context: Copying, { copy = [], into }: Resto
   const clientFile = clientFileOf({ directory: work });
   const stop = `xenon restore --stop --dir ${quoteShell(directory)}`;
   await using resources = new AsyncDisposableStack();
-  resources.use(await lockDirectory(directory));
+  resources.use(await lockRestoreDirectory(directory));
   const restored = await connectToRestored(clientFile).catch((cause) => {
     throw new CommandError("The temporary server is not running", {
       cause,

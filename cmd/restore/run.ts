@@ -24,7 +24,7 @@ import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { messageOf, plural, quoteShell } from "../../lib/text.ts";
 import { emptySet, formatLine, parse } from "../../mysql/gtid.ts";
-import { readVariables } from "../../mysql/server/server_location.ts";
+import { readStartVariables } from "../../mysql/server/server_location.ts";
 import { optionalConfig } from "../lookup.ts";
 import { settingsFor } from "../backup/repository_options.ts";
 import { openCluster, openLocalCluster, queryDeadlineMs } from "../calls/connect.ts";
@@ -186,7 +186,7 @@ async function hostFor(
     : await readServerLocation(config);
   const program = location?.mysqld ?? await findMysqld(mysqld, env);
   const args = location === null ? [] : [`--defaults-file=${location.defaultsFile}`];
-  return { mysqld: program, variables: await readVariables({ mysqld: program, args }) };
+  return { mysqld: program, variables: await readStartVariables({ mysqld: program, args }) };
 }
 
 /** Beside production the server stays small. An empty host has memory to spare. */

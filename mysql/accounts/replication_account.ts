@@ -120,14 +120,14 @@ export function usableRow(rows: readonly AccountRow[], user: string): AccountRow
  */
 export function chooseAccount(
   between: { readonly own: string; readonly shared: string },
-  seen: {
+  facts: {
     /** From the local server. */
     readonly rows: readonly AccountRow[];
     readonly receiver: { readonly user: string; readonly receiverErrorNumber: number } | null;
   },
 ): string {
   const { own, shared } = between;
-  const { rows, receiver } = seen;
+  const { rows, receiver } = facts;
   const hasOwnAccounts = rows.some(({ user }) =>
     user !== shared && isReplicationAccount(shared, user)
   );

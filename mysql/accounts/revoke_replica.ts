@@ -65,7 +65,7 @@ export async function revokeReplica(
   const accounts = [replicationAccount(user, replica), user];
   const rows = accountRows(await connection.query(accountsQuery(accounts), { deadlineMs }));
   const sessions = await sessionsOf(connection, deadlineMs);
-  const stay = staying.map((one) => replicationAccount(user, one));
+  const stay = staying.map((member) => replicationAccount(user, member));
   const reason = stillShared({ rows, sessions, user, stay, k });
   if (reason !== null) throw new Error(`Cannot remove ${replica.id}: ${reason}`);
   await parts.run(lockAccounts(rows));
@@ -76,16 +76,17 @@ export async function revokeReplica(
  * Why the shared account cannot be locked yet: that would also lock out replicas whose agents are
  * older or have not switched accounts.
  */
-export function stillShared(seen: {
+export function stillShared(facts: {
   readonly rows: readonly AccountRow[];
   readonly sessions: readonly ReplicaSession[];
   readonly user: string;
   readonly stay: readonly string[];
   readonly k: number;
 }): string | null {
-  const { rows, sessions, user, stay, k } = seen;
+  const { rows, sessions, user, stay, k } = facts;
   if (!rows.some((row) => row.user === user && !row.locked)) return null;
-  const own = sessions.filter((one) => one.acknowledges && stay.includes(one.user)).length;
+  const own =
+    sessions.filter((session) => session.acknowledges && stay.includes(session.user)).length;
   if (own >= k) return null;
   return `writes need ${
     plural(k, "acknowledgement")
@@ -100,11 +101,11 @@ async function endSessions(parts: RevokeParts, accounts: readonly string[]): Pro
   const killed = new Set<number>();
   let logins: ReadonlySet<number> | null = null;
   while (true) {
-    const seen = await sessionsOf(connection, time.leftMs + graceMs);
+    const sessions = await sessionsOf(connection, time.leftMs + graceMs);
     // Any login that starts after this fails on the locked account.
-    const early: ReadonlySet<number> = logins ?? new Set(loginsOf(seen));
+    const early: ReadonlySet<number> = logins ?? new Set(loginsOf(sessions));
     logins = early;
-    const left = leaving(seen, { accounts, logins: early });
+    const left = leaving(sessions, { accounts, logins: early });
     if (left.length === 0) return;
     if (time.over) {
       const ids = left.map(({ sessionId }) => sessionId).join(", ");

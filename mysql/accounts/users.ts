@@ -138,9 +138,9 @@ export function parsePrivileges(text: string): readonly string[] {
 }
 
 /** The statements for a request, or why it is refused. */
-export function planAccount(request: AccountRequest, seen: AccountFacts): AccountPlan {
-  const reason = nameProblem(request, seen.isOwn) ?? passwordProblem(request) ??
-    grantProblem(request) ?? existenceProblem(request, seen.exists);
+export function planAccount(request: AccountRequest, facts: AccountFacts): AccountPlan {
+  const reason = nameProblem(request, facts.isOwn) ?? passwordProblem(request) ??
+    grantProblem(request) ?? existenceProblem(request, facts.exists);
   if (reason !== undefined) return { kind: "refuse", reason };
   const account = quoteAccount(request.user, request.host);
   const shown = shownAccount(request);

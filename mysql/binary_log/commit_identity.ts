@@ -8,6 +8,7 @@ import { DatabaseError } from "../client/client_error.ts";
 import { fromInterval, type GtidSet, parse, subtract } from "../gtid.ts";
 import { text } from "../sql/rows.ts";
 import {
+  dataViewOf,
   eventType,
   type Gtid,
   GtidDecoder,
@@ -15,7 +16,6 @@ import {
   isGtidEvent,
   readHeader,
   readQuery,
-  viewOf,
 } from "./events.ts";
 
 export interface CommitIdentity {
@@ -51,7 +51,7 @@ export async function readIdentity(
   const query = (sql: string) => connection.query(sql, { deadlineMs: limits.silenceMs });
   let found: CommitIdentity | null = null;
   const isLast = (event: Uint8Array) => {
-    const view = viewOf(event);
+    const view = dataViewOf(event);
     const { type } = readHeader(view);
     if (isGtidEvent(type)) {
       const { at, ...gtid } = new GtidDecoder().read(view, 0);

@@ -144,7 +144,7 @@ function readTaggedGtid(body: Uint8Array): GtidEvent {
 
 /** Parses a Previous_gtids event: the GTID set of all earlier files. */
 export function readPreviousGtids(body: Uint8Array): GtidSet {
-  const view = viewOf(body);
+  const view = dataViewOf(body);
   const tagged = view.getUint8(7) === 1;
   const sources = tagged ? view.getUint32(1, true) : view.getUint32(0, true);
   const reader = new ByteReader(body, 8);
@@ -188,7 +188,7 @@ const queryFixedBytes = 13;
 
 /** `body` starts after the header. If it is truncated, so is the text. */
 export function readQuery(body: Uint8Array): QueryEvent {
-  const view = viewOf(body);
+  const view = dataViewOf(body);
   const statusEnd = queryFixedBytes + view.getUint16(11, true);
   const databaseEnd = statusEnd + view.getUint8(8);
   return {
@@ -237,7 +237,7 @@ function bytesOf(view: DataView, offset: number, length: number): Uint8Array {
   return new Uint8Array(view.buffer, view.byteOffset + offset, length);
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
+export function dataViewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
@@ -266,7 +266,7 @@ class ByteReader {
 
   /** An eight-byte integer. */
   fixed(): bigint {
-    return viewOf(this.bytes(8)).getBigUint64(0, true);
+    return dataViewOf(this.bytes(8)).getBigUint64(0, true);
   }
 
   text(): string {

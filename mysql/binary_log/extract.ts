@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { contains, emptySet, type GtidSet, union } from "../gtid.ts";
 import { eventType, type Gtid, isGtidEvent, magic, readQuery } from "./events.ts";
-import { listLogFiles, openLog } from "./files.ts";
+import { listLogFiles, openLogFile } from "./files.ts";
 import { bodyBytesMax, GtidCollector, holds, type LogEvent, LogFile } from "./log_file.ts";
 import { rotateEvent } from "./rotate_event.ts";
 
@@ -47,7 +47,7 @@ export async function extractMissing(bases: readonly string[], have: GtidSet): P
     const scanner = new Scanner(skipped);
     let { logged } = extract;
     for (const path of await filesAfter(base, skipped)) {
-      using file = openLog(path);
+      using file = openLogFile(path);
       logged = union(logged, file.previous);
       await file.scan(magic.length, (event) => scanner.visit(file, event));
     }
@@ -67,7 +67,7 @@ async function filesAfter(base: string, have: GtidSet): Promise<readonly string[
   for (const path of (await listLogFiles(base)).toReversed()) {
     // A crash can leave a new file without its header.
     if ((await Deno.stat(path)).size <= magic.length) continue;
-    using file = openLog(path);
+    using file = openLogFile(path);
     paths.unshift(path);
     const first = file.events(magic.length).find(({ type }) => !controlEvents.has(type));
     if (first !== undefined && isGtidEvent(first.type) && contains(have, file.previous)) break;

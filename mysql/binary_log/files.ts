@@ -2,7 +2,7 @@
 import { basename, dirname, isAbsolute, join } from "node:path";
 import { isLaterLog, LogFile } from "./log_file.ts";
 
-export function openLog(path: string): LogFile {
+export function openLogFile(path: string): LogFile {
   return new LogFile(path, Deno.openSync(path));
 }
 

@@ -1,5 +1,6 @@
 /** The reader of binary log files: finds events and transactions by their headers. */
 import {
+  dataViewOf,
   eventType,
   type Gtid,
   GtidDecoder,
@@ -10,7 +11,6 @@ import {
   readHeader,
   readPreviousGtids,
   serverVersionOf,
-  viewOf,
 } from "./events.ts";
 import { emptySet, type GtidSet, parse } from "../gtid.ts";
 
@@ -58,7 +58,7 @@ export class LogFile implements Disposable {
   readonly #source: Deno.FsFile | Uint8Array;
   #window: Uint8Array = new Uint8Array();
   #windowStart = 0;
-  #view = viewOf(this.#window);
+  #view = dataViewOf(this.#window);
 
   /** Takes ownership of an open file. `path` appears only in errors. */
   constructor(path: string, source: Deno.FsFile | Uint8Array) {
@@ -92,7 +92,7 @@ export class LogFile implements Disposable {
 
   /** The format description ends with the checksum algorithm and its own checksum of four bytes. */
   get hasChecksums(): boolean {
-    const { bytes } = readHeader(viewOf(this.header), magic.length);
+    const { bytes } = readHeader(dataViewOf(this.header), magic.length);
     return this.header[magic.length + bytes - 5] === 1;
   }
 
@@ -204,7 +204,7 @@ export class LogFile implements Disposable {
   #setWindow(start: number, bytes: Uint8Array): void {
     this.#windowStart = start;
     this.#window = bytes;
-    this.#view = viewOf(bytes);
+    this.#view = dataViewOf(bytes);
   }
 
   #read(start: number, length: number): Uint8Array {

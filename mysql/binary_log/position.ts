@@ -65,7 +65,7 @@ export class BinaryLogEnd {
    * log_bin_basename. Null if no query is pending (a failed one does not count) or the files are
    * inaccessible.
    */
-  async held(base: string): Promise<string | null> {
+  async blockedToken(base: string): Promise<string | null> {
     if (!this.#blocked) return null;
     // A stalled disk can block this too, in which case the log has not grown either.
     this.#measuring ??= this.#measure(base).finally(() => this.#measuring = null);

@@ -86,23 +86,27 @@ Deno.test("held() changes with the file size and with each result while a query 
   const first = log.rows();
   await log.answer(1, [row]);
   await first;
-  assert.equal(await log.end.held("/db/binlog"), null, "nothing waits");
+  assert.equal(await log.end.blockedToken("/db/binlog"), null, "nothing waits");
   await log.rows();
-  const before = await log.end.held("/db/binlog");
+  const before = await log.end.blockedToken("/db/binlog");
   assert.notEqual(before, null);
-  assert.equal(await log.end.held("/db/binlog"), before);
+  assert.equal(await log.end.blockedToken("/db/binlog"), before);
   log.written = "200";
-  const grown = await log.end.held("/db/binlog");
+  const grown = await log.end.blockedToken("/db/binlog");
   assert.notEqual(grown, before);
   await log.answer(2, [row]);
-  assert.equal(await log.end.held("/db/binlog"), null);
+  assert.equal(await log.end.blockedToken("/db/binlog"), null);
   await log.rows();
-  assert.notEqual(await log.end.held("/db/binlog"), grown, "a slow server answered in between");
+  assert.notEqual(
+    await log.end.blockedToken("/db/binlog"),
+    grown,
+    "a slow server answered in between",
+  );
   log.written = null;
-  assert.equal(await log.end.held("/db/binlog"), null, "nobody can tell");
+  assert.equal(await log.end.blockedToken("/db/binlog"), null, "nobody can tell");
   await log.answer(3, failure("timeout"));
   log.written = "200";
-  assert.notEqual(await log.end.held("/db/binlog"), null, "it is as late as before");
+  assert.notEqual(await log.end.blockedToken("/db/binlog"), null, "it is as late as before");
 });
 
 Deno.test("a failed query leaves the position unknown, and the log does not count as blocked", async () => {
@@ -113,10 +117,10 @@ Deno.test("a failed query leaves the position unknown, and the log does not coun
   const unknown = [{ ...row, File: null, Position: null }];
   log.refusal = failure("sql");
   assert.deepEqual(await log.rows(), unknown, "too many connections");
-  assert.equal(await log.end.held("/db/binlog"), null);
+  assert.equal(await log.end.blockedToken("/db/binlog"), null);
   log.refusal = null;
   const second = log.rows();
   await log.answer(2, failure("lost"));
   assert.deepEqual(await second, unknown, "somebody ended the session");
-  assert.equal(await log.end.held("/db/binlog"), null);
+  assert.equal(await log.end.blockedToken("/db/binlog"), null);
 });

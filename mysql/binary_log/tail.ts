@@ -151,11 +151,11 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
   }
   const backwards: LoggedTransaction[] = [];
   let missing = Number(count(extra));
-  for (const one of end.last.toReversed()) {
-    const isExtra = contains(extra, setOf(one.gtid));
-    if (missing === 0 || !isExtra && !contains(idle, setOf(one.gtid))) break;
+  for (const transaction of end.last.toReversed()) {
+    const isExtra = contains(extra, setOf(transaction.gtid));
+    if (missing === 0 || !isExtra && !contains(idle, setOf(transaction.gtid))) break;
     if (isExtra) missing--;
-    backwards.push(one);
+    backwards.push(transaction);
   }
   if (missing > 0) {
     const what = plural(Number(count(extra)), "transaction");
@@ -163,8 +163,9 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
   }
   const tail = backwards.toReversed();
   // Crash recovery removes a partial last transaction anyway.
-  const blocked = tail.find((one, index) =>
-    one.blocker !== null && !(one.blocker === unfinished && index === tail.length - 1)
+  const blocked = tail.find((transaction, index) =>
+    transaction.blocker !== null &&
+    !(transaction.blocker === unfinished && index === tail.length - 1)
   );
   if (blocked !== undefined) {
     return refused(`${formatLine(setOf(blocked.gtid))} cannot be undone: ${blocked.blocker}`);

@@ -50,7 +50,7 @@ export function addPage(set: PageSet, space: number, page: number): void {
 export function addFile(set: PageSet, space: number, pages: number): void {
   for (let first = 0; first < pages; first += segmentPages) {
     const bytes = Math.ceil(Math.min(segmentPages, pages - first) / 8);
-    set.set(segmentKey(space, first), truncate(new Uint8Array(bytes).fill(255), pages - first));
+    set.set(segmentKey(space, first), firstPages(new Uint8Array(bytes).fill(255), pages - first));
   }
 }
 
@@ -80,18 +80,18 @@ export function countPages(bits: Uint8Array): number {
   return count;
 }
 
-export function sizeOf(set: PageSet): number {
+export function pageCount(set: PageSet): number {
   return set.values().reduce((sum, bits) => sum + countPages(bits), 0);
 }
 
 /** Keeps only the first `pages` positions. */
-export function truncate(bits: Uint8Array, pages: number): Uint8Array {
+export function firstPages(bits: Uint8Array, pages: number): Uint8Array {
   const kept = bits.slice(0, Math.max(0, Math.ceil(pages / 8)));
   if (pages > 0 && pages < kept.length * 8) kept[kept.length - 1]! &= (1 << pages % 8) - 1;
   return kept;
 }
 
-export function subtract(bits: Uint8Array, other: Uint8Array | undefined): Uint8Array {
+export function withoutPages(bits: Uint8Array, other: Uint8Array | undefined): Uint8Array {
   return other === undefined ? bits : bits.map((byte, at) => byte & ~(other[at] ?? 0));
 }
 

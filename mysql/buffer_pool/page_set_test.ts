@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { countPages, dumpLines, hasPage, parseDump, subtract, truncate } from "./page_set.ts";
+import { countPages, dumpLines, firstPages, hasPage, parseDump, withoutPages } from "./page_set.ts";
 
 const parse = (...chunks: string[]) =>
   parseDump(ReadableStream.from(chunks.map((chunk) => new TextEncoder().encode(chunk))));
@@ -14,6 +14,6 @@ Deno.test("a dump is read wherever its chunks end, and written in batches", asyn
 
 Deno.test("bitmaps are truncated and subtracted", () => {
   const full = Uint8Array.of(255, 255);
-  assert.deepEqual([-9, 0, 3, 8, 99].map((n) => countPages(truncate(full, n))), [0, 0, 3, 8, 16]);
-  assert.deepEqual(subtract(full, Uint8Array.of(15)), Uint8Array.of(240, 255));
+  assert.deepEqual([-9, 0, 3, 8, 99].map((n) => countPages(firstPages(full, n))), [0, 0, 3, 8, 16]);
+  assert.deepEqual(withoutPages(full, Uint8Array.of(15)), Uint8Array.of(240, 255));
 });

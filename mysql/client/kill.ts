@@ -31,11 +31,11 @@ export async function killAndVerify(
   const startedAt = performance.now();
   const leftMs = () => Math.max(1, request.deadlineMs - (performance.now() - startedAt));
   const afterMs = () => Math.round(performance.now() - startedAt);
-  const before = await sessionOf(connection, request.id, leftMs());
+  const before = await activityOf(connection, request.id, leftMs());
   if (before === undefined) return { kind: "ended", afterMs: afterMs() };
   await sendKill(connection, { ...request, deadlineMs: leftMs() });
   while (true) {
-    const now = await sessionOf(connection, request.id, leftMs());
+    const now = await activityOf(connection, request.id, leftMs());
     if (now === undefined || (request.what === "query" && now.statement !== before.statement)) {
       return { kind: "ended", afterMs: afterMs() };
     }
@@ -56,17 +56,17 @@ export async function sendKill(connection: Connection, request: KillRequest): Pr
   }
 }
 
-interface SessionSeen {
+interface SessionActivity {
   readonly state: string;
   /** Distinguishes consecutive statements; empty while the session is idle. */
   readonly statement: string;
 }
 
-async function sessionOf(
+async function activityOf(
   connection: Connection,
   id: number,
   leftMs: number,
-): Promise<SessionSeen | undefined> {
+): Promise<SessionActivity | undefined> {
   const sql = "SELECT STATE AS state, LEFT(INFO, 1000) AS statement, COMMAND AS command" +
     " FROM information_schema.PROCESSLIST WHERE ID = ?";
   const [row] = await connection.query(sql, { deadlineMs: leftMs, values: [id] });

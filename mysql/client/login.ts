@@ -192,10 +192,10 @@ export function explainRefusal(
 
 /** MySQL matches accounts by client host, and root usually exists only for localhost. */
 function clientHostAdvice({ message, errno }: DatabaseError): string {
-  const seen = /for user ('[^']*'@'[^']*')/.exec(message)?.[1];
-  return errno !== wrongPassword || seen === undefined || seen.endsWith("@'localhost'")
+  const account = /for user ('[^']*'@'[^']*')/.exec(message)?.[1];
+  return errno !== wrongPassword || account === undefined || account.endsWith("@'localhost'")
     ? ""
-    : `; MySQL sees the agent as ${seen}, and a localhost account needs mysql.socket`;
+    : `; MySQL sees the agent as ${account}, and a localhost account needs mysql.socket`;
 }
 
 /** The message for an unreachable server, with a remedy if the socket file is missing. */

@@ -115,7 +115,7 @@ export class TransactionSummary {
     const tables = [...this.#tables];
     const emptied = this.#kinds.has("memory");
     const dropped = this.#commented ? "MEMORY" : "";
-    const inMemory = tables.every((one) => (engines.get(one) ?? dropped) === "MEMORY");
+    const inMemory = tables.every((table) => (engines.get(table) ?? dropped) === "MEMORY");
     const data = this.#kinds.has("data") || (emptied && !inMemory);
     return {
       kind: data ? "data" : emptied ? "memory" : "harmless",

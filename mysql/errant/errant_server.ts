@@ -63,7 +63,9 @@ export class ErrantServer {
   async times(found: readonly FoundTransaction[]): Promise<readonly (string | null)[]> {
     const base = text(await this.#row("SELECT @@GLOBAL.log_bin_basename AS base"), "base");
     const directory = base.slice(0, base.lastIndexOf("/"));
-    return await Promise.all(found.map((one) => eventTime(directory, one).catch(() => null)));
+    return await Promise.all(
+      found.map((position) => eventTime(directory, position).catch(() => null)),
+    );
   }
 
   /** `owned` is read first, so a commit that ends in between is in one of the two. */

@@ -57,7 +57,7 @@ export function originsQuery(version: Version): string | null {
 }
 
 /** Changes nothing. The scans of all tables come last, because a timeout closes the connection. */
-export async function inventory(
+export async function readServerInventory(
   connection: Connection,
   deadlineMs: number,
   scanMs: number,

@@ -339,7 +339,7 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
 }
 
 function upstreamOf(version: Version, channels: readonly Row[]): Pick<ServerFacts, "upstream"> {
-  const row = channels.find((one) => text(one, "Channel_Name", "") === upstreamChannel);
+  const row = channels.find((channel) => text(channel, "Channel_Name", "") === upstreamChannel);
   if (row === undefined) return {};
   const received = text(row, "Retrieved_Gtid_Set", "");
   return { upstream: { ...replicationOf(dialectOf(version), row), received } };

@@ -64,7 +64,7 @@ export async function pollServer(
   if (!facts.logBin || facts.binlogEnd !== null) return facts;
   return {
     ...facts,
-    blockedBinlogToken: await log.held(facts.binlogBase),
+    blockedBinlogToken: await log.blockedToken(facts.binlogBase),
   };
 }
 

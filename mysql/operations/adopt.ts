@@ -67,8 +67,8 @@ export class AdoptingPrimary {
     await this.#onWritable("turn semi-sync on", async (runner, facts) => {
       await runner.run([...enableSemiSync(facts, k), ...this.#parts.leaderSysvars().statements]);
       const tolerated = whyIneligible(facts, "stand");
-      const unsafe = whyIneligible(await this.#parts.facts(), "lead").filter((one) =>
-        !tolerated.includes(one)
+      const unsafe = whyIneligible(await this.#parts.facts(), "lead").filter((reason) =>
+        !tolerated.includes(reason)
       );
       if (unsafe.length > 0) throw new Error(unsafe.join("; "));
       const what = `write the marker of term ${marker.term}`;

@@ -74,10 +74,10 @@ async function serverLocks(parts: BlockingSessionsParts): Promise<BlockingSessio
 }
 
 function seenOf({ sessions }: BlockingSessionsParts, list: unknown) {
-  const seen = rowsOf(list).map((row): BusySession => {
+  const listed = rowsOf(list).map((row): BusySession => {
     return { ...sessionOf(row), state: text(row, "State", "") };
   });
-  return { sessions: seen, agentConnectionIds: sessions.ids };
+  return { sessions: listed, agentConnectionIds: sessions.ids };
 }
 
 async function kill(parts: BlockingSessionsParts, found: BlockingSession | null): Promise<void> {

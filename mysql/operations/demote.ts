@@ -86,7 +86,7 @@ export class DemoteRequest {
 
 /** The facts for a fence, and the server's spelling of the semi-sync variables. */
 export interface DemoteSnapshot {
-  readonly seen: FenceFacts;
+  readonly facts: FenceFacts;
   readonly spelling: SemiSyncNames;
 }
 
@@ -99,7 +99,7 @@ const switchesSql = "SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM 
 /** Reads the state of a server being fenced. super_read_only must be read before the sessions. */
 export async function readDemoteSnapshot(
   connection: Connection,
-  fence: Pick<DemoteSnapshot["seen"], "killedIds" | "agentConnectionIds"> & {
+  fence: Pick<FenceFacts, "killedIds" | "agentConnectionIds"> & {
     request: DemoteRequest;
   },
   limits: { readonly deadlineMs: number },
@@ -115,17 +115,19 @@ export async function readDemoteSnapshot(
   const owned = text(row, "gtid_owned");
   const uuid = text(row, "server_uuid").toLowerCase();
   const switches = rowsOf(found);
-  const older = switches.some((one) => text(one, "name").endsWith("master_enabled"));
-  const sessions = rowsOf(list).map((one) => ({
-    ...sessionOf(one),
-    state: text(one, "State", ""),
-    info: text(one, "Info", ""),
+  const older = switches.some((variable) => text(variable, "name").endsWith("master_enabled"));
+  const sessions = rowsOf(list).map((entry) => ({
+    ...sessionOf(entry),
+    state: text(entry, "State", ""),
+    info: text(entry, "Info", ""),
   }));
   const isOn = (name: RegExp) =>
-    switches.some((one) => name.test(text(one, "name")) && flagOf(text(one, "value")));
+    switches.some((variable) =>
+      name.test(text(variable, "name")) && flagOf(text(variable, "value"))
+    );
   return {
     spelling: older ? "master" : "source",
-    seen: {
+    facts: {
       superReadOnly: flag(row, "super_read_only"),
       readOnly: flag(row, "read_only"),
       owned: ownedByClients(owned, sessions),
@@ -143,9 +145,10 @@ export async function readDemoteSnapshot(
 }
 
 /** Fully read-only (both variables are ON), with no commit that could still be acknowledged. */
-export function isAlreadyReadOnly(seen: FenceFacts): boolean {
-  return seen.superReadOnly && seen.readOnly && seen.owned === "" && !seen.semiSyncSourceEnabled &&
-    seen.request !== "pending";
+export function isAlreadyReadOnly(facts: FenceFacts): boolean {
+  return facts.superReadOnly && facts.readOnly && facts.owned === "" &&
+    !facts.semiSyncSourceEnabled &&
+    facts.request !== "pending";
 }
 
 export interface DemoteParts extends Omit<DrainParts, "connection" | "check"> {
@@ -176,23 +179,23 @@ const pollMs = 50;
  *
  * @throws {Error} on timeout; the message says whether the server is writable again.
  */
-export async function demote(parts: DemoteParts): Promise<string> {
+export async function demotePrimary(parts: DemoteParts): Promise<string> {
   const { sessions, request, deadlineMs, statementMs } = parts;
   request.renew();
   // A slow query on the connection of the fence would delay it.
   const connection = await sessions.get("work");
   const check = () => throwIfSuperseded(parts);
   const draining = await withAgentHost({ ...parts, connection, check });
-  const seen = await readDemoteFacts(connection, request, deadlineMs + statementMs);
+  const state = await readDemoteFacts(connection, request, deadlineMs + statementMs);
   // An interim leader was never writable, and its readers stay.
-  const hasClients = !seen.readOnly || parts.isPrimary;
-  if (hasClients && seen.xaPending === 0) await drain(draining, parts);
+  const hasClients = !state.readOnly || parts.isPrimary;
+  if (hasClients && state.xaPending === 0) await drain(draining, parts);
   try {
-    return await stopWrites(draining, parts, { seen, hasClients });
+    return await stopWrites(draining, parts, { state, hasClients });
   } catch (cause) {
     throwIfSuperseded(parts);
     const failure = `${cannot(parts)}: ${messageOf(cause)}`;
-    if (seen.readOnly) throw new Error(failure, { cause });
+    if (state.readOnly) throw new Error(failure, { cause });
     await undoDemote(parts);
     const blocker = await findBlocker(parts).catch(() => null);
     throw new Error(`${failure}${blocker ? `; ${blocker}` : ""}; it is writable again`, { cause });
@@ -214,13 +217,13 @@ type DemoteState = DemoteFacts & { readonly executed: string };
 async function stopWrites(
   draining: DrainParts,
   parts: DemoteParts,
-  { seen, hasClients }: { readonly seen: DemoteState; readonly hasClients: boolean },
+  { state, hasClients }: { readonly state: DemoteState; readonly hasClients: boolean },
 ): Promise<string> {
   const { sessions, request, deadlineMs, statementMs } = parts;
   const closing = { ...draining, connection: await sessions.get("request") };
   const time = new TimeLeft(deadlineMs);
   let idle: ReadonlySet<number> = new Set();
-  let action = planDemote(seen, false);
+  let action = planDemote(state, false);
   while (action.kind !== "done") {
     if (action.kind === "giveUp") throw new Error(action.reason);
     if (action.kind === "requestSuperReadOnly") {
@@ -238,11 +241,11 @@ async function stopWrites(
       if (parts.purpose === "readOnly") await closeXaSessions(closing);
       else idle = await closeSessions(closing, request.sessions, time);
     }
-    seen = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
-    action = planDemote(seen, time.over);
+    state = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
+    action = planDemote(state, time.over);
   }
   if (idle.size > 0) parts.closeLater(closing, idle);
-  return seen.executed;
+  return state.executed;
 }
 
 /** The server stays writable throughout. */

@@ -5,7 +5,7 @@ import type { Sessions } from "../client/sessions.ts";
 import { drainSql } from "../plans/plan_drain.ts";
 import { fenceSql } from "../plans/plan_fence.ts";
 import type { Row } from "../sql/rows.ts";
-import { demote, DemoteRequest } from "./demote.ts";
+import { demotePrimary, DemoteRequest } from "./demote.ts";
 import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 
 const idle = { Id: 7, User: "app", Host: "10.0.0.9:4711", Command: "Sleep", Info: "" };
@@ -35,7 +35,7 @@ class Server {
     const connection = { id: 1, query } as unknown as Connection;
     const accounts = { agentUser: "root", replicationUser: "repl", users: [] };
     const holdConnections = () => Promise.resolve(duringDrain());
-    const demoted = demote({
+    const demoted = demotePrimary({
       sessions: { get: () => Promise.resolve(connection) } as unknown as Sessions,
       purpose: "switchover",
       isPrimary: false,

@@ -127,7 +127,7 @@ export async function closeSessions(
     later ??= await unlessXaIsUsed(parts, closedLater(listed));
     await killTogether(
       parts,
-      listed.filter((one) => one.command === "Sleep" && !later?.has(one.id)),
+      listed.filter((session) => session.command === "Sleep" && !later?.has(session.id)),
     );
     let left = await byLogin(parts, listed.filter(isBusy));
     if (grace.over) left = await killReads(parts, left);
@@ -202,7 +202,10 @@ async function owingReplies(
   const ids = busy.filter(needsFullText).map(({ id }) => id);
   const limit = { deadlineMs: parts.statementMs };
   const rows = ids.length === 0 ? [] : await parts.connection.query(drainSql.texts(ids), limit);
-  const sessions = [...busy.filter((one) => !needsFullText(one)), ...rows.map(listedSessionOf)];
+  const sessions = [
+    ...busy.filter((session) => !needsFullText(session)),
+    ...rows.map(listedSessionOf),
+  ];
   const statements = Map.groupBy(await runningStatements(parts), ({ id }) => id);
   return new Map(sessions.flatMap((session) => {
     const own = statements.get(session.id) ?? [];

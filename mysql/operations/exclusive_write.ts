@@ -96,14 +96,16 @@ async function cancelBlockedWrites(
       return { ...sessionOf(row), state: text(row, "State", ""), info: text(row, "Info", "") };
     });
     const queued = all.filter(({ state }) => /global read lock|commit lock/.test(state));
-    const clients = all.filter((one) =>
-      !isSystem(one) && !sessions.ids.has(one.id) && !queued.includes(one)
+    const clients = all.filter((session) =>
+      !isSystem(session) && !sessions.ids.has(session.id) && !queued.includes(session)
     );
     const blocked = clients.filter(({ state }) =>
       /^Waiting for .*(metadata|backup) lock/.test(state)
     );
     for (const { id } of blocked) await sendKill(locker, { id, what: "query", ...limits });
-    if (requestWaits && blocked.length === 0 && !clients.some((one) => mayOweReply(one, []))) {
+    if (
+      requestWaits && blocked.length === 0 && !clients.some((session) => mayOweReply(session, []))
+    ) {
       return;
     }
     requestWaits = queued.some(({ id }) => id === request.sessionId);

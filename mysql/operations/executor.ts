@@ -88,10 +88,13 @@ export class Executor {
     const from = { connection, log: this.log, sessions: this.sessions };
     const pollMs = deadlineMs ?? this.settings.statementMs;
     const read = await this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
-    const seen = name !== "work" && this.queue.workedSince(readAt)
+    const current = name !== "work" && this.queue.workedSince(readAt)
       ? isReadOnlyForClients(read)
       : read;
-    const facts = { ...seen, privileges: missingPrivileges(this.sessions.grants, seen.version) };
+    const facts = {
+      ...current,
+      privileges: missingPrivileges(this.sessions.grants, current.version),
+    };
     this.#readAt.set(facts, readAt);
     this.#lastFacts = facts;
     return facts;

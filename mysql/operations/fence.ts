@@ -107,19 +107,19 @@ export class FenceRun {
     const { sessions, request, wasPrimary = false } = this.#parts;
     const fence = { request, killedIds: this.#killed, agentConnectionIds: sessions.ids };
     const found = await readDemoteSnapshot(connection, fence, limits);
-    if (this.#memory === fenceStart && !wasPrimary && isAlreadyReadOnly(found.seen)) {
-      return await this.#endOrphans(connection, found.seen);
+    if (this.#memory === fenceStart && !wasPrimary && isAlreadyReadOnly(found.facts)) {
+      return await this.#endOrphans(connection, found.facts);
     }
     if (!seesSessions(sessions.grants)) return { kind: "unsafe", reason: noProcessPrivilege };
     return await this.#act(connection, found);
   }
 
   /** The readers of a server that was not writable stay connected. */
-  async #endOrphans(connection: Connection, seen: FenceFacts): Promise<FenceResult | null> {
+  async #endOrphans(connection: Connection, facts: FenceFacts): Promise<FenceResult | null> {
     if (this.#noOrphans) return { kind: "closed" };
     this.#stage = "sessionsClosed";
     this.#waitsFor = orphansRun;
-    this.#noOrphans = this.#checkOrphans(seen);
+    this.#noOrphans = this.#checkOrphans(facts);
     await killSessions(connection, [...orphanIds(this.#parts.sessions)], limits);
     if (!this.#noOrphans) await this.#pause();
     return null;
@@ -131,13 +131,13 @@ export class FenceRun {
 
   async #act(
     connection: Connection,
-    found: { readonly seen: FenceFacts; readonly spelling: SemiSyncNames },
+    found: { readonly facts: FenceFacts; readonly spelling: SemiSyncNames },
   ): Promise<FenceResult | null> {
     const noOrphansBefore = this.#noOrphans;
-    this.#noOrphans = this.#checkOrphans(found.seen);
-    const step = fence(this.#memory, found.seen, this.#parts.waiting);
+    this.#noOrphans = this.#checkOrphans(found.facts);
+    const step = fence(this.#memory, found.facts, this.#parts.waiting);
     this.#memory = step.memory;
-    this.#stage = stageOf(step.memory, found.seen);
+    this.#stage = stageOf(step.memory, found.facts);
     for (const action of step.actions) {
       if (action.kind === "unsafe") return action;
       if (action.kind === "done") {
@@ -196,9 +196,9 @@ export class FenceRun {
     await connection.query("SET GLOBAL offline_mode = ON", limits);
   }
 
-  #checkOrphans(seen: FenceFacts): boolean {
+  #checkOrphans(facts: FenceFacts): boolean {
     const orphans = orphanIds(this.#parts.sessions);
-    const present = new Set(seen.sessions.map(({ id }) => id).filter((id) => orphans.has(id)));
+    const present = new Set(facts.sessions.map(({ id }) => id).filter((id) => orphans.has(id)));
     this.#parts.sessions.forget([...orphans].filter((id) => !present.has(id)));
     return present.size === 0;
   }

@@ -218,9 +218,9 @@ export async function raiseConnections(
   // Use an existing connection, since a new one might be refused.
   const connection = sessions.anyOpen() ?? await sessions.get("diagnostics");
   const [row] = await connection.query(connectionsQuery, limits);
-  const seen = connectionsOf(row ?? {});
-  const plan = raiseConnectionLimit(seen, request.more);
+  const connections = connectionsOf(row ?? {});
+  const plan = raiseConnectionLimit(connections, request.more);
   if (plan.kind !== "run") return null;
   for (const { sql } of plan.statements) await connection.query(sql, limits);
-  return seen.connectionsMax + request.more;
+  return connections.connectionsMax + request.more;
 }

@@ -18,7 +18,7 @@ import { messageOf } from "../../lib/text.ts";
 import {
   afterRun,
   isDecisive,
-  promote,
+  planPromote,
   type PromoteGoal,
   rotateBinaryLog,
 } from "../plans/plan_promote.ts";
@@ -71,7 +71,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
   let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;
   for (let rounds = 0; rounds < roundsMax;) {
-    const plan = promote(facts, goal);
+    const plan = planPromote(facts, goal);
     if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.reason}`);
     if (plan.kind === "done") return requirePromised(parts, facts);
     if (!isDraining(plan)) {

@@ -112,11 +112,11 @@ export class ReplicaReconciler {
     const warnings: string[] = [];
     const warn = (message: string) => void warnings.push(message);
     return await this.#executor.change("configure replication", { warn }, async (runner) => {
-      const seen = fresh ? facts : await this.#executor.readFacts("work");
+      const current = fresh ? facts : await this.#executor.readFacts("work");
       const user = isOwn || request.mayShareAccount !== true
         ? own
-        : await this.#accounts.login(request.replica, seen);
-      const plan = this.#channel.plan(request, seen, user);
+        : await this.#accounts.login(request.replica, current);
+      const plan = this.#channel.plan(request, current, user);
       if (plan.kind === "refuse") return { settled: false, reason: plan.reason };
       if (sysvarsDue) {
         await runner.run(followerSysvars.statements);

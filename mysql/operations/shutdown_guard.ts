@@ -60,7 +60,9 @@ export class ShutdownGuard {
     const hadSessions = this.#counted.size > 0;
     const facts = await poll;
     if (!hadSessions && this.#counted.size === 0) return facts;
-    const started = [...this.#counted].filter((one) => this.#dumps.has(one) || !one.usable);
+    const started = [...this.#counted].filter((session) =>
+      this.#dumps.has(session) || !session.usable
+    );
     const [row = {}] = await connection.query(clientsQuery(facts, [...this.#counted]), {
       deadlineMs,
     });

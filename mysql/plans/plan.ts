@@ -115,5 +115,5 @@ export function refuse(reason: string): Plan {
 
 /** Whether the plan runs a statement of this kind. */
 export function hasStep(plan: Plan, kind: StatementKind): boolean {
-  return plan.kind === "run" && plan.statements.some((one) => one.kind === kind);
+  return plan.kind === "run" && plan.statements.some((step) => step.kind === kind);
 }

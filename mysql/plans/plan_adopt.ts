@@ -5,7 +5,7 @@
 import { dialectOfFacts, type SemiSyncSourceFacts, type ServerFacts } from "../facts/facts.ts";
 import { durable, installSource, sourceOff } from "./primary_settings.ts";
 import { type Plan, run, type Statement, statement } from "./plan.ts";
-import { applyReceived, stopReceiver } from "./plan_apply.ts";
+import { applyReceived, planStopReceiver } from "./plan_apply.ts";
 import { threadStatement } from "./statements.ts";
 
 /** The longest that a commit waits for a replica during an adoption. */
@@ -28,24 +28,24 @@ export function setSemiSync(
   wanted: Partial<SemiSyncSettings>,
 ): readonly Statement[] {
   const names = dialectOfFacts(facts).semiSyncSource;
-  const seen = facts.semiSyncSource;
-  if (!seen.installed) return [];
-  const goal = { ...seen, ...wanted };
+  const current = facts.semiSyncSource;
+  if (!current.installed) return [];
+  const goal = { ...current, ...wanted };
   const set = (name: string, value: string | number) =>
     statement(`SET GLOBAL ${name} = ${value}`, `set ${name} to ${value}`);
   const statements: Statement[] = [];
-  if (goal.timeoutMs !== seen.timeoutMs) statements.push(set(names.timeout, goal.timeoutMs));
-  if (goal.waitNoReplica !== seen.waitNoReplica) {
+  if (goal.timeoutMs !== current.timeoutMs) statements.push(set(names.timeout, goal.timeoutMs));
+  if (goal.waitNoReplica !== current.waitNoReplica) {
     statements.push(set(names.waitNoReplica, goal.waitNoReplica ? "ON" : "OFF"));
   }
-  if (goal.waitPoint !== seen.waitPoint) {
+  if (goal.waitPoint !== current.waitPoint) {
     const point = goal.waitPoint === "AFTER_COMMIT" ? "'AFTER_COMMIT'" : "'AFTER_SYNC'";
     statements.push(set(names.waitPoint, point));
   }
-  if (goal.waitForCount !== seen.waitForCount) {
+  if (goal.waitForCount !== current.waitForCount) {
     statements.push(set(names.waitCount, goal.waitForCount));
   }
-  if (goal.enabled !== seen.enabled) {
+  if (goal.enabled !== current.enabled) {
     statements.push(goal.enabled ? set(names.enabled, "ON") : sourceOff(facts));
   }
   return statements;
@@ -69,7 +69,7 @@ export function tolerateRestarts(facts: ServerFacts, k: number): Plan {
 /** Stops the primary's own channel, such as the reverse direction of a pair, after applying what it received. */
 export function stopOwnChannel(facts: ServerFacts): Plan {
   const stop = threadStatement(facts, "stopReplica", "stop the primary's own applier");
-  return stopReceiver(facts) ?? applyReceived(facts) ??
+  return planStopReceiver(facts) ?? applyReceived(facts) ??
     (facts.replication?.applier === "running" ? run(stop) : run());
 }
 

@@ -18,7 +18,7 @@ const notConfigured = [1200, 3084];
  * Stops the receiver; undefined if it is stopped. The caller must then read fresh facts, because
  * the receiver may have written more before it stopped.
  */
-export function stopReceiver(facts: ServerFacts): Plan | undefined {
+export function planStopReceiver(facts: ServerFacts): Plan | undefined {
   if (facts.replication === null || facts.replication.receiver === "stopped") return undefined;
   return run({ ...threadStatement(facts, "stopReceiver"), allowedErrors: notConfigured });
 }
@@ -55,5 +55,5 @@ export function stopForVote(facts: ServerFacts): Plan {
   if (facts.owned !== "" && facts.semiSyncSource.waitSessions > 0) {
     return refuse("commits still wait for acknowledgements: fence the server first");
   }
-  return stopReceiver(facts) ?? done;
+  return planStopReceiver(facts) ?? done;
 }

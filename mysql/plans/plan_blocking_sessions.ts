@@ -55,30 +55,30 @@ const lockWait = /^Waiting for (?:.+ lock|table flush)$/;
  * clients, as a fence would, because not every server shows the holder and waits can form chains.
  */
 export function waitsForClients(
-  seen: SessionFacts & { readonly rowWaits: readonly RowWait[] },
+  facts: SessionFacts & { readonly rowWaits: readonly RowWait[] },
 ): BlockingSession | null {
-  const clients = clientSessions(seen).filter(({ command }) => command !== "Killed");
-  const protectedSessions = seen.sessions.filter((session) =>
-    isSystem(session) || seen.agentConnectionIds.has(session.id)
+  const clients = clientSessions(facts).filter(({ command }) => command !== "Killed");
+  const protectedSessions = facts.sessions.filter((session) =>
+    isSystem(session) || facts.agentConnectionIds.has(session.id)
   );
   const waiting = protectedSessions.find(({ state }) => lockWait.test(state));
   if (waiting !== undefined) return blocking(clients, `a lock ("${waiting.state}")`);
   const protectedIds = new Set(protectedSessions.map(({ id }) => id));
   const blockers = new Set(
-    seen.rowWaits.filter(({ waiter }) => protectedIds.has(waiter)).map(({ blocker }) => blocker),
+    facts.rowWaits.filter(({ waiter }) => protectedIds.has(waiter)).map(({ blocker }) => blocker),
   );
   return blocking(clients.filter(({ id }) => blockers.has(id)), "locked rows");
 }
 
 /** The clients that hold a global lock, or null. */
 export function serverLockHolders(
-  seen: SessionFacts & { readonly locks: readonly ServerLock[] },
+  facts: SessionFacts & { readonly locks: readonly ServerLock[] },
 ): BlockingSession | null {
-  const holders = new Set(seen.locks.map(({ id }) => id));
+  const holders = new Set(facts.locks.map(({ id }) => id));
   // A killed session keeps its lock until it exits.
-  const chosen = clientSessions(seen).filter(({ id }) => holders.has(id));
+  const chosen = clientSessions(facts).filter(({ id }) => holders.has(id));
   const ids = new Set(chosen.map(({ id }) => id));
-  const global = seen.locks.some(({ id, type }) => ids.has(id) && type !== "BACKUP LOCK");
+  const global = facts.locks.some(({ id, type }) => ids.has(id) && type !== "BACKUP LOCK");
   const what = global ? "a global read lock (FLUSH TABLES WITH READ LOCK)" : "a backup lock";
   return blocking(chosen, what);
 }

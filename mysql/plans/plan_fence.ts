@@ -108,36 +108,38 @@ export const fenceStart: FenceMemory = { olderIds: null };
 /** The next actions of a hard fence. */
 export function fence(
   memory: FenceMemory,
-  seen: FenceFacts,
+  facts: FenceFacts,
   waiting: Waiting = "released",
 ): FenceStep {
-  if (seen.listIncomplete === true) return { memory: fenceStart, actions: [{ kind: "listFully" }] };
-  const clients = clientSessions(seen);
-  const requestWaits = waitsForLocks(seen);
+  if (facts.listIncomplete === true) {
+    return { memory: fenceStart, actions: [{ kind: "listFully" }] };
+  }
+  const clients = clientSessions(facts);
+  const requestWaits = waitsForLocks(facts);
   // Such a statement can complete despite a KILL, also between the reading of the flags and the list.
   const reopens = clients.some(({ info }) => makesWritable.test(info));
   // The request must be this fence's own: another session's could be killed, resetting
   // super_read_only.
-  const writesBlocked = seen.request !== "none" && !reopens && memory.reopens !== true &&
-    (seen.superReadOnly || (requestWaits && memory.requestWaits === true));
+  const writesBlocked = facts.request !== "none" && !reopens && memory.reopens !== true &&
+    (facts.superReadOnly || (requestWaits && memory.requestWaits === true));
   const seenIds = memory.olderIds ?? new Set(clients.map(({ id }) => id));
   // If the variable falls back to 0, new commits may have started, so the list is taken again.
   const olderIds = writesBlocked ? seenIds : null;
   const actions: FenceAction[] = [];
-  const undone = seen.request === "completed" && !seen.superReadOnly;
-  if (seen.request === "none" || undone) actions.push({ kind: "requestSuperReadOnly" });
-  const living = clients.filter((session) => !isKilled(session, seen));
+  const undone = facts.request === "completed" && !facts.superReadOnly;
+  if (facts.request === "none" || undone) actions.push({ kind: "requestSuperReadOnly" });
+  const living = clients.filter((session) => !isKilled(session, facts));
   const next = olderIds === null || living.some(({ id }) => olderIds.has(id))
     ? null
-    : afterKills(seen, clients.filter(({ id }) => olderIds.has(id)), waiting);
+    : afterKills(facts, clients.filter(({ id }) => olderIds.has(id)), waiting);
   // Operators must be able to log in during a long rollback. If the request is killed meanwhile, only
   // semi-sync keeps those sessions from committing.
-  const admits = next?.kind === "wait" && seen.semiSyncSourceEnabled;
+  const admits = next?.kind === "wait" && facts.semiSyncSourceEnabled;
   const unwanted = admits ? living.filter(({ state }) => lockState.test(state)) : living;
   if (unwanted.length > 0) {
     // Running statements go first, because they may be what slows the server down.
     const idle = unwanted.filter(isIdle).map(({ id }) => id).sort((one, other) => one - other);
-    const running = unwanted.filter((one) => !isIdle(one)).map(({ id }) => id);
+    const running = unwanted.filter((session) => !isIdle(session)).map(({ id }) => id);
     actions.push({
       kind: "kill",
       ids: [...running, ...next === null ? idle.slice(0, idleKillsMax) : idle],
@@ -148,23 +150,23 @@ export function fence(
 }
 
 /** `memory` is the result of `fence` for the same poll. */
-export function stageOf({ olderIds }: FenceMemory, seen: FenceFacts): FenceStage {
+export function stageOf({ olderIds }: FenceMemory, facts: FenceFacts): FenceStage {
   if (olderIds === null) return "started";
-  const mayConfirm = (one: FenceSession) =>
-    olderIds.has(one.id) && (!isKilled(one, seen) || isBusyPlugin(one));
+  const mayConfirm = (session: FenceSession) =>
+    olderIds.has(session.id) && (!isKilled(session, facts) || isBusyPlugin(session));
   // A shutdown cancels a pending request.
-  return !isReadOnly(seen) || seen.xaPending > 0 || seen.sessions.some(mayConfirm)
+  return !isReadOnly(facts) || facts.xaPending > 0 || facts.sessions.some(mayConfirm)
     ? "writesBlocked"
     : "sessionsClosed";
 }
 
 /** `older` are the killed sessions from before super_read_only that have not ended yet. */
-function afterKills(seen: FenceFacts, older: readonly FenceSession[], waiting: Waiting) {
-  const releases = waiting === "released" && seen.owned !== "";
-  const keepsSemiSync = seen.semiSyncSourceEnabled && !releases;
-  return xProtocolAction(older, seen) ??
-    (keepsSemiSync ? rewindAction(older, seen, waiting) : null) ??
-    finalAction(seen);
+function afterKills(facts: FenceFacts, older: readonly FenceSession[], waiting: Waiting) {
+  const releases = waiting === "released" && facts.owned !== "";
+  const keepsSemiSync = facts.semiSyncSourceEnabled && !releases;
+  return xProtocolAction(older, facts) ??
+    (keepsSemiSync ? rewindAction(older, facts, waiting) : null) ??
+    finalAction(facts);
 }
 
 function isIdle({ command }: Session): boolean {
@@ -198,11 +200,11 @@ export const fenceSql = {
 
 /** The sessions on which a client could receive a commit confirmation. */
 export function clientSessions<One extends Session>(
-  seen: { readonly sessions: readonly One[]; readonly agentConnectionIds: ReadonlySet<number> },
+  facts: { readonly sessions: readonly One[]; readonly agentConnectionIds: ReadonlySet<number> },
 ): readonly One[] {
-  return seen.sessions.filter((session) =>
+  return facts.sessions.filter((session) =>
     !isSystem(session) && !session.command.startsWith("Binlog Dump") &&
-    !seen.agentConnectionIds.has(session.id)
+    !facts.agentConnectionIds.has(session.id)
   );
 }
 
@@ -226,8 +228,8 @@ function ownersOf(owned: string): readonly number[] {
   return [...owned.matchAll(/#(\d+)/g)].map(([, id]) => Number(id));
 }
 
-function isKilled(session: Session, seen: FenceFacts): boolean {
-  return session.command === "Killed" || seen.killedIds.has(session.id);
+function isKilled(session: Session, facts: FenceFacts): boolean {
+  return session.command === "Killed" || facts.killedIds.has(session.id);
 }
 
 /**
@@ -235,8 +237,8 @@ function isKilled(session: Session, seen: FenceFacts): boolean {
  * result. A commit keeps waiting for its acknowledgement despite the KILL, and would be confirmed
  * once semi-sync is off. Any other statement is aborted by the KILL.
  */
-function xProtocolAction(older: readonly FenceSession[], seen: FenceFacts): FenceAction | null {
-  if (!seen.semiSyncSourceEnabled) return null;
+function xProtocolAction(older: readonly FenceSession[], facts: FenceFacts): FenceAction | null {
+  if (!facts.semiSyncSourceEnabled) return null;
   const working = older.filter(isBusyPlugin);
   if (working.some(({ state }) => commitState.test(state))) {
     return {
@@ -271,14 +273,14 @@ const waitForReadOnly: FenceAction = {
  */
 function rewindAction(
   older: readonly FenceSession[],
-  seen: FenceFacts,
+  facts: FenceFacts,
   waiting: Waiting,
 ): FenceAction | null {
   // On a standby, the applier of the upstream channel commits in place of clients. Any other session
   // that waits under read_only, without a GTID of this server, is writing a term marker.
-  const waits = (one: FenceSession) =>
-    /semi-?sync/i.test(one.state) && (isSystem(one) || !seen.readOnly);
-  if (seen.hasLocalCommit === true || seen.sessions.some(waits)) {
+  const waits = (session: FenceSession) =>
+    /semi-?sync/i.test(session.state) && (isSystem(session) || !facts.readOnly);
+  if (facts.hasLocalCommit === true || facts.sessions.some(waits)) {
     if (waiting === "released") return null;
     return {
       kind: "unsafe",
@@ -287,35 +289,36 @@ function rewindAction(
     };
   }
   // Once super_read_only has taken effect, they can only roll back.
-  if (isReadOnly(seen) && seen.owned === "") return null;
-  const markers = seen.readOnly ? ownersOf(seen.owned) : [];
-  const running = older.filter((one) => !isIdlePlugin(one) && !markers.includes(one.id)).length;
+  if (isReadOnly(facts) && facts.owned === "") return null;
+  const markers = facts.readOnly ? ownersOf(facts.owned) : [];
+  const running =
+    older.filter((session) => !isIdlePlugin(session) && !markers.includes(session.id)).length;
   if (running === 0) return null;
   const sessions = plural(running, "killed session is", "killed sessions are");
   return { kind: "wait", reason: `${sessions} rolling back` };
 }
 
 /** The last steps, once no session from before super_read_only can receive a confirmation. */
-function finalAction(seen: FenceFacts): FenceAction {
-  if (seen.semiSyncSourceEnabled && seen.xaPending > 0) {
+function finalAction(facts: FenceFacts): FenceAction {
+  if (facts.semiSyncSourceEnabled && facts.xaPending > 0) {
     return {
       kind: "unsafe",
-      reason: `${plural(seen.xaPending, "prepared XA transaction")} could still be committed, ` +
+      reason: `${plural(facts.xaPending, "prepared XA transaction")} could still be committed, ` +
         "because XA COMMIT ignores super_read_only",
     };
   }
-  if (seen.semiSyncSourceEnabled) return { kind: "semiSyncOff" };
-  if (isReadOnly(seen) && seen.owned === "") {
-    return { kind: "done", admitClients: seen.xaPending === 0 };
+  if (facts.semiSyncSourceEnabled) return { kind: "semiSyncOff" };
+  if (isReadOnly(facts) && facts.owned === "") {
+    return { kind: "done", admitClients: facts.xaPending === 0 };
   }
   return { kind: "wait", reason: "super_read_only is waiting for the last commits or rollbacks" };
 }
 
 /** While the request is pending only super_read_only reads ON; read_only follows on completion. */
 function isReadOnly(
-  seen: Pick<FenceFacts, "request" | "superReadOnly" | "readOnly">,
+  facts: Pick<FenceFacts, "request" | "superReadOnly" | "readOnly">,
 ): boolean {
-  return seen.request === "completed" && seen.superReadOnly && seen.readOnly;
+  return facts.request === "completed" && facts.superReadOnly && facts.readOnly;
 }
 
 /** The next action of a switchover's demotion. */
@@ -339,14 +342,14 @@ export type DemoteFacts = Pick<
  * and new writes block behind the request. A following `fence` then only has to disconnect the
  * clients.
  */
-export function planDemote(seen: DemoteFacts, outOfTime: boolean): DemoteAction {
-  if (seen.xaPending > 0) return { kind: "giveUp", reason: xaPendingReason(seen.xaPending) };
-  if (isReadOnly(seen) && seen.owned === "") return { kind: "done" };
-  const reason = seen.owned === ""
+export function planDemote(facts: DemoteFacts, outOfTime: boolean): DemoteAction {
+  if (facts.xaPending > 0) return { kind: "giveUp", reason: xaPendingReason(facts.xaPending) };
+  if (isReadOnly(facts) && facts.owned === "") return { kind: "done" };
+  const reason = facts.owned === ""
     ? "SET super_read_only has not completed"
     : "commits have not completed";
   if (outOfTime) return { kind: "giveUp", reason };
-  if (seen.request === "none") return { kind: "requestSuperReadOnly" };
+  if (facts.request === "none") return { kind: "requestSuperReadOnly" };
   return { kind: "wait", reason };
 }
 
@@ -365,10 +368,10 @@ export type UndoDemoteAction =
  * Kills a pending request first; otherwise it could take effect after the server is writable again.
  */
 export function planUndoDemote(
-  seen: Pick<FenceFacts, "superReadOnly" | "readOnly" | "request">,
+  facts: Pick<FenceFacts, "superReadOnly" | "readOnly" | "request">,
 ): UndoDemoteAction {
-  if (seen.request === "pending") return { kind: "killRequest" };
-  if (seen.superReadOnly) return { kind: "run", sql: "SET GLOBAL super_read_only = OFF" };
-  if (seen.readOnly) return { kind: "run", sql: "SET GLOBAL read_only = OFF" };
+  if (facts.request === "pending") return { kind: "killRequest" };
+  if (facts.superReadOnly) return { kind: "run", sql: "SET GLOBAL super_read_only = OFF" };
+  if (facts.readOnly) return { kind: "run", sql: "SET GLOBAL read_only = OFF" };
   return { kind: "done" };
 }

@@ -22,7 +22,7 @@ import {
 import { isEmpty } from "../gtid.ts";
 import { crashSafeSettings, sourceOff } from "./primary_settings.ts";
 import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
-import { applierFailed, applyReceived, stopReceiver } from "./plan_apply.ts";
+import { applierFailed, applyReceived, planStopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { loginWasRejected } from "../replication/receiver_errors.ts";
@@ -91,7 +91,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   }
   if (acknowledgesWrongly(facts, goal.acknowledge)) {
     // The receiver reads the semi-sync setting only when it starts, so it is restarted.
-    return stopReceiver(facts) ?? run(...settings, ...startStopped(facts, replication));
+    return planStopReceiver(facts) ?? run(...settings, ...startStopped(facts, replication));
   }
   return run(...settings, ...startStopped(facts, replication));
 }
@@ -107,7 +107,7 @@ function followWithoutApplier(
 ): Plan {
   const { goal, settings } = by;
   if (usesSource(replication, goal) || keepsChannel(facts, replication, goal)) {
-    const stop = acknowledgesWrongly(facts, goal.acknowledge) ? stopReceiver(facts) : undefined;
+    const stop = acknowledgesWrongly(facts, goal.acknowledge) ? planStopReceiver(facts) : undefined;
     return stop ??
       run(
         ...settings,
@@ -118,7 +118,7 @@ function followWithoutApplier(
     return point(facts, replication, by);
   }
   if (goal.replaceRelayLog !== "needed") return refuse(applierFailed(replication));
-  return stopReceiver(facts) ?? discardRelayLog(facts, "needed");
+  return planStopReceiver(facts) ?? discardRelayLog(facts, "needed");
 }
 
 /**
@@ -217,7 +217,7 @@ function point(
   replication: ReplicationFacts,
   by: { readonly goal: FollowGoal; readonly settings: readonly Statement[] },
 ): Plan {
-  const stop = stopReceiver(facts);
+  const stop = planStopReceiver(facts);
   if (stop !== undefined) return stop;
   const drained = isEmpty(unapplied(facts));
   if (isApplierHeld(facts) && !drained) {

@@ -77,7 +77,7 @@ function removeStaleEntries(
   missing: readonly { readonly plugin: string }[],
 ): readonly Statement[] {
   const names = pluginAliases.filter((pair) =>
-    missing.some(({ plugin }) => pair.some((one) => one === plugin))
+    missing.some(({ plugin }) => pair.some((name) => name === plugin))
   )
     .flat();
   if (names.length === 0 || !has(version, "the libraries semisync_source and semisync_replica")) {

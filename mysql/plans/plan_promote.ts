@@ -26,7 +26,7 @@ import {
   statement,
   waitSliceSeconds,
 } from "./plan.ts";
-import { applyReceived, stopReceiver } from "./plan_apply.ts";
+import { applyReceived, planStopReceiver } from "./plan_apply.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
 import type { Sysvars } from "../sql/sysvars.ts";
 import { createAccounts, givePassword } from "../accounts/replication_account.ts";
@@ -69,7 +69,7 @@ export interface PromoteGoal {
 }
 
 /** The next step of the promotion. */
-export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
+export function planPromote(facts: ServerFacts, goal: PromoteGoal): Plan {
   const marker = fromInterval(goal.clusterUuid, { first: goal.term, last: goal.term });
   const marked = contains(parse(facts.executed), marker);
   if (!facts.readOnly) {
@@ -79,7 +79,7 @@ export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
   }
   const reasons = [...whyIneligible(facts, "stand"), ...keptOffline(facts, goal)];
   if (reasons.length > 0) return refuse(reasons.join("; "));
-  return stopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
+  return planStopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
     verifySafe(facts, goal) ??
     (!marked ? mark(facts, goal, marker) : goal.staysReadOnly ? run() : makeWritable(facts, goal));
 }
@@ -222,20 +222,20 @@ function verifySafe(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
 }
 
 function semiSyncUnverified(facts: ServerFacts, k: number): readonly string[] {
-  const seen = facts.semiSyncSource;
+  const current = facts.semiSyncSource;
   if (k === 0) {
-    return seen.enabled
+    return current.enabled
       ? ["source semi-sync is ON, but must be OFF because no acknowledgement is required"]
       : [];
   }
   const reasons: string[] = [];
-  if (!seen.enabled || !seen.status) reasons.push("source semi-sync is OFF and must be ON");
-  if (seen.waitForCount !== k) {
+  if (!current.enabled || !current.status) reasons.push("source semi-sync is OFF and must be ON");
+  if (current.waitForCount !== k) {
     reasons.push(
-      `the semi-sync wait count is ${seen.waitForCount} and must be ${k}`,
+      `the semi-sync wait count is ${current.waitForCount} and must be ${k}`,
     );
   }
-  if (!seen.waitNoReplica || seen.timeoutMs !== semiSyncTimeoutMs) {
+  if (!current.waitNoReplica || current.timeoutMs !== semiSyncTimeoutMs) {
     reasons.push(
       "semi-sync could fall back to asynchronous replication and must wait indefinitely",
     );

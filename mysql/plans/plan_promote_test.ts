@@ -14,7 +14,7 @@ import {
 } from "../../tests/fakes/mysql_server.ts";
 import {
   afterRun,
-  promote,
+  planPromote,
   type PromoteGoal,
   reconcilePlan,
   rotateBinaryLog,
@@ -78,7 +78,7 @@ function runPromotion(start: ModelServer, wanted: PromoteGoal, statementsMax = I
   const ran: Statement[] = [];
   for (let ask = 0; ask < asksMax; ask++) {
     present = goalFor(server, present);
-    const statements = statementsOf(promote(server.facts, present));
+    const statements = statementsOf(planPromote(server.facts, present));
     if (statements.length === 0) return { server, ran, finished: true };
     for (const next of statements) {
       if (ran.length >= statementsMax) {
@@ -232,7 +232,7 @@ Deno.test("promote() keeps clients of prepared XA transactions out until the mar
     "turn offline_mode off",
     "make the server writable",
   ]);
-  const plan = promote(offline, { ...goal, xaPending: 1 });
+  const plan = planPromote(offline, { ...goal, xaPending: 1 });
   const reason = plan.kind === "refuse" ? plan.reason : "";
   assert.match(reason, /offline_mode is ON because of 1 prepared XA .* XA COMMIT or XA ROLLBACK/);
 });
@@ -252,7 +252,7 @@ Deno.test("promote() never makes accounts or loosens semi-sync while a marker wa
   const hanging = modelServer(followerWith({ replication: null }), { ackers: 0 });
   const { server } = runPromotion(hanging, goal, 20);
   const forgotten = { ...server, accounts: [] };
-  const statements = statementsOf(promote(forgotten.facts, goalFor(forgotten, goal)));
+  const statements = statementsOf(planPromote(forgotten.facts, goalFor(forgotten, goal)));
   assert.ok(statements.every(({ sql }) => !/CREATE USER|= OFF/.test(sql)));
 });
 
@@ -286,7 +286,7 @@ const refusals: readonly (readonly [string, ServerFacts, RegExp])[] = [
 
 for (const [name, facts, wanted] of refusals) {
   Deno.test(`promote() refuses ${name}`, () => {
-    const plan = promote(facts, goal);
+    const plan = planPromote(facts, goal);
     assert.equal(plan.kind, "refuse");
     assert.match(plan.kind === "refuse" ? plan.reason : "", wanted);
   });
@@ -312,7 +312,7 @@ const present = goal.replicationAccounts.map((account) => {
 
 Deno.test("promote() is done only while every invariant of a primary holds", () => {
   const ready = { ...goal, leaderSysvarsApplied: true, replicationAccounts: present };
-  assert.equal(promote(leader({}), ready).kind, "done");
+  assert.equal(planPromote(leader({}), ready).kind, "done");
   const source = leader({}).semiSyncSource;
   const broken: readonly Partial<ServerFacts>[] = [
     { semiSyncSource: { ...source, enabled: false } },
@@ -324,7 +324,7 @@ Deno.test("promote() is done only while every invariant of a primary holds", () 
     { replication: followerFacts.replication },
   ];
   for (const change of broken) {
-    assert.equal(promote(leader(change), ready).kind, "refuse", JSON.stringify(change));
+    assert.equal(planPromote(leader(change), ready).kind, "refuse", JSON.stringify(change));
   }
 });
 
@@ -399,7 +399,7 @@ Deno.test("an account that is refused stops a promotion only where its acknowled
       return { ...first, user: `repl_${index}`, present, given: true };
     });
     const seen = followerWith({ replication: null });
-    const statements = statementsOf(promote(seen, { ...goal, replicationAccounts }));
+    const statements = statementsOf(planPromote(seen, { ...goal, replicationAccounts }));
     return statements.filter(({ sql }) => /repl_/.test(sql)).map(({ mayFail }) => mayFail);
   };
   assert.deepEqual(made([true, true, false]), [true, true, true]);

@@ -151,31 +151,31 @@ export function cleanUpPrimary(
 
 /** The source plugin's variables as the next start would set them. A finite timeout comes first. */
 function sourceSettings(facts: ReleaseFacts, enabled: boolean): readonly ServerChange[] {
-  const seen = facts.state.semiSyncSource;
-  if (seen === null) return [];
+  const current = facts.state.semiSyncSource;
+  if (current === null) return [];
   const names = dialectFor(facts).semiSyncSource;
   const value = (name: string) => startupValue(facts.startup, name);
   const set = (name: string, wanted: string | number, present: string | number) =>
     wanted === present ? [] : [sqlChange(`SET GLOBAL ${name} = ${wanted}`)];
   if (!enabled) {
     return [
-      ...set(names.timeout, usualTimeoutMs, seen.timeoutMs),
-      ...set(names.enabled, "OFF", seen.enabled ? "ON" : "OFF"),
+      ...set(names.timeout, usualTimeoutMs, current.timeoutMs),
+      ...set(names.enabled, "OFF", current.enabled ? "ON" : "OFF"),
     ];
   }
   const timeoutMs = Math.min(numberOr(value(names.timeout), usualTimeoutMs), semiSyncTimeoutMs);
   const point = value(names.waitPoint)?.toUpperCase() === "AFTER_COMMIT" ? "COMMIT" : "SYNC";
   return [
-    ...set(names.timeout, timeoutMs, seen.timeoutMs),
-    ...set(names.waitCount, numberOr(value(names.waitCount), 1), seen.waitCount),
-    ...set(names.waitPoint, `'AFTER_${point}'`, `'${seen.waitPoint}'`),
-    ...set(names.enabled, "ON", seen.enabled ? "ON" : "OFF"),
+    ...set(names.timeout, timeoutMs, current.timeoutMs),
+    ...set(names.waitCount, numberOr(value(names.waitCount), 1), current.waitCount),
+    ...set(names.waitPoint, `'AFTER_${point}'`, `'${current.waitPoint}'`),
+    ...set(names.enabled, "ON", current.enabled ? "ON" : "OFF"),
   ];
 }
 
 function acknowledge(facts: ReleaseFacts, wanted: boolean): readonly ServerChange[] {
-  const seen = facts.state.semiSyncReplica;
-  if (seen === null || seen.enabled === wanted) return [];
+  const current = facts.state.semiSyncReplica;
+  if (current === null || current.enabled === wanted) return [];
   const { enabled } = dialectFor(facts).semiSyncReplica;
   return [sqlChange(`SET GLOBAL ${enabled} = ${wanted ? "ON" : "OFF"}`)];
 }
@@ -186,7 +186,7 @@ function uninstallPlugins({ state, startup }: ReleaseFacts): readonly ServerChan
   const libraries = ["plugin_load", "plugin_load_add"].map((name) => startupValue(startup, name));
   if ([...names, ...libraries].some((text) => /rpl_semi_sync|semisync/.test(text ?? ""))) return [];
   const loaded: (SemiSyncReplicaState | null)[] = [state.semiSyncReplica, state.semiSyncSource];
-  return loaded.filter((one) => one !== null).map(({ plugin }) => ({
+  return loaded.filter((entry) => entry !== null).map(({ plugin }) => ({
     ...sqlChange(`UNINSTALL PLUGIN ${plugin}`),
     local: true,
     ifRefused: `The plugin ${plugin} is turned off but still installed; uninstall it later`,

@@ -66,15 +66,15 @@ export function keepAfterRestart(
 ): readonly ServerChange[] {
   const [name] = names;
   const { persisted, ownFile } = facts;
-  const written = names.flatMap((one) => facts.written.get(one) ?? []);
-  const wrong = written.filter((one) => !isSame(one.value, value));
-  const stale = names.filter((one) => !isSame(persisted?.get(one) ?? value, value));
+  const written = names.flatMap((alias) => facts.written.get(alias) ?? []);
+  const wrong = written.filter((line) => !isSame(line.value, value));
+  const stale = names.filter((alias) => !isSame(persisted?.get(alias) ?? value, value));
   if (wrong.length === 0 && (written.length > 0 || isSame(fallback, value))) {
     return unpersist(facts, stale);
   }
   if (persisted !== null && persistable) {
     if (persisted.has(name) && stale.length === 0) return [];
-    const aliases = unpersist(facts, stale.filter((one) => one !== name));
+    const aliases = unpersist(facts, stale.filter((alias) => alias !== name));
     return [...aliases, sqlChange(`SET PERSIST_ONLY ${name} = ${value}`)];
   }
   if (ownFile !== null) return [{ kind: "line", name, value }];

@@ -32,38 +32,38 @@ export function sourceOff(facts: ServerFacts): Statement {
  */
 export function semiSync(facts: ServerFacts, k: number): readonly Statement[] {
   const names = dialectOfFacts(facts).semiSyncSource;
-  const seen = facts.semiSyncSource;
+  const current = facts.semiSyncSource;
   const set = (name: string, value: string | number, what: string) =>
     statement(`SET GLOBAL ${name} = ${value}`, what);
   if (k === 0) {
-    return seen.enabled ? [sourceOff(facts)] : [];
+    return current.enabled ? [sourceOff(facts)] : [];
   }
   const statements: Statement[] = [];
-  if (!seen.installed || seen.timeoutMs !== semiSyncTimeoutMs) {
+  if (!current.installed || current.timeoutMs !== semiSyncTimeoutMs) {
     statements.push(set(names.timeout, semiSyncTimeoutMs, "remove the semi-sync timeout"));
   }
   // Semi-sync is enabled but has fallen back to asynchronous. Toggling wait_no_replica reactivates
   // it at once. Toggling `enabled` would release commits that began to wait since the poll.
-  const fellBack = seen.enabled && !seen.status;
-  if (fellBack && seen.waitNoReplica) {
+  const fellBack = current.enabled && !current.status;
+  if (fellBack && current.waitNoReplica) {
     statements.push(set(names.waitNoReplica, "OFF", "reactivate semi-sync"));
   }
-  if (!seen.installed || !seen.waitNoReplica || fellBack) {
+  if (!current.installed || !current.waitNoReplica || fellBack) {
     statements.push(
       set(names.waitNoReplica, "ON", "make commits wait even if no replica is connected"),
     );
   }
-  if (!seen.installed || seen.waitPoint !== "AFTER_SYNC") {
+  if (!current.installed || current.waitPoint !== "AFTER_SYNC") {
     statements.push(
       set(names.waitPoint, "'AFTER_SYNC'", "set the semi-sync wait point to AFTER_SYNC"),
     );
   }
-  if (!seen.installed || seen.waitForCount !== k) {
+  if (!current.installed || current.waitForCount !== k) {
     statements.push(
       set(names.waitCount, k, `require ${plural(k, "acknowledgement")} per commit`),
     );
   }
-  if (!seen.enabled) {
+  if (!current.enabled) {
     statements.push(set(names.enabled, "ON", "turn source semi-sync on"));
   }
   return statements;

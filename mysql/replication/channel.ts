@@ -3,7 +3,7 @@
 import type { DatabaseSettings, Following } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { hasStep, type Plan } from "../plans/plan.ts";
-import { stopReceiver } from "../plans/plan_apply.ts";
+import { planStopReceiver } from "../plans/plan_apply.ts";
 import { discardRelayLog, follow } from "../plans/plan_follow.ts";
 import type { ReplicaAccounts, SourceName } from "../accounts/replica_accounts.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -31,7 +31,7 @@ export class Channel {
   /** The next statements toward the requested state. */
   plan(request: Following, facts: ServerFacts, user: string): Plan {
     if (request.replaceRelayLog === "diverged") return discardRelayLog(facts, "diverged");
-    if (request.source === null) return stopReceiver(facts) ?? { kind: "done" };
+    if (request.source === null) return planStopReceiver(facts) ?? { kind: "done" };
     const longer = this.#timeoutRaised ? null : waitLonger(facts);
     if (longer !== null) return longer;
     const { replication: { password, passwords }, sessions, accounts } = this.#parts;

@@ -171,8 +171,8 @@ export async function readReaders(
   return sessions.map((row, index) => {
     const serverUuid = text(row, "uuid", text(paired[index] ?? {}, "replica_uuid", ""))
       .toLowerCase();
-    const entry = registered.find((one) =>
-      serverUuid !== "" && text(one, "replica_uuid", "").toLowerCase() === serverUuid
+    const entry = registered.find((replica) =>
+      serverUuid !== "" && text(replica, "replica_uuid", "").toLowerCase() === serverUuid
     );
     return {
       host: text(row, "host", "").replace(/:\d+$/, ""),

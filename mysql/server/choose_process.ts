@@ -45,13 +45,15 @@ export function chooseServer(candidates: readonly Candidate[]): Choice {
   const working = candidates.filter(({ args }) => !args.some((arg) => printOption.test(arg)));
   const temporary = working.filter(({ args }) => packageServerOf(args) !== null);
   // A second server on the same data only waits for the first one's locks.
-  const near = working.filter((one) =>
-    one.home !== "container" && !isInitializing(one) && !temporary.includes(one)
+  const near = working.filter((candidate) =>
+    candidate.home !== "container" && !isInitializing(candidate) && !temporary.includes(candidate)
   )
     .toSorted((a, b) => Number(b.named) - Number(a.named) || a.startedAt - b.startedAt);
   const ours = near.find(usesOurDirectory);
   if (ours !== undefined) return { kind: "ours", pid: ours.pid };
-  const ofPackage = temporary.find((one) => one.home !== "container" && usesOurDirectory(one));
+  const ofPackage = temporary.find((candidate) =>
+    candidate.home !== "container" && usesOurDirectory(candidate)
+  );
   if (ofPackage !== undefined) {
     const { pid } = ofPackage;
     const reason = `process ${pid} of a package upgrade is using the data directory`;
@@ -60,8 +62,8 @@ export function chooseServer(candidates: readonly Candidate[]): Choice {
   const foreignServer = working.find(({ directory }) => directory === "ours");
   if (foreignServer === undefined) {
     // In another namespace the same path may be a different directory.
-    const starting = near.find((one) =>
-      one.home === "here" && one.directory === "none" && one.bound
+    const starting = near.find((candidate) =>
+      candidate.home === "here" && candidate.directory === "none" && candidate.bound
     );
     return starting === undefined ? { kind: "none" } : { kind: "starting", pid: starting.pid };
   }

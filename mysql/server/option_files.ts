@@ -109,7 +109,7 @@ function readFile(path: string, reading: Reading): void {
       const directory = place.replace(/\/+$/, "");
       if (token === "includedir") reading.directories.push(directory);
       const paths = token === "include" ? [place] : filesIn(directory, files);
-      for (const one of paths) readFile(one, { ...reading, depth: depth + 1 });
+      for (const included of paths) readFile(included, { ...reading, depth: depth + 1 });
       continue;
     }
     const group = /^\[([^\]]*)\]/.exec(line)?.[1];

@@ -19,7 +19,7 @@ import type { OptionError } from "./option_files.ts";
 import {
   findOptionErrors,
   namedLibraries,
-  readVariables,
+  readStartVariables,
   readWritten,
   usualSocket,
 } from "./server_location.ts";
@@ -120,7 +120,7 @@ export class MysqlServer {
 
   /** The settings of its next start. `mysqld` reads them, because a unit may start a wrapper script. */
   async variables(mysqld: string): Promise<ServerVariables> {
-    return await readVariables({ mysqld, args: (await startOf(this.#settings)).args });
+    return await readStartVariables({ mysqld, args: (await startOf(this.#settings)).args });
   }
 
   /** The options that would stop its next start; see `findOptionErrors`. */

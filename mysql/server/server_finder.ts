@@ -32,11 +32,11 @@ export class ServerFinder {
   readonly #settings: FinderSettings;
   /** The last report from a local server at the configured address. */
   #reported: ReportedIdentity | null = null;
-  #answer: IdentityResult = { kind: "silent" };
+  #answer: IdentityResult = { kind: "unreachable" };
   #askAt = -Infinity;
   #refusedMs = askAgainMs;
   /** The paths at which the process was last found. Its option file may since have been removed. */
-  #seen: ServerPaths | null = null;
+  #lastFound: ServerPaths | null = null;
   /** The data directory in the option files, if the running server uses another. */
   #mismatch: string | null = null;
   #foreignServer: string | null = null;
@@ -65,12 +65,12 @@ export class ServerFinder {
 
   /** The error log that the server last reported, or else the one in its option files. */
   async namedErrorLog(): Promise<string | null> {
-    return (this.#reported ?? this.#seen ?? await this.#settings.written()).errorLog;
+    return (this.#reported ?? this.#lastFound ?? await this.#settings.written()).errorLog;
   }
 
   /** The paths at which the server was last found, or else those in its option files. */
   async paths(): Promise<ServerPaths> {
-    return this.#seen ?? this.#reported ?? await this.#settings.written();
+    return this.#lastFound ?? this.#reported ?? await this.#settings.written();
   }
 
   /** The process of this node's server, or null. */
@@ -81,7 +81,7 @@ export class ServerFinder {
     if (this.#foreignServer !== null) return null;
     const written = await this.#settings.written();
     const directories = new Map(
-      [this.#reported, written, this.#seen].flatMap((paths) =>
+      [this.#reported, written, this.#lastFound].flatMap((paths) =>
         paths === null ? [] : [[paths.dataDirectory, paths]]
       ),
     );
@@ -89,7 +89,7 @@ export class ServerFinder {
       const holder = await findServer(paths);
       if (holder === null) continue;
       if (!("foreignServer" in holder)) {
-        this.#seen = paths;
+        this.#lastFound = paths;
         return holder;
       }
       this.#foreignPid = holder.pid;
@@ -117,7 +117,7 @@ export class ServerFinder {
   }
 
   async #ask(): Promise<void> {
-    const answer = await this.#settings.ask?.() ?? { kind: "silent" };
+    const answer = await this.#settings.ask?.() ?? { kind: "unreachable" };
     this.#answer = answer;
     const now = performance.now();
     if (answer.kind === "shut") {
@@ -126,7 +126,7 @@ export class ServerFinder {
       return;
     }
     this.#refusedMs = askAgainMs;
-    this.#askAt = answer.kind === "silent" ? now : now + askAgainMs;
+    this.#askAt = answer.kind === "unreachable" ? now : now + askAgainMs;
     if (answer.kind === "server" && isOfThisHost(answer.is)) await this.#accept(answer.is);
   }
 
@@ -156,7 +156,7 @@ export class ServerFinder {
 
 function addressInUse(answer: IdentityResult): string | null {
   switch (answer.kind) {
-    case "silent":
+    case "unreachable":
       return null;
     case "shut":
       return `another process is already listening at its address: ${answer.reason}`;
@@ -192,7 +192,7 @@ export interface ReportedIdentity extends ServerPaths {
 
 export type IdentityResult =
   /** Nothing is listening. */
-  | { readonly kind: "silent" }
+  | { readonly kind: "unreachable" }
   /** Something is listening, but the query failed. */
   | { readonly kind: "shut"; readonly reason: string }
   | { readonly kind: "server"; readonly is: ReportedIdentity };
@@ -220,11 +220,11 @@ export async function askServer({ ask, endpoint }: IdentityQueryParts): Promise<
       is: identityOf((name) => text(row, name, ""), socketPath ?? `${host}:${port}`),
     };
   } catch (error) {
-    if (error instanceof DatabaseError && error.kind === "refused") return { kind: "silent" };
+    if (error instanceof DatabaseError && error.kind === "refused") return { kind: "unreachable" };
     // The error may be a cached refusal, so check whether anything is listening now.
     return await listens(endpoint)
       ? { kind: "shut", reason: messageOf(error) }
-      : { kind: "silent" };
+      : { kind: "unreachable" };
   }
 }
 

@@ -69,7 +69,7 @@ function seriesIn(help: string): string | null {
 }
 
 /** The settings that the server would start with, from `mysqld --verbose --help`. */
-export async function readVariables({ mysqld, args }: StartedBy): Promise<ServerVariables> {
+export async function readStartVariables({ mysqld, args }: StartedBy): Promise<ServerVariables> {
   const result = await runHelp({ mysqld, args });
   if (!succeeded(result)) {
     // The last line says only that mysqld aborted.

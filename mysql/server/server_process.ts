@@ -80,7 +80,8 @@ export function readUse(pid: number): ProcessUse {
   const stat = read("stat");
   const ticks = stat.slice(stat.lastIndexOf(")") + 2).split(" ").slice(11, 13);
   const bytes = read("io").match(/(?<=^(?:read|write)_bytes: )\d+/gm) ?? [];
-  const sum = (values: readonly string[]) => values.reduce((total, one) => total + Number(one), 0);
+  const sum = (values: readonly string[]) =>
+    values.reduce((total, value) => total + Number(value), 0);
   return { cpuMs: 10 * sum(ticks), diskBytes: sum(bytes) };
 }
 
@@ -201,7 +202,9 @@ function classifyCwd(
 export function homeOf(pid: number): Candidate["home"] {
   if (depthOf(String(pid)) !== depthOf("self")) return "container";
   try {
-    const [theirs, own] = [`${pid}`, "self"].map((one) => Deno.readLinkSync(`/proc/${one}/ns/mnt`));
+    const [theirs, own] = [`${pid}`, "self"].map((process) =>
+      Deno.readLinkSync(`/proc/${process}/ns/mnt`)
+    );
     if (theirs === own) return "here";
     return isSame(`/proc/${pid}/root/.`, "/") ? "service" : "container";
   } catch {
@@ -216,8 +219,8 @@ export function readBootId(): string {
 
 /** Whether `pid` is `ancestor` or its descendant. A wrapper script may supervise mysqld. */
 export function isBelow(pid: number, ancestor: number): boolean {
-  for (let one = pid; ancestor > 0 && one > 1; one = readStat(one)?.parent ?? 0) {
-    if (one === ancestor) return true;
+  for (let current = pid; ancestor > 0 && current > 1; current = readStat(current)?.parent ?? 0) {
+    if (current === ancestor) return true;
   }
   return false;
 }

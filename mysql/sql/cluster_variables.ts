@@ -55,8 +55,9 @@ export function isStaticTuning(name: string): boolean {
 export function variableRefusal(name: string, value: string): string | null {
   if (!/^[a-z]\w{0,63}(\.\w{1,64})?$/.test(name)) return "a name is invalid: expected NAME=VALUE";
   if (isReserved(name)) return `${name} is managed by xenon`;
-  const [reason] = Object.entries(refused).find(([, all]) => all.some((one) => one.test(name))) ??
-    [];
+  const [reason] =
+    Object.entries(refused).find(([, all]) => all.some((pattern) => pattern.test(name))) ??
+      [];
   if (reason !== undefined) return `${name} ${reason}`;
   if (/^default$/i.test(value)) return `to restore ${name}, run xenon cluster set --reset ${name}`;
   const plain = name === "time_zone" ? /^[\w+-][\w:+/-]*$/ : /^[\w.,:=%+-]*$/;
@@ -79,7 +80,7 @@ export function parseVariables(entries: readonly string[]): Variables {
 /** A value such as "mrr=off" changes one flag, so the flags of an earlier value stay in the list. */
 export function mergeVariables(before: Variables, added: Variables): Variables {
   const merged = Object.entries(added).map(([name, value]) => {
-    const flags = [before[name] ?? "", value].flatMap((one) => one.split(","));
+    const flags = [before[name] ?? "", value].flatMap((list) => list.split(","));
     const areFlags = flags.every((flag) => flag.includes("="));
     return [name, areFlags ? formatVariables(parseVariables(flags)).join() : value];
   });

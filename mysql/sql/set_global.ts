@@ -35,7 +35,7 @@ export function planSetGlobal(text: string, server: { readonly leads: boolean })
   const names = settings.map(({ name }) => name);
   const list = settings.map(({ name, value }) => `${quoteVariable(name)} = ${value}`);
   // Each name needs its own GLOBAL keyword, or it would be a session variable.
-  const sql = `SET ${list.map((one) => `GLOBAL ${one}`).join(", ")}`;
+  const sql = `SET ${list.map((assignment) => `GLOBAL ${assignment}`).join(", ")}`;
   return { kind: "run", names, statement: statement(sql, `set ${names.join(", ")}`) };
 }
 

@@ -246,8 +246,8 @@ class RowComparison {
     return primaryRows <= (this.#differingRanges < narrowMax ? narrowRows : wideRows);
   }
 
-  #needsReading(one: Unequal): boolean {
-    return this.#isSmall(one) ? !one.conclusive && !one.repeated : one.depth < depthMax;
+  #needsReading(range: Unequal): boolean {
+    return this.#isSmall(range) ? !range.conclusive && !range.repeated : range.depth < depthMax;
   }
 
   /**
@@ -266,8 +266,8 @@ class RowComparison {
       }
     }
     const ranges = planned.flatMap(({ parts }) => parts);
-    const replicas = this.#comparison.replicas.filter((one) =>
-      batch.some((of) => differs(of, one))
+    const replicas = this.#comparison.replicas.filter((replica) =>
+      batch.some((of) => differs(of, replica))
     );
     const readings = ranges.length === 0 ? [] : await this.#read(ranges, replicas);
     return planned.flatMap(({ whole, parts }) =>
@@ -327,7 +327,9 @@ class RowComparison {
     const readings = await this.#checksums(ranges, replicas);
     this.#scanMs = now() - began;
     // Without transactions, a running statement's changes are visible before it has a GTID.
-    if (!this.#transactional || readings.every((one) => one.unequal.length === 0)) return readings;
+    if (!this.#transactional || readings.every((reading) => reading.unequal.length === 0)) {
+      return readings;
+    }
     const { executed, owned } = await primary.position({});
     const conclusive = owned === "" && executed === before.executed;
     return readings.map((reading) => ({ ...reading, conclusive }));
@@ -351,7 +353,7 @@ class RowComparison {
   async #checksums(ranges: readonly KeyRange[], replicas: readonly Replica[]): Promise<Reading[]> {
     const servers = [this.#comparison.primary, ...replicas.map(({ server }) => server)];
     const request = { table: this.#table, ranges };
-    const results = (await Promise.all(servers.map((one) => one.checksums(request)))).map(
+    const results = (await Promise.all(servers.map((server) => server.checksums(request)))).map(
       unchanged,
     );
     return ranges.map((range, at) => {

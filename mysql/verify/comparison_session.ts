@@ -134,9 +134,9 @@ export class ComparisonSession implements ComparedServer, AsyncDisposable {
     const { holder, cancelTimer } = this.#lock;
     this.#lock = null;
     cancelTimer();
-    const held = await holder.query("ROLLBACK", lockMs).then(() => true, () => false);
+    const stillLocked = await holder.query("ROLLBACK", lockMs).then(() => true, () => false);
     await holder.connection.close();
-    return held;
+    return stillLocked;
   }
 
   /** Also kills a running query, which MySQL would otherwise finish. */

@@ -18,13 +18,15 @@ export async function equalSmallTables(
   await startSnapshots(comparison, ({ executed }) => executed);
   const servers = [comparison.primary, ...comparison.replicas.map(({ server }) => server)];
   // An older agent lacks the method. Other errors repeat in `compareTable`, which names the table.
-  const results = await Promise.all(servers.map((one) => one.digests({ tables }).catch(() => [])));
+  const results = await Promise.all(
+    servers.map((server) => server.digests({ tables }).catch(() => [])),
+  );
   for (const [at, table] of tables.entries()) {
     const [expected, ...found] = results.map((digests) => digests[at]);
     if (!expected) continue;
-    const isEqual = found.every((one) =>
-      one?.rows === expected.rows && one.sum === expected.sum &&
-      sameDefinition(one.definition, expected.definition)
+    const isEqual = found.every((digest) =>
+      digest?.rows === expected.rows && digest.sum === expected.sum &&
+      sameDefinition(digest.definition, expected.definition)
     );
     if (isEqual) equal.set(table, expected.rows);
   }

@@ -54,7 +54,9 @@ export function decodeTable({ schema, name }: TableName, rows: TableRows): Table
   const engine = /^\).*? ENGINE=(\w+)/m.exec(rows.created)?.[1] ?? "";
   const { index = "", key = [] } = chooseIndex(rows.indexes, columns) ?? {};
   const indexFields = ["Key_name", "Seq_in_index", "Column_name", "Non_unique"];
-  const indexes = rows.indexes.map((row) => indexFields.map((one) => text(row, one, "")).join());
+  const indexes = rows.indexes.map((row) =>
+    indexFields.map((field) => text(row, field, "")).join()
+  );
   const definition = {
     layout: digest([columns, key]),
     portable: digest([rows.columns.map(decodeColumn), indexes.sort(), engine]),

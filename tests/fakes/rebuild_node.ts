@@ -102,7 +102,7 @@ export class FakeNode {
 export function clusterOf(executed: string, replicates = true): ClusterState {
   const member = (id: string, role: string) => ({
     id,
-    seen: {
+    status: {
       role,
       alive: true,
       replicates,

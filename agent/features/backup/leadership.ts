@@ -96,8 +96,8 @@ export class Leadership {
     if (!due && !degraded()) return;
     const all = await members();
     if (due) await this.#checkMembers(all);
-    for (const { id, seen } of all) {
-      if (seen?.unapplied) await this.archive.recordApplierError(id, seen.unapplied);
+    for (const { id, status } of all) {
+      if (status?.unapplied) await this.archive.recordApplierError(id, status.unapplied);
     }
   }
 
@@ -105,7 +105,7 @@ export class Leadership {
   async #checkMembers(members: readonly DonorCandidate[]): Promise<void> {
     const { clock, peers } = this.#options;
     this.#unconfigured.nextAt = clock.now() + checkMembersEveryMs;
-    const servers = members.filter(({ seen }) => seen?.role !== "WITNESS");
+    const servers = members.filter(({ status }) => status?.role !== "WITNESS");
     const states = await Promise.all(servers.map(async ({ id }) => {
       const answer = await callPeer(peers, id, {
         method: "backup.status",

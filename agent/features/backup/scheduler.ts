@@ -168,8 +168,8 @@ export class Scheduler {
     const failed = applierErrors.filter(({ current }) => current).map(({ gtid }) => gtid).join();
     return failed !== "" &&
       this.#polled.members.some((member) =>
-        member.seen?.role !== "LEADER" && chooseDonor([member], anyDonor).kind === "donor" &&
-        contains(parse(member.seen?.executed ?? ""), parse(failed))
+        member.status?.role !== "LEADER" && chooseDonor([member], anyDonor).kind === "donor" &&
+        contains(parse(member.status?.executed ?? ""), parse(failed))
       );
   }
 
@@ -179,16 +179,16 @@ export class Scheduler {
     const series = newestSeries(members);
     if (backupVersion === undefined || series === "") return false;
     const order = compareSeries(series, seriesOf(backupVersion));
-    const mayRunIt = ({ seen }: DonorCandidate) =>
-      seen?.role !== "WITNESS" &&
-      (!seen?.alive || seriesOf(seen.version) === seriesOf(backupVersion));
+    const mayRunIt = ({ status }: DonorCandidate) =>
+      status?.role !== "WITNESS" &&
+      (!status?.alive || seriesOf(status.version) === seriesOf(backupVersion));
     return order > 0 || (order < 0 && !members.some(mayRunIt));
   }
 
   /** Takes over a job that the previous leader started. */
   async #adopt(members: readonly DonorCandidate[]): Promise<void> {
-    await Promise.all(members.map(async ({ id: node, seen }) => {
-      const job = seen === null
+    await Promise.all(members.map(async ({ id: node, status }) => {
+      const job = status === null
         ? undefined
         : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
       const kind = kinds.find((one) => jobNames[one] === job?.kind);
@@ -199,8 +199,8 @@ export class Scheduler {
 
   /** Each retry uses the next replica. The primary is used only if no replica is healthy. */
   #choose(members: readonly DonorCandidate[], series: string): string {
-    const untried = members.filter(({ id, seen }) =>
-      !this.#failedNodes.has(id) && seen?.role !== "LEADER" && !seen?.damaged
+    const untried = members.filter(({ id, status }) =>
+      !this.#failedNodes.has(id) && status?.role !== "LEADER" && !status?.damaged
     );
     let choice = chooseDonor(ofSeries(untried, series), anyDonor);
     if (choice.kind === "none") choice = chooseDonor(untried, anyDonor);
@@ -254,14 +254,16 @@ function compareSeries(a: string, b: string): number {
 }
 
 function ofSeries(members: readonly DonorCandidate[], series: string): readonly DonorCandidate[] {
-  return members.filter(({ seen }) => seriesOf(seen?.version ?? "") === series);
+  return members.filter(({ status }) => seriesOf(status?.version ?? "") === series);
 }
 
 /** Among the members that would take a backup now; empty if there is none. */
 function newestSeries(members: readonly DonorCandidate[]): string {
   const usable = members.filter((member) => chooseDonor([member], anyDonor).kind === "donor");
-  const replicas = usable.filter(({ seen }) => seen?.role !== "LEADER");
-  return (replicas.length > 0 ? replicas : usable).map(({ seen }) => seriesOf(seen?.version ?? ""))
+  const replicas = usable.filter(({ status }) => status?.role !== "LEADER");
+  return (replicas.length > 0 ? replicas : usable).map(({ status }) =>
+    seriesOf(status?.version ?? "")
+  )
     .sort(compareSeries).at(-1) ?? "";
 }
 

@@ -83,12 +83,12 @@ class Cluster {
       version: this.versions[id]!,
       executed: "",
     };
-    const seen = {
+    const status = {
       ...healthy,
       role: id === "a" ? "LEADER" : "FOLLOWER",
       mysql: { host: id, port: 1 },
     };
-    return { id, seen: this.down.has(id) ? null : seen };
+    return { id, status: this.down.has(id) ? null : status };
   }
 }
 

@@ -1,6 +1,6 @@
 /** What is wrong with point-in-time recovery. None of it affects commits or failovers. */
 import { describeReason } from "../../../backup/archive/choose_history.ts";
-import { listed } from "../../../backup/copy_losses.ts";
+import { abbreviateNames } from "../../../backup/copy_losses.ts";
 import { formatTime } from "../../../backup/recovery/target.ts";
 import type { CheckName, Finding } from "../../base/schemas/checks.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
@@ -95,7 +95,7 @@ function ofContents(
     [
       "backup_partial",
       excluded.length > 0 &&
-      `the newest backup lacks the rows of ${listed(excluded)}: convert each with ` +
+      `the newest backup lacks the rows of ${abbreviateNames(excluded)}: convert each with ` +
         "ALTER TABLE ... ENGINE=InnoDB, and run: xenon backup now",
     ],
     [

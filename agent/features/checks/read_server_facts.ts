@@ -12,7 +12,7 @@ import {
   readWritten,
   type StartedBy,
 } from "../../../mysql/server/server_location.ts";
-import { inventory, type ServerInventory } from "../../../mysql/facts/inventory.ts";
+import { readServerInventory, type ServerInventory } from "../../../mysql/facts/inventory.ts";
 import { chooseRunning } from "../server/server.ts";
 import type { ServerLocation } from "../../base/ports.ts";
 import { text } from "../../../mysql/sql/rows.ts";
@@ -32,7 +32,7 @@ export async function readServerSettings(
     const greeted = () => greetingMs = performance.now() - begunAt;
     await using connection = await connectAsAgent(config, { greeted });
     const plugins = await connection.query("SHOW PLUGINS", { deadlineMs: queryMs });
-    const seen = await inventory(connection, queryMs, scanMs);
+    const seen = await readServerInventory(connection, queryMs, scanMs);
     const { mysql, server: { endpoint: { host } } } = config;
     const start = startOf(config, location);
     const known = [...seen.variables.keys(), ...plugins.map((row) => text(row, "Name"))];

@@ -13,7 +13,7 @@ import {
   decodeBackupRequest,
   decodeRestoreRequest,
 } from "../../../backup/local/request.ts";
-import { restore } from "../../../backup/local/restore.ts";
+import { restoreLocalBackup } from "../../../backup/local/restore.ts";
 import { removeOldSends, Sending } from "../../../backup/xtrabackup/sending.ts";
 import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
 import { startOnce } from "../../../backup/temporary/start_once.ts";
@@ -23,7 +23,7 @@ import type { ServerLocation } from "../../base/ports.ts";
 import type { AgentContext } from "../context.ts";
 import { isolateServer } from "../../../backup/temporary/isolation.ts";
 import * as v from "valibot";
-import { rebuild } from "../../../backup/rebuild/rebuild.ts";
+import { rebuildServer } from "../../../backup/rebuild/rebuild.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 
@@ -80,7 +80,7 @@ export function jobKinds(
   return {
     rebuild: {
       accept: decodeRebuildRequest,
-      run: (task) => rebuild(ports(), task, decodeRebuildRequest(task.request)),
+      run: (task) => rebuildServer(ports(), task, decodeRebuildRequest(task.request)),
     },
     backup: {
       accept: decodeBackupRequest,
@@ -88,7 +88,8 @@ export function jobKinds(
     },
     restore: {
       accept: decodeRestoreRequest,
-      run: (task) => restore({ ...ports(), serverVersion: () => serverVersion(location) }, task),
+      run: (task) =>
+        restoreLocalBackup({ ...ports(), serverVersion: () => serverVersion(location) }, task),
     },
   };
 }

@@ -7,7 +7,7 @@ import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { parse } from "../../../mysql/gtid.ts";
 import { rowsOf, text } from "../../../mysql/sql/rows.ts";
 import { checkProcess, type MysqlServer } from "../../../mysql/server/server.ts";
-import { readVariables } from "../../../mysql/server/server_location.ts";
+import { readStartVariables } from "../../../mysql/server/server_location.ts";
 import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 import type { ServerVariables } from "../../../mysql/server/server_variables.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
@@ -114,7 +114,10 @@ async function stopAll(server: MysqlServer, started: ServerProcess | null): Prom
  */
 async function variables(options: RebuildToolsOptions): Promise<ServerVariables> {
   const [help, live] = await Promise.all([
-    readVariables({ mysqld: options.mysqld, args: [`--defaults-file=${options.defaultsFile}`] }),
+    readStartVariables({
+      mysqld: options.mysqld,
+      args: [`--defaults-file=${options.defaultsFile}`],
+    }),
     // A stopped server has no live variables.
     liveVariables(options.endpoint).catch(() => []),
   ]);

@@ -11,7 +11,7 @@ import type { OfflineBinlog } from "./rewind.ts";
 import { readRewindRecord, type RewindRecord } from "../../base/schemas/node.ts";
 import { isWritable } from "../../base/host/files.ts";
 import { basename } from "node:path";
-import { openLog } from "../../../mysql/binary_log/files.ts";
+import { openLogFile } from "../../../mysql/binary_log/files.ts";
 import { readTail, summarizeLog } from "../../../mysql/binary_log/tail.ts";
 import { unlessMissing, writeAll } from "../../../lib/files.ts";
 
@@ -52,7 +52,7 @@ export async function openOfflineBinlog(
   { directories, keepIn, date, refusal }: OfflineBinlogOptions,
 ): Promise<OfflineBinlog> {
   const path = await newestFile(directories);
-  using file = openLog(path);
+  using file = openLogFile(path);
   refuseOld(file.serverVersion);
   const summary = await summarizeLog(file);
   const mayCut = async () => {
@@ -62,7 +62,7 @@ export async function openOfflineBinlog(
   return {
     gtids: summary.gtids,
     end: async (transactions) => {
-      using reopened = openLog(path);
+      using reopened = openLogFile(path);
       return await readTail(reopened, summary, transactions);
     },
     cut: async (cut, readers = []) => {
@@ -141,7 +141,7 @@ interface Kept {
 
 /** Copies the file header that mysqlbinlog needs, and everything from `at` on. */
 async function keepEnd({ path, directory }: Kept, at: number): Promise<void> {
-  using from = openLog(path);
+  using from = openLogFile(path);
   using kept = await Deno.open(`${directory}/${basename(path)}`, {
     write: true,
     createNew: true,

@@ -4,7 +4,7 @@
  */
 import type { JobTask } from "../../../backup/ports.ts";
 import { checkRebuild } from "../../../backup/rebuild/checks.ts";
-import { rebuild } from "../../../backup/rebuild/rebuild.ts";
+import { rebuildServer } from "../../../backup/rebuild/rebuild.ts";
 import { waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import {
@@ -287,7 +287,11 @@ export class FollowJob {
 
   /** After a restart of the agent, this finishes or rolls back the rebuild without the donor. */
   async #clone(donor: string): Promise<void> {
-    await rebuild(seedOptions(this.#context, this.#request, donor), this.#task, seedRequest(donor));
+    await rebuildServer(
+      seedOptions(this.#context, this.#request, donor),
+      this.#task,
+      seedRequest(donor),
+    );
   }
 
   /** No replica may be elected while only the primary has the data. An operator's pause is not ended. */

@@ -1,5 +1,5 @@
 /** Finds an incomplete dump, whose GTID set claims all of the source's transactions. */
-import { listed } from "../../../backup/copy_losses.ts";
+import { abbreviateNames } from "../../../backup/copy_losses.ts";
 import { quoteTable } from "../../../mysql/facts/engines.ts";
 import { integer, type Query } from "../../../mysql/sql/rows.ts";
 import { systemSchemas } from "./follow_plan.ts";
@@ -26,7 +26,7 @@ export async function missingTables(
     const filled = await withRows(local, batch);
     missing.push(...await withRows(source, batch.filter((table) => !filled.includes(table))));
   }
-  return missing.length === 0 ? null : `this cluster lacks the data of ${listed(missing)}`;
+  return missing.length === 0 ? null : `this cluster lacks the data of ${abbreviateNames(missing)}`;
 }
 
 async function tablesOf(query: Query): Promise<ReadonlySet<string>> {

@@ -133,7 +133,7 @@ async function asCluster(
     secondsBehind: 0,
     backup: "NONE",
   };
-  const members = [{ id, seen: { ...healthy, mysql: address, version, executed } }];
+  const members = [{ id, status: { ...healthy, mysql: address, version, executed } }];
   return { leader: { id, executed }, member: false, members, voters: [], quorum: 0 };
 }
 

@@ -5,9 +5,9 @@ import {
   countPages,
   dumpLines,
   hasPage,
+  pageCount,
   type PageSet,
-  sizeOf,
-  subtract,
+  withoutPages,
 } from "../../../mysql/buffer_pool/page_set.ts";
 import type { Measurement, Progress } from "../../base/schemas/warm.ts";
 import type { Context } from "../context.ts";
@@ -84,7 +84,7 @@ async function measure(
   const missing: PageSet = new Map();
   let [count, yieldedAt] = [0, clock.now()];
   for (const [key, bits] of wanted) {
-    const rest = subtract(bits, cached.get(key));
+    const rest = withoutPages(bits, cached.get(key));
     const pages = countPages(rest);
     if (pages > 0) missing.set(key, rest);
     count += pages;
@@ -97,7 +97,7 @@ async function measure(
   const bytes = (pages: number) => Math.round(pages) * pool.settings.pageBytes;
   progress.measurement = {
     listedBytes: bytes(listed),
-    missingBytes: bytes(matched * (hasDrifted ? 1 - hitRate : count / (sizeOf(wanted) || 1))),
+    missingBytes: bytes(matched * (hasDrifted ? 1 - hitRate : count / (pageCount(wanted) || 1))),
     unmatchedBytes: bytes(listed - matched),
     measuredAt: new Date(date()).toISOString(),
   };

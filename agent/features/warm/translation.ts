@@ -6,12 +6,12 @@ import {
   addFile,
   addPage,
   countPages,
+  firstPages,
   hasPage,
+  pageCount,
   type PageSet,
   removePage,
   segmentKey,
-  sizeOf,
-  truncate,
   unite,
 } from "../../../mysql/buffer_pool/page_set.ts";
 import type { KeyRanges, Segment } from "../../base/schemas/warm.ts";
@@ -92,7 +92,7 @@ export async function translateList(pool: BufferPool, primary: PrimaryList): Pro
     listed: all.listed,
     // The primary may have replaced its list between two requests.
     matched: Math.min(matched, all.listed),
-    accuracy: 1 - wrong / (sizeOf(wanted) || 1),
+    accuracy: 1 - wrong / (pageCount(wanted) || 1),
   };
 }
 
@@ -109,7 +109,7 @@ async function translateTable(table: Table, share: number, search: Search) {
   }
   if (share < numbersShare) wanted.clear();
   const byKey = share < keysShare ? await translateKeys(table, search) : null;
-  const byNumber = sizeOf(wanted);
+  const byNumber = pageCount(wanted);
   table.verified = table.verified.filter((page) => hasPage(wanted, space, page))
     .concat(byKey?.verified ?? []);
   if (byKey !== null) unite(wanted, byKey.pages);
@@ -137,7 +137,7 @@ async function compareSamples(pool: BufferPool, segments: AsyncIterable<Segment>
       verified: [],
     };
     tables.set(name, table);
-    table.wanted.set(segmentKey(table.space, firstPage), truncate(bits, table.size - firstPage));
+    table.wanted.set(segmentKey(table.space, firstPage), firstPages(bits, table.size - firstPage));
     table.listed += countPages(bits);
     table.samples += samples.length;
     all.samples += samples.length;

@@ -11,12 +11,12 @@ function bracketed(endpoint: string): string {
 
 export function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
   const endpoint = status === null ? null : parseEndpoint(bracketed(status.mysql.endpoint));
-  if (status === null || endpoint === null) return { id, seen: null };
+  if (status === null || endpoint === null) return { id, status: null };
   const { mysql, role, backup } = status;
   const seconds = Number(mysql.secondsBehind);
   return {
     id,
-    seen: {
+    status: {
       role,
       alive: mysql.state === "ALIVE",
       replicates: mysql.receiverRunning && mysql.applierRunning,

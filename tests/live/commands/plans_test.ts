@@ -15,7 +15,7 @@ import { fence, type FenceFacts, fenceSql, fenceStart } from "../../../mysql/pla
 import { follow } from "../../../mysql/plans/plan_follow.ts";
 import {
   afterRun,
-  promote,
+  planPromote,
   type PromoteGoal,
   reconcilePlan,
 } from "../../../mysql/plans/plan_promote.ts";
@@ -102,7 +102,7 @@ async function lead(node: Node, term: bigint, k: number) {
     const present = isUsable(rows, account.user);
     const made = { ...account, present, given: true, hasPassword: true, native: false };
     goal = { ...goal, replicationAccounts: [made] };
-    asked = promote(facts, goal);
+    asked = planPromote(facts, goal);
     return asked;
   });
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { plainMode } from "../../../mysql/client/sessions.ts";
-import { inventory } from "../../../mysql/facts/inventory.ts";
+import { readServerInventory } from "../../../mysql/facts/inventory.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
@@ -76,6 +76,6 @@ async function findsWhatOthersLeft(connection: Connection): Promise<void> {
   ];
   await plainMode(own, 20_000);
   for (const sql of statements) await own.query(sql, { deadlineMs: 20_000 });
-  const { keylessTables, namedAccounts } = await inventory(own, 20_000, 20_000);
+  const { keylessTables, namedAccounts } = await readServerInventory(own, 20_000, 20_000);
   assert.deepEqual([keylessTables, namedAccounts], [["shop.log"], ["'app'@'web1.example'"]]);
 }
