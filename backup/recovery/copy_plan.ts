@@ -2,10 +2,11 @@
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
 import { type Table, tableLabel, type TableName } from "../../mysql/verify/table.ts";
-import { systemSchemas, type TableReader } from "../../mysql/verify/table_reader.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { type ForeignKey, splitDefinition } from "./copy_sql.ts";
 import { describePattern, type TablePattern } from "./target.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
+import { systemSchemas } from "../../mysql/facts/tables.ts";
 
 export interface CopyRequest {
   readonly source: TableReader;

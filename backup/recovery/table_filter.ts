@@ -6,14 +6,13 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { quoteTable, type TableName } from "../../mysql/facts/engines.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { text } from "../../mysql/sql/rows.ts";
-import { systemSchemas } from "../../mysql/verify/table_reader.ts";
 import {
   describePattern,
   describeSelection,
   type TablePattern,
   type TableSelection,
 } from "./target.ts";
-import { listTables } from "../../mysql/facts/tables.ts";
+import { listTables, systemSchemas } from "../../mysql/facts/tables.ts";
 
 const limits = { deadlineMs: 600_000 };
 

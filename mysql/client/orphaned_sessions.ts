@@ -4,8 +4,7 @@
  * unexpectedly.
  */
 
-import type { Session } from "../plans/plan_fence.ts";
-import { integer, type Row, rowsOf, text } from "../sql/rows.ts";
+import { integer, rowsOf } from "../sql/rows.ts";
 import { programName, type Sessions } from "./sessions.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, TimeLeft } from "../../lib/real_clock.ts";
@@ -29,7 +28,7 @@ const graceMs = 100;
 export async function killOrphanedSessions(sessions: Sessions, deadlineMs: number): Promise<void> {
   if (sessions.orphans.size === 0) return;
   const orphans = new Set(sessions.orphans);
-  await killAll(sessions, { deadlineMs, chosen: (id) => orphans.has(id) });
+  await killAll(sessions, deadlineMs, (id) => orphans.has(id));
   sessions.forget(orphans);
 }
 
@@ -40,30 +39,29 @@ export async function killOrphanedSessions(sessions: Sessions, deadlineMs: numbe
  */
 export async function killOtherAgents(sessions: Sessions, deadlineMs: number): Promise<void> {
   const orphans = new Set(sessions.orphans);
-  await killAll(sessions, { deadlineMs, chosen: () => true });
+  await killAll(sessions, deadlineMs, () => true);
   sessions.forget(orphans);
 }
 
-interface KillAll {
-  readonly deadlineMs: number;
-  readonly chosen: (id: number) => boolean;
-}
-
-async function killAll(sessions: Sessions, request: KillAll): Promise<void> {
-  const time = new TimeLeft(request.deadlineMs);
+async function killAll(
+  sessions: Sessions,
+  deadlineMs: number,
+  chosen: (id: number) => boolean,
+): Promise<void> {
+  const time = new TimeLeft(deadlineMs);
   const connection = await sessions.get("fence");
   const killed = new Set<number>();
   while (true) {
     const rows = await connection.query(ourAccount, { deadlineMs: time.leftMs + graceMs });
     const own = sessions.ids;
     const others = rowsOf(rows).map((row) => integer(row, "id")).filter((id) =>
-      !own.has(id) && request.chosen(id)
+      !own.has(id) && chosen(id)
     );
     if (others.length === 0) return;
     if (time.over) {
       throw new Error(
         `Orphaned agent sessions ${others.join(", ")} are still running ` +
-          `${request.deadlineMs} ms after KILL`,
+          `${deadlineMs} ms after KILL`,
       );
     }
     const living = others.filter((id) => !killed.has(id));
@@ -71,14 +69,4 @@ async function killAll(sessions: Sessions, request: KillAll): Promise<void> {
     for (const id of living) killed.add(id);
     if (living.length === 0) await pause(pollMs);
   }
-}
-
-/** A row of SHOW PROCESSLIST. */
-export function sessionOf(row: Row): Session {
-  return {
-    id: integer(row, "Id"),
-    user: text(row, "User", ""),
-    host: text(row, "Host", ""),
-    command: text(row, "Command", ""),
-  };
 }

@@ -9,8 +9,7 @@ import { rowsOf, text } from "../sql/rows.ts";
 import { quoteString } from "../sql/quote.ts";
 import { after as afterDelay } from "../../lib/real_clock.ts";
 import { type TableName } from "../verify/table.ts";
-import { systemSchemas } from "../verify/table_reader.ts";
-import { listTables } from "../facts/tables.ts";
+import { listTables, systemSchemas } from "../facts/tables.ts";
 import { quoteTable } from "../facts/engines.ts";
 
 export interface ChecksumRequest {

@@ -10,6 +10,7 @@ import type { ServerVariables } from "../server/server_variables.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 import { firstPoll } from "./read_facts.ts";
+import { systemSchemasSql } from "./tables.ts";
 
 export interface ServerInventory {
   readonly facts: ServerFacts;
@@ -43,7 +44,7 @@ const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS 
   "ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME " +
   "AND c.CONSTRAINT_TYPE IN ('PRIMARY KEY', 'UNIQUE') " +
   "WHERE t.TABLE_TYPE = 'BASE TABLE' AND c.CONSTRAINT_NAME IS NULL AND t.TABLE_SCHEMA NOT IN " +
-  `('mysql', 'sys', 'performance_schema', 'information_schema') LIMIT ${tablesMax}`;
+  `(${systemSchemasSql}) LIMIT ${tablesMax}`;
 
 /** Before 8.0 the system tables are MyISAM. */
 const otherEnginesQuery = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +

@@ -27,6 +27,7 @@ import type { Following, Round } from "../database_types.ts";
 import { changeOption, changeSource, type SourceAddress } from "../sql/dialect.ts";
 import { flag, integer, rowsOf, text } from "../sql/rows.ts";
 import { threadStatement } from "../plans/statements.ts";
+import { systemSchemasSql } from "../facts/tables.ts";
 
 export interface AdoptingPrimaryParts extends Pick<TemporaryAccountsParts, "changed"> {
   readonly facts: () => Promise<ServerFacts>;
@@ -159,7 +160,7 @@ const sourceQuery = "SELECT Host AS host, Port AS port, User_name AS user, " +
   "WHERE Channel_name = ''";
 const tablesQuery = "SELECT TABLE_SCHEMA AS name, COUNT(*) AS tables " +
   "FROM information_schema.TABLES WHERE TABLE_SCHEMA NOT IN " +
-  "('mysql', 'sys', 'performance_schema', 'information_schema') GROUP BY TABLE_SCHEMA";
+  `(${systemSchemasSql}) GROUP BY TABLE_SCHEMA`;
 /** Listing the tables of a large server takes a while. */
 const tablesMs = 15_000;
 

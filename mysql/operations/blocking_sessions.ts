@@ -4,8 +4,7 @@
 
 import type { Connection } from "../client/client.ts";
 import { killSessions } from "../client/kill.ts";
-import { sessionOf } from "../client/orphaned_sessions.ts";
-import { fenceSql } from "../plans/plan_fence.ts";
+import { fenceSql, sessionOf } from "../plans/plan_fence.ts";
 import {
   type BlockingSession,
   type BusySession,

@@ -18,7 +18,7 @@ import {
 } from "./drain.ts";
 import type { SemiSyncNames } from "../sql/dialect.ts";
 import { largeTransaction, writeLocks } from "../facts/blockers.ts";
-import { killOrphanedSessions, sessionOf } from "../client/orphaned_sessions.ts";
+import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import {
   type DemoteFacts,
   type FenceFacts,
@@ -26,6 +26,7 @@ import {
   ownedByClients,
   planDemote,
   planUndoDemote,
+  sessionOf,
 } from "../plans/plan_fence.ts";
 import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";

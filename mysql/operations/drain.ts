@@ -1,10 +1,15 @@
 /** Waits for application transactions and closes their sessions; `plan_drain.ts` has the rules. */
 import { pause, stopwatch, TimeLeft } from "../../lib/real_clock.ts";
 import type { Connection } from "../client/client.ts";
-import { unknownThread } from "../client/kill.ts";
+import { sendKill, unknownThread } from "../client/kill.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import { sessionOf } from "../client/orphaned_sessions.ts";
-import { fenceSql, isSystem, type Session, xaPendingReason } from "../plans/plan_fence.ts";
+import {
+  fenceSql,
+  isSystem,
+  type Session,
+  sessionOf,
+  xaPendingReason,
+} from "../plans/plan_fence.ts";
 import {
   closedLater,
   drainSql,
@@ -276,11 +281,9 @@ async function killTogether(parts: DrainParts, sessions: readonly Session[]): Pr
 async function kill(parts: DrainParts, sessions: readonly Session[]): Promise<void> {
   for (const { id, user } of sessions) {
     try {
-      await parts.connection.query(fenceSql.kill(id), { deadlineMs: parts.statementMs });
+      await sendKill(parts.connection, { id, what: "connection", deadlineMs: parts.statementMs });
     } catch (error) {
-      const errno = error instanceof DatabaseError ? error.errno : 0;
-      if (errno === unknownThread) continue;
-      if (errno !== notOwner) throw error;
+      if (!(error instanceof DatabaseError) || error.errno !== notOwner) throw error;
       parts.warn(`Cannot close session ${id} of ${user}: grant SYSTEM_USER to the agent's account`);
     }
   }

@@ -16,6 +16,7 @@ import { guardMarker } from "../replication/acknowledgers.ts";
 import { statusTable } from "../sql/performance_schema.ts";
 import { quoteString } from "../sql/quote.ts";
 import { text } from "../sql/rows.ts";
+import { sendKill } from "../client/kill.ts";
 
 /**
  * Without a UUID, MySQL would end other dump sessions with the same server ID. No heartbeats are
@@ -122,9 +123,10 @@ export class ShutdownGuard {
    */
   async #end(session: Connection): Promise<void> {
     this.#dumps.delete(session);
-    const limit = { deadlineMs: this.#settings.statementMs };
+    const other = this.#sessions.anyOpen();
+    const kill = { id: session.id, what: "query", deadlineMs: this.#settings.statementMs } as const;
     // If this fails, the thread has ended already, or does so at its next write.
-    await this.#sessions.anyOpen()?.query(`KILL QUERY ${session.id}`, limit).catch(() => {});
+    if (other) await sendKill(other, kill).catch(() => {});
     session.destroy();
   }
 

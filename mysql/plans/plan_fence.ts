@@ -8,6 +8,7 @@
  * the request complete. In any other order, unreplicated commits would be confirmed to clients.
  */
 import { plural } from "../../lib/text.ts";
+import { integer, type Row, text } from "../sql/rows.ts";
 
 /** One row of SHOW PROCESSLIST, which unlike performance_schema shows killed sessions. */
 export interface Session {
@@ -15,6 +16,16 @@ export interface Session {
   readonly user: string;
   readonly host: string;
   readonly command: string;
+}
+
+/** A row of SHOW PROCESSLIST. */
+export function sessionOf(row: Row): Session {
+  return {
+    id: integer(row, "Id"),
+    user: text(row, "User", ""),
+    host: text(row, "Host", ""),
+    command: text(row, "Command", ""),
+  };
 }
 
 /** The additional columns that a fence needs. */

@@ -23,6 +23,7 @@ import {
   type SemiSyncReplicaFacts,
   type ServerStatus,
 } from "../facts/facts.ts";
+import { systemSchemasSql } from "../facts/tables.ts";
 
 /** GTID sets are on one line. */
 export interface ReplicationState extends ServerStatus {
@@ -108,7 +109,7 @@ export async function readReplicationState(query: Query): Promise<ReplicationSta
 
 const firstQuery = "SELECT @@GLOBAL.gtid_owned AS owned, " +
   "EXISTS (SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME NOT IN " +
-  "('mysql', 'sys', 'performance_schema', 'information_schema')) AS has_data, " +
+  `(${systemSchemasSql})) AS has_data, ` +
   "EXISTS (SELECT 1 FROM performance_schema.replication_group_members " +
   "WHERE MEMBER_STATE NOT IN ('OFFLINE', '')) AS in_group";
 

@@ -16,8 +16,7 @@ import { decodeTable, shapeOf, type Table, tableLike, type TableName } from "./t
 import type { Checksum, GtidPosition, ListedTable, TableDigest } from "./compared_server.ts";
 import { readVersion, type Version } from "../version.ts";
 import { quoteTable } from "../facts/engines.ts";
-
-export const systemSchemas = ["mysql", "sys", "information_schema", "performance_schema"];
+import { systemSchemasSql } from "../facts/tables.ts";
 
 const readSettings =
   "SET SESSION time_zone = '+00:00', lock_wait_timeout = 10, sql_quote_show_create = ON " +
@@ -80,7 +79,7 @@ export class TableReader {
     const rows = await this.query(
       "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, IFNULL(DATA_LENGTH, 0) AS bytes, " +
         "IFNULL(TABLE_ROWS, 0) AS count FROM information_schema.TABLES " +
-        `WHERE TABLE_SCHEMA NOT IN (${systemSchemas.map(quoteString)}) ` +
+        `WHERE TABLE_SCHEMA NOT IN (${systemSchemasSql}) ` +
         `AND (${order}) > (${quoteString(schema)}, ${quoteString(name)}) ` +
         `AND TABLE_TYPE = 'BASE TABLE' ORDER BY ${order} LIMIT ${limit}`,
       scanMs,

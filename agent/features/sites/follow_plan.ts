@@ -14,6 +14,7 @@ import {
 } from "../../../mysql/gtid.ts";
 import { flagOf, type Query, text } from "../../../mysql/sql/rows.ts";
 import { requireVersion, type Version } from "../../../mysql/version.ts";
+import { systemSchemas } from "../../../mysql/facts/tables.ts";
 
 export interface ServerSummary {
   readonly version: Version;
@@ -62,7 +63,6 @@ const variableNames = [
     "server_uuid",
   ],
 ];
-export const systemSchemas = ["mysql", "sys", "performance_schema", "information_schema"];
 const daySeconds = 86_400;
 
 export async function readSummary(query: Query): Promise<ServerSummary> {

@@ -1,9 +1,9 @@
 /** Finds what the source's applications may use, and a dump of their schemas does not contain. */
 import { messageOf } from "../../../lib/text.ts";
 import { type Query, text } from "../../../mysql/sql/rows.ts";
-import { systemSchemas } from "./follow_plan.ts";
+import { systemSchemasSql } from "../../../mysql/facts/tables.ts";
 
-const inUserSchema = (column: string) => `${column} NOT IN ('${systemSchemas.join("', '")}')`;
+const inUserSchema = (column: string) => `${column} NOT IN (${systemSchemasSql})`;
 const objects = (table: string, prefix: string) =>
   `SELECT CONCAT(${prefix}_SCHEMA, '.', ${prefix}_NAME) AS name FROM information_schema.${table} WHERE ${
     inUserSchema(`${prefix}_SCHEMA`)

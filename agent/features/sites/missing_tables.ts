@@ -2,8 +2,7 @@
 import { abbreviateNames } from "../../../backup/copy_losses.ts";
 import { quoteTable } from "../../../mysql/facts/engines.ts";
 import { integer, type Query } from "../../../mysql/sql/rows.ts";
-import { systemSchemas } from "./follow_plan.ts";
-import { listTables } from "../../../mysql/facts/tables.ts";
+import { listTables, systemSchemas } from "../../../mysql/facts/tables.ts";
 
 const tablesPerQuery = 200;
 const queryMs = 20_000;
