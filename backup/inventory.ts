@@ -9,6 +9,7 @@ import { type Row, text } from "../mysql/sql/rows.ts";
 import { has } from "../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../mysql/version.ts";
 import { grantToSeeAllTables } from "./grants.ts";
+import { directoryPart } from "../lib/text.ts";
 
 /** Length limit of each list that is sent to another agent. One entry is enough to refuse a copy. */
 export const entriesMax = 500;
@@ -92,7 +93,7 @@ export function dictionaryQueries(version: Version, { complete = false } = {}): 
 export function inventoryOf(entries: readonly string[]): Inventory {
   const rows = entries.map((entry) => v.parse(v.array(v.string()), JSON.parse(entry)));
   const of = (kind: string) => rows.filter(([first]) => first === kind).map((row) => row.slice(1));
-  const files = of("file").map(([path = ""]) => [directoryOf(path), path] as const);
+  const files = of("file").map(([path = ""]) => [directoryPart(path), path] as const);
   return {
     ...plainInventory,
     tables: of("table").map(([schema = "", name = "", engine = ""]) => ({ schema, name, engine })),
@@ -121,9 +122,4 @@ export async function readInventory(
     encryptedLogs: (await ask(logsQuery)).map((row) => text(row, "Variable_name")),
     missingGrant: grantToSeeAllTables(grants, text(self, "account")),
   };
-}
-
-/** The directory part of an absolute path. */
-export function directoryOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/"));
 }

@@ -1,6 +1,6 @@
 /** Kills processes that outlived their agent and may still write to a job's directory. */
 import { argumentsOf, processIds, readStat } from "../mysql/server/server_process.ts";
-import { pause } from "../lib/real_clock.ts";
+import { pollFor } from "../lib/real_clock.ts";
 import { isReleased, type ProcessStat } from "../mysql/server/process_stat.ts";
 
 const scanEveryMs = 50;
@@ -15,9 +15,8 @@ export interface OrphanProcesses {
 
 /** Resolves when no matching process is left; rejects after `endMs`. */
 export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promise<void> {
-  const endsAt = performance.now() + endMs;
   let left: readonly ProcessStat[] = [];
-  while (true) {
+  const gone = await pollFor({ everyMs: scanEveryMs, limitMs: endMs }, () => {
     const found = processIds().filter((pid) => are(argumentsOf(pid))).flatMap((pid) =>
       readStat(pid) ?? []
     );
@@ -27,13 +26,11 @@ export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promi
       !found.some((stat) => stat.pid === pid) && !isReleased(readStat(pid), startTime)
     );
     left = [...found, ...exiting];
-    if (left.length === 0) return;
-    if (performance.now() >= endsAt) {
-      const pids = left.map(({ pid }) => pid).join(", ");
-      throw new Error(`Cannot kill process ${pids}, which may still ${doing}`);
-    }
-    await pause(scanEveryMs);
-  }
+    return left.length === 0;
+  });
+  if (gone) return;
+  const pids = left.map(({ pid }) => pid).join(", ");
+  throw new Error(`Cannot kill process ${pids}, which may still ${doing}`);
 }
 
 function kill(pid: number): void {

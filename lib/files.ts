@@ -86,8 +86,13 @@ export async function writeAtomically(
     throw error;
   }
   if (!replace) await Deno.remove(temporary);
-  using directory = await Deno.open(dirname(path));
-  await directory.sync();
+  await syncPath(dirname(path));
+}
+
+/** Makes a file's content, or a directory's entries, durable. */
+export async function syncPath(path: string): Promise<void> {
+  using file = await Deno.open(path);
+  await file.sync();
 }
 
 /** Replaces an existing file, or the target of a symbolic link, and keeps its mode and owner. */

@@ -5,6 +5,7 @@
  * and, after a grace period, SIGKILL. Only a bounded tail of its output is kept, so that it cannot
  * exhaust the agent's memory.
  */
+import { Buffer } from "node:buffer";
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
@@ -331,12 +332,7 @@ class Tail {
   }
 
   text(): string {
-    const joined = new Uint8Array(this.#size);
-    let position = 0;
-    for (const chunk of this.#chunks) {
-      joined.set(chunk, position);
-      position += chunk.length;
-    }
+    const joined = Buffer.concat(this.#chunks);
     if (this.#size > this.#bytesMax) this.cut = true;
     return new TextDecoder().decode(joined.subarray(Math.max(0, this.#size - this.#bytesMax)));
   }

@@ -8,7 +8,7 @@ import {
   isEmpty,
   union,
 } from "../../mysql/gtid.ts";
-import { type Catalog, coveredBy, lineageOf } from "../repository/catalog.ts";
+import { type Catalog, coveredBy, lineageOf, unionOf } from "../repository/catalog.ts";
 import type { History } from "../repository/records.ts";
 
 export interface ClusterPosition {
@@ -59,8 +59,7 @@ export function chooseHistory(
 
 function storedIn(catalog: Catalog, history: History): GtidSet {
   const lineage = lineageOf(catalog, history);
-  return [...lineage.backups, ...lineage.segments]
-    .reduce((all, { gtids }) => union(all, gtids), coveredBy(lineage));
+  return unionOf([...lineage.backups, ...lineage.segments], coveredBy(lineage));
 }
 
 /** Why a history started, to follow "History 2 started". */

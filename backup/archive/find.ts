@@ -1,6 +1,12 @@
 /** Searches the archived binary logs for transactions by table, text and time. */
 import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
-import { isReadable, keysNeeded, type Segment, totalBytes } from "../repository/catalog.ts";
+import {
+  isReadable,
+  keysNeeded,
+  type Segment,
+  totalBytes,
+  unionOf,
+} from "../repository/catalog.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
@@ -44,10 +50,7 @@ export async function findTransactions(
   const damage: string[] = [];
   let searched: GtidSet = emptySet;
   // An intact duplicate makes a damaged segment unnecessary.
-  const intact = segments.reduce(
-    (all, segment) => segment.damaged ? all : union(all, segment.gtids),
-    emptySet,
-  );
+  const intact = unionOf(segments.filter(({ damaged }) => !damaged));
   const { recipients } = repository;
   if (!segments.some((segment) => isReadable(segment, recipients))) {
     repository.assertKeysFor(segments);

@@ -9,7 +9,7 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import type { Encrypted, Segment } from "../repository/catalog.ts";
+import { type Encrypted, type Segment, unionOf } from "../repository/catalog.ts";
 import { CatalogReader, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { DamagedObject, keys, padded, type Piece, segmentSchema } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -47,7 +47,7 @@ export function newSegmentName(before: GtidSet): string {
 export async function* piecesOf(
   repository: Repository,
   segments: readonly Segment[],
-  wanted: GtidSet = segments.reduce((all, { gtids }) => union(all, gtids), parse("")),
+  wanted: GtidSet = unionOf(segments),
 ): AsyncGenerator<StoredPiece> {
   const relevant = segments.filter(({ gtids }) => !isEmpty(intersect(gtids, wanted)));
   const reader = new CatalogReader(repository);

@@ -7,7 +7,7 @@ import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { freeBytes } from "../../mysql/server/server_directories.ts";
 import { ownPrefix } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";
-import { messageOf } from "../../lib/text.ts";
+import { directoryPart, messageOf } from "../../lib/text.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { directoryMode, fileMode, syncDirectory } from "./trees.ts";
 
@@ -108,7 +108,7 @@ export const realDirectories: Directories = {
   async freeBytes(directory) {
     let existing = directory;
     while (await unlessMissing(Deno.stat(existing)) === null) {
-      existing = existing.slice(0, existing.lastIndexOf("/")) || "/";
+      existing = directoryPart(existing) || "/";
     }
     return await freeBytes(existing);
   },

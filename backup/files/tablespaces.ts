@@ -4,9 +4,9 @@
  * too: InnoDB refuses to start if it finds a tablespace ID twice.
  */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
-import { directoryOf } from "../inventory.ts";
 import { type DataLocation, isWithin, realPathOf } from "./locations.ts";
 import type { Directories } from "../ports.ts";
+import { directoryPart } from "../../lib/text.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
 
@@ -30,7 +30,7 @@ export async function tablespaceLocations(
   }
   const problems: string[] = [];
   for (const file of donorFiles) {
-    const directory = await realPathOf(directories, directoryOf(file));
+    const directory = await realPathOf(directories, directoryPart(file));
     if (!isWithin(directory, data) && realRoots.some((root) => isWithin(directory, root))) {
       found.add(directory);
     } else {

@@ -4,6 +4,7 @@
  */
 import { lchown } from "node:fs/promises";
 import { pollFor } from "../../lib/real_clock.ts";
+import { syncPath } from "../../lib/files.ts";
 
 export const directoryMode = 0o750;
 export const fileMode = 0o640;
@@ -60,9 +61,9 @@ export async function syncDirectory(
   { deep }: { readonly deep: boolean },
 ): Promise<void> {
   if (deep) {
-    for await (const { path, entry } of walk(directory)) if (!entry.isSymlink) await sync(path);
+    for await (const { path, entry } of walk(directory)) if (!entry.isSymlink) await syncPath(path);
   }
-  await sync(directory);
+  await syncPath(directory);
 }
 
 /** Removes a tree, retrying while a stopped process may still write to it. False on timeout. */
@@ -84,9 +85,4 @@ export async function* walk(
     yield { path, entry };
     if (entry.isDirectory) yield* walk(path);
   }
-}
-
-async function sync(path: string): Promise<void> {
-  using file = await Deno.open(path);
-  await file.sync();
 }

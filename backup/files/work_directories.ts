@@ -5,6 +5,7 @@
  */
 import { belongs, type DataLocation, ownPrefix, separateLocations } from "./locations.ts";
 import type { Directories } from "../ports.ts";
+import { directoryPart } from "../../lib/text.ts";
 
 export interface JobDirectories {
   /** The holding directory for the old data. */
@@ -70,5 +71,5 @@ export async function mountPointProblem(
 export async function deviceFor(directories: Directories, path: string): Promise<number | null> {
   const device = await directories.device(path || "/");
   if (device !== null || path === "") return device;
-  return await deviceFor(directories, path.slice(0, path.lastIndexOf("/")));
+  return await deviceFor(directories, directoryPart(path));
 }

@@ -2,6 +2,7 @@
  * Saves transactions from a running server's binary logs before its data is replaced: as SQL if
  * mysqlbinlog is available, otherwise as the binary log files that contain them.
  */
+import { basename } from "node:path";
 import {
   contains,
   count,
@@ -16,11 +17,11 @@ import {
 import type { Connection } from "../../mysql/client/client.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { rowsOf, text } from "../../mysql/sql/rows.ts";
-import { quoteString } from "../../mysql/sql/quote.ts";
 import { makeDirectory, syncDirectory } from "../files/trees.ts";
 import type { SavedTransactions } from "../ports.ts";
-import { plural } from "../../lib/text.ts";
+import { directoryPart, plural } from "../../lib/text.ts";
 import { linesOf } from "../../lib/lines.ts";
+import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";
 
 export interface SaveOptions {
   readonly connection: Connection;
@@ -36,7 +37,6 @@ const toolMs = 3_600_000;
 const versionMs = 10_000;
 /** Only the newest files are searched, since errant transactions are usually recent. */
 const filesMax = 5_000;
-const firstEvents = 3;
 
 /** Writes the transactions and a README. */
 export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransactions> {
@@ -50,17 +50,17 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
     ? null
     : await asSql({ ...wanted, directory }, { paths, gtids: logged });
   if (sql === null) {
-    for (const path of paths) await Deno.copyFile(path, inDirectory(directory, path));
+    for (const path of paths) await Deno.copyFile(path, `${directory}/${basename(path)}`);
   }
   const found = await coverage(connection, { paths, gtids: logged });
   const missing = subtract(gtids, found);
-  const names = sql === null ? paths.map((path) => path.split("/").at(-1) ?? "") : ["extra.sql"];
+  const names = sql === null ? paths.map((path) => basename(path)) : ["extra.sql"];
   await Deno.writeTextFile(`${directory}/README`, readme({ gtids, missing, names }), {
     mode: 0o600,
   });
   // The server's data may be deleted only after this is on disk.
   await syncDirectory(directory, { deep: true });
-  await syncDirectory(directory.slice(0, directory.lastIndexOf("/")), { deep: false });
+  await syncDirectory(directoryPart(directory), { deep: false });
   const whole = sql === null && names.length > 0
     ? " (complete binary logs, because no suitable mysqlbinlog is installed)"
     : "";
@@ -77,7 +77,7 @@ async function filesWith(
   { gtids, executed }: { readonly gtids: GtidSet; readonly executed: GtidSet },
 ): Promise<readonly string[]> {
   const base = await selectValue(connection, "SELECT @@GLOBAL.log_bin_basename AS value");
-  const directory = base.slice(0, base.lastIndexOf("/"));
+  const directory = directoryPart(base);
   const logs = rowsOf(await connection.query("SHOW BINARY LOGS", { deadlineMs: statementMs }));
   const names = logs.map((row) => text(row, "Log_name")).reverse().slice(0, filesMax);
   const paths: string[] = [];
@@ -102,15 +102,13 @@ async function coverage(
   const [oldest] = paths;
   if (oldest === undefined) return parse("");
   const purged = parse(await selectValue(connection, "SELECT @@GLOBAL.gtid_purged AS value"));
-  return subtract(gtids, union(purged, await previousOf(connection, oldest.split("/").at(-1)!)));
+  return subtract(gtids, union(purged, await previousOf(connection, basename(oldest))));
 }
 
 /** The GTID set of the file's Previous_gtids event. */
 async function previousOf(connection: Connection, name: string): Promise<GtidSet> {
-  const sql = `SHOW BINLOG EVENTS IN ${quoteString(name)} LIMIT ${firstEvents}`;
-  const rows = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
-  const event = rows.find((row) => text(row, "Event_type", "") === "Previous_gtids");
-  return parse(event === undefined ? "" : text(event, "Info", ""));
+  const query = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
+  return parse(await readPreviousGtids(query, name) ?? "");
 }
 
 /** The path of the SQL file; null if no mysqlbinlog produced one with every transaction. */
@@ -145,10 +143,6 @@ async function gtidsIn(path: string): Promise<GtidSet> {
 async function selectValue(connection: Connection, sql: string): Promise<string> {
   const [row = {}] = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
   return text(row, "value", "");
-}
-
-function inDirectory(directory: string, path: string): string {
-  return `${directory}/${path.split("/").at(-1)}`;
 }
 
 function readme(

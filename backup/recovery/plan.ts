@@ -28,6 +28,7 @@ import {
   parentOf,
   rangesOf,
   type Segment,
+  unionOf,
   withDamage,
 } from "../repository/catalog.ts";
 import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
@@ -225,11 +226,9 @@ async function resolve(
   { target, committed }: PlanRequest,
 ): Promise<GtidSet | string> {
   const { segments, backups, history } = lineage;
-  const everything = (items: readonly { readonly gtids: GtidSet }[]) =>
-    items.reduce((all, { gtids }) => union(all, gtids), emptySet);
-  const logged = segments.reduce((all, { before }) => union(all, before), everything(segments));
+  const logged = segments.reduce((all, { before }) => union(all, before), unionOf(segments));
   if (target.kind === "latest") {
-    return union(union(logged, everything(backups)), parse(history.start));
+    return union(union(logged, unionOf(backups)), parse(history.start));
   }
   if (target.kind === "before") {
     const wanted = parse(target.gtid);
@@ -305,7 +304,7 @@ function routeTo(
   }
   const chain = chainFrom(backup.gtids, segments);
   if (contains(chain.gtids, gtids)) return { backup, segments: chain.segments };
-  const archived = segments.reduce((all, segment) => union(all, segment.gtids), backup.gtids);
+  const archived = unionOf(segments, backup.gtids);
   const gap = subtract(gtids, archived);
   return `the archive has a gap: ${formatLine(isEmpty(gap) ? subtract(gtids, chain.gtids) : gap)}`;
 }

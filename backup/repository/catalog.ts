@@ -237,10 +237,15 @@ export function chainFrom(
   return { segments: chain, gtids };
 }
 
+/** The transactions of these backups or segments, added to `start`. */
+export function unionOf(items: readonly { readonly gtids: GtidSet }[], start = emptySet): GtidSet {
+  return items.reduce((all, { gtids }) => union(all, gtids), start);
+}
+
 /** The transactions that need no archiving: they are archived, or older than every backup. */
 export function coveredBy({ history, backups, segments }: Lineage): GtidSet {
   const floor = union(parse(history.start), backups[0]?.gtids ?? emptySet);
-  return intactOf(segments).reduce((all, { gtids }) => union(all, gtids), floor);
+  return unionOf(intactOf(segments), floor);
 }
 
 /** The transactions that are absent although later ones are archived. */

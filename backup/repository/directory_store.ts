@@ -1,6 +1,7 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
-import { unlessMissing, writeAtomically } from "../../lib/files.ts";
+import { syncPath, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
+import { directoryPart } from "../../lib/text.ts";
 
 export class DirectoryStore implements Store {
   readonly #root: string;
@@ -20,7 +21,7 @@ export class DirectoryStore implements Store {
       throw new Error(`${required} does not exist: create or mount the repository's directory`);
     }
     const path = `${this.#root}/${key}`;
-    await makeDirectory(parentOf(path));
+    await makeDirectory(directoryPart(path));
     try {
       await writeAtomically(path, content, { replace: !ifAbsent });
       return true;
@@ -47,22 +48,13 @@ export class DirectoryStore implements Store {
     const path = `${this.#root}/${key}`;
     await unlessMissing(Deno.remove(path));
     // Succeeds only for the last object of a directory.
-    if (key.includes("/")) await Deno.remove(parentOf(path)).catch(() => {});
+    if (key.includes("/")) await Deno.remove(directoryPart(path)).catch(() => {});
   }
 }
 
 async function makeDirectory(path: string): Promise<void> {
   if (await unlessMissing(Deno.stat(path)) !== null) return;
-  await makeDirectory(parentOf(path));
+  await makeDirectory(directoryPart(path));
   await Deno.mkdir(path, { recursive: true, mode: 0o700 });
-  await sync(parentOf(path));
-}
-
-async function sync(path: string): Promise<void> {
-  using file = await Deno.open(path);
-  await file.sync();
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/"));
+  await syncPath(directoryPart(path));
 }

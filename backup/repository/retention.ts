@@ -1,5 +1,5 @@
 /** Decides which backups and archived binary logs have expired. */
-import { contains, emptySet, union } from "../../mysql/gtid.ts";
+import { contains } from "../../mysql/gtid.ts";
 import {
   type Backup,
   type Catalog,
@@ -7,6 +7,7 @@ import {
   lineageOf,
   type Segment,
   successorsIn,
+  unionOf,
 } from "./catalog.ts";
 import { ownHistories } from "./ownership.ts";
 import type { History } from "./records.ts";
@@ -87,7 +88,7 @@ export function replacedIn({ segments, superseded }: Catalog, now: number): read
   const repaired = segments.filter(({ damaged, history, gtids }) => {
     const others = damaged ? intactOf(segments).filter((other) => other.history === history) : [];
     return damaged &&
-      contains(others.reduce((all, other) => union(all, other.gtids), emptySet), gtids);
+      contains(unionOf(others), gtids);
   });
   return [...merged, ...repaired];
 }

@@ -13,7 +13,7 @@ import {
   acknowledgersQuery,
   missingAcknowledgers,
 } from "../replication/acknowledgers.ts";
-import type { Connection, QueryOptions } from "../client/client.ts";
+import type { Connection } from "../client/client.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import type { Statement } from "../plans/plan.ts";
 import { rollbackRefusal } from "../plans/plan_promote.ts";
@@ -32,6 +32,7 @@ import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
 import { replacePassword } from "./passwords.ts";
 import type { CloneDonorParts } from "../operations/clone_donor.ts";
+import { readPreviousGtids } from "../binary_log/previous_gtids.ts";
 
 /** An account as `getuser` shows it. */
 export interface Account {
@@ -63,8 +64,6 @@ const preflightMs = 3_000;
 /** More would not fit in a response. */
 const accountsMax = 30_000;
 const readMax = 100;
-/** Previous_gtids follows the format description at the start of a file. */
-const firstEvents = 3;
 const dumpsQuery = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads " +
   "WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'";
 
@@ -220,7 +219,7 @@ export class Administration {
         const name = text(row, "Log_name");
         const previous =
           index > 0 && (index <= readMax || index % Math.ceil(rows.length / readMax) === 0)
-            ? await previousOf(connection, name, limits)
+            ? await readPreviousGtids((sql) => connection.query(sql, limits), name)
             : null;
         const file = await Deno.stat(`${directory}/${name}`).catch(() => null);
         const written = file?.mtime ? { writtenAt: file.mtime.getTime() } : {};
@@ -349,16 +348,4 @@ function requirePlan(
 ): AccountPlan & { readonly kind: "run" } {
   if (plan.kind === "run") return plan;
   throw new Error(`Cannot change ${shownAccount(request)}: ${plan.reason}`);
-}
-
-/** The GTID set of a file's Previous_gtids event. */
-async function previousOf(
-  connection: Connection,
-  name: string,
-  limits: QueryOptions,
-): Promise<string | null> {
-  const sql = `SHOW BINLOG EVENTS IN ${quoteString(name)} LIMIT ${firstEvents}`;
-  const rows = rowsOf(await connection.query(sql, limits));
-  const event = rows.find((row) => text(row, "Event_type", "") === "Previous_gtids");
-  return event === undefined ? null : text(event, "Info", "").replaceAll(/\s+/g, "");
 }

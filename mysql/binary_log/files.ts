@@ -1,6 +1,7 @@
 /** Inspects the binary log files directly, which works even if the server does not respond. */
 import { basename, dirname, isAbsolute, join } from "node:path";
 import { isLaterLog, LogFile } from "./log_file.ts";
+import { unlessMissing } from "../../lib/files.ts";
 
 export function openLogFile(path: string): LogFile {
   return new LogFile(path, Deno.openSync(path));
@@ -59,7 +60,7 @@ export class DeletedLogFinder {
 
   /** `base` is log_bin_basename. Rejects if the agent may not read the files. */
   async find(index: string, base: string): Promise<DeletedLogs | null> {
-    const list = await Deno.readTextFile(index).catch(nullIfMissing);
+    const list = await unlessMissing(Deno.readTextFile(index));
     if (list === null && this.#index !== index) return null;
     this.#index = index;
     const [current, ...older] = (list ?? "").split("\n").filter(Boolean).reverse()
@@ -84,7 +85,7 @@ export class DeletedLogFinder {
  * in the directory, and would otherwise start again at 1.
  */
 export async function keepLogNumber(path: string): Promise<void> {
-  if (await Deno.stat(path).catch(nullIfMissing)) return;
+  if (await unlessMissing(Deno.stat(path))) return;
   await Deno.writeTextFile(path, "", { createNew: true, mode: 0o644 });
 }
 
@@ -95,13 +96,8 @@ function reusesNumber(current: string, previous: string): boolean {
 
 /** Plain and encrypted files differ in the first byte of their magic number. */
 async function isLog(path: string): Promise<boolean> {
-  using file = await Deno.open(path).catch(nullIfMissing);
+  using file = await unlessMissing(Deno.open(path));
   const magic = new Uint8Array(4);
   await file?.read(magic);
   return new TextDecoder().decode(magic.subarray(1)) === "bin";
-}
-
-function nullIfMissing(error: unknown): null {
-  if (error instanceof Deno.errors.NotFound) return null;
-  throw error;
 }

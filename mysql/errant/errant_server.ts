@@ -13,6 +13,7 @@ import type { LogPosition } from "../facts/facts.ts";
 import { TableChecksums } from "./table_checksums.ts";
 import { ownedOf } from "../facts/poll.ts";
 import type { Statement } from "../plans/plan.ts";
+import { directoryPart } from "../../lib/text.ts";
 
 export interface ErrantServerParts {
   readonly sessions: Sessions;
@@ -62,7 +63,7 @@ export class ErrantServer {
    */
   async times(found: readonly FoundTransaction[]): Promise<readonly (string | null)[]> {
     const base = text(await this.#row("SELECT @@GLOBAL.log_bin_basename AS base"), "base");
-    const directory = base.slice(0, base.lastIndexOf("/"));
+    const directory = directoryPart(base);
     return await Promise.all(
       found.map((position) => eventTime(directory, position).catch(() => null)),
     );

@@ -9,6 +9,7 @@ import { contains, type GtidSet, intersect, isEmpty, parse, subtract } from "../
 import { quoteString } from "../sql/quote.ts";
 import { type Classified, TransactionSummary } from "./classify.ts";
 import { type LogPosition } from "../facts/facts.ts";
+import { readPreviousGtids } from "../binary_log/previous_gtids.ts";
 
 export interface FoundTransaction extends Classified, LogPosition {
   readonly gtid: string;
@@ -31,37 +32,34 @@ const infoBytesMax = 4_096;
 const ends = /^(?:Rotate|Stop|Anonymous_Gtid)$/;
 
 /** Calls `found` for each wanted transaction that the log still has. */
-export async function searchLog({ ask, wanted, hint, found }: LogSearch): Promise<void> {
+export async function searchLog(search: LogSearch): Promise<void> {
+  const { ask, hint } = search;
   const files = (await ask("SHOW BINARY LOGS")).map((row) => text(row, "Log_name"));
-  const scan = new Scan({ ask, found }, wanted);
+  const scan = new Scan(search);
   if (hint !== null && files.includes(hint.file)) await scan.read(hint);
   for (const file of files.toReversed()) {
     if (isEmpty(scan.left)) return;
-    const head = await ask(`SHOW BINLOG EVENTS IN ${quoteString(file)} LIMIT 3`);
-    const previous = head.find((row) => text(row, "Event_type") === "Previous_gtids");
-    const before = parse(previous === undefined ? "" : text(previous, "Info", ""));
+    const before = parse(await readPreviousGtids(ask, file) ?? "");
     if (contains(before, scan.left)) continue;
     await scan.read({ file, position: magic.length }, before);
     scan.left = intersect(scan.left, before);
   }
 }
 
-type ScanParts = Pick<LogSearch, "ask" | "found">;
-
 class Scan {
   left: GtidSet;
-  readonly #parts: ScanParts;
+  readonly #search: LogSearch;
   #current: (LogPosition & { gtid: string; summary: TransactionSummary }) | null = null;
 
-  constructor(parts: ScanParts, wanted: GtidSet) {
-    this.#parts = parts;
-    this.left = wanted;
+  constructor(search: LogSearch) {
+    this.#search = search;
+    this.left = search.wanted;
   }
 
   /** Reads one file to its end, or until only transactions of earlier files are left. */
   async read({ file, position }: LogPosition, before = parse("")): Promise<void> {
     while (!contains(before, this.left)) {
-      const rows = await this.#parts.ask(
+      const rows = await this.#search.ask(
         `SHOW BINLOG EVENTS IN ${quoteString(file)} FROM ${position} LIMIT ${pageEvents}`,
         { infoBytesMax },
       );
@@ -101,7 +99,7 @@ class Scan {
     const { summary, ...place } = this.#current;
     this.#current = null;
     this.left = subtract(this.left, parse(place.gtid));
-    this.#parts.found({ ...place, ...summary.result(await this.#engines(summary.emptied)) });
+    this.#search.found({ ...place, ...summary.result(await this.#engines(summary.emptied)) });
   }
 
   async #engines(tables: readonly string[]): Promise<ReadonlyMap<string, string>> {
@@ -110,7 +108,7 @@ class Scan {
     const names = tables.flatMap((table) =>
       [...table.matchAll(/\./g)].map(({ index }) => table.slice(index + 1))
     );
-    const rows = await this.#parts.ask(
+    const rows = await this.#search.ask(
       "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine " +
         `FROM information_schema.TABLES WHERE TABLE_NAME IN (${names.map(quoteString)})`,
     );
