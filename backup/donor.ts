@@ -39,20 +39,18 @@ export type DonorChoice =
   | { readonly kind: "donor"; readonly donor: DonorCandidate; readonly why: string }
   | { readonly kind: "none"; readonly problems: readonly string[] };
 
-export interface DonorRequest {
-  /** ID of the recipient. */
-  readonly self: string;
-  /** The donor that the operator named; null for automatic selection. */
-  readonly from: string | null;
-}
-
 /** The recipient would inherit the donor's lag. */
 export const secondsBehindMax = 3_600;
 
 /** Returns the donor, or for each member the reason why it does not qualify. */
 export function chooseDonor(
   candidates: readonly DonorCandidate[],
-  { self, from }: DonorRequest,
+  { self, from }: {
+    /** ID of the recipient. */
+    readonly self: string;
+    /** The donor that the operator named; null for automatic selection. */
+    readonly from: string | null;
+  },
 ): DonorChoice {
   if (from === self) {
     return none([`${self} cannot be its own donor: name another node with --from`]);

@@ -68,10 +68,6 @@ const latePollMs = 100;
 const noDrain: Drain = { timeoutMs: 0, holdConnections: async () => {}, onReadOnly: () => {} };
 
 /** The agent's `Database` port over real connections. */
-export function createDatabase(settings: DatabaseSettings): MysqlDatabase {
-  return new MysqlDatabase(settings);
-}
-
 export class MysqlDatabase implements AsyncDisposable {
   /** Operator commands outside the election protocol. */
   readonly administration: Administration;

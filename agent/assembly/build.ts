@@ -5,7 +5,7 @@ import type { Security } from "../transport/tls/security.ts";
 import { jobMethods, type Jobs } from "../features/jobs/jobs.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
 import { Store } from "../base/state/store.ts";
-import { createDatabase } from "../../mysql/database.ts";
+import { MysqlDatabase } from "../../mysql/database.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { openServer, readServerLocation, serverPort } from "../features/server/server.ts";
 import { openCertificates } from "../shared/checks/certificates.ts";
@@ -106,7 +106,7 @@ async function openContext(options: BuildOptions, resources: AsyncDisposableStac
   resources.defer(() => peers.close());
   const base = { ...options, protocol, self: protocol.id, date: Date.now, files, store, peers };
   const settings = await databaseSettings(base);
-  const database = resources.use(createDatabase(settings));
+  const database = resources.use(new MysqlDatabase(settings));
   const { endpoint } = settings;
   const query = (sql: string, deadlineMs?: number) => database.cloning.ask(sql, deadlineMs);
   const warn = (message: string) => log.write("warning", message, {});

@@ -313,17 +313,15 @@ function reasonOf(error: unknown): string {
     : serverText.slice(0, shownMax);
 }
 
-export interface CloneRequest {
-  readonly account: { readonly user: string; readonly password: string };
-  readonly donor: { readonly host: string; readonly port: number };
-  /** The directory that receives the clone. */
-  readonly target: string;
-  readonly transport: SourceTransport;
-}
-
 /** The SET statements to run first, and the CLONE statement, which contains the password. Manual: "CLONE Statement". */
 export function cloneStatements(
-  { account, donor, target, transport }: CloneRequest,
+  { account, donor, target, transport }: {
+    readonly account: { readonly user: string; readonly password: string };
+    readonly donor: { readonly host: string; readonly port: number };
+    /** The directory that receives the clone. */
+    readonly target: string;
+    readonly transport: SourceTransport;
+  },
 ): { readonly settings: readonly string[]; readonly clone: string } {
   const { mode, caFile } = transport;
   const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";

@@ -33,16 +33,6 @@ import {
   throughPrograms,
 } from "./streams.ts";
 
-export interface OpenOptions {
-  /** Initialises a location that has no repository yet. */
-  readonly create?: boolean;
-  /** For callers that have no key and read only the catalog, which is not encrypted. */
-  readonly catalogOnly?: boolean;
-  /** Retries a failed S3 request for about two minutes instead of one second. */
-  readonly patient?: boolean;
-  readonly signal?: AbortSignal;
-}
-
 export class NoRepository extends Error {
   override readonly name = "NoRepository";
 }
@@ -90,7 +80,15 @@ export class Repository {
     this.#signal = signal;
   }
 
-  static async open(settings: RepositorySettings, options: OpenOptions = {}): Promise<Repository> {
+  static async open(settings: RepositorySettings, options: {
+    /** Initialises a location that has no repository yet. */
+    readonly create?: boolean;
+    /** For callers that have no key and read only the catalog, which is not encrypted. */
+    readonly catalogOnly?: boolean;
+    /** Retries a failed S3 request for about two minutes instead of one second. */
+    readonly patient?: boolean;
+    readonly signal?: AbortSignal;
+  } = {}): Promise<Repository> {
     const { location, keyFile: path } = settings;
     const store = location.kind === "s3"
       ? new S3Store(location, options.patient ? 10 : 3)

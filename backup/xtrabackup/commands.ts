@@ -33,13 +33,6 @@ export interface XtrabackupRequest {
   readonly stopsApplier?: boolean;
 }
 
-export interface PrepareRequest {
-  readonly toolDirectory: string;
-  readonly directory: string;
-  /** Such as "2GB". */
-  readonly useMemory: string;
-}
-
 /** The content of `xtrabackup_info`. */
 export interface CopyInfo {
   /** The copy's GTID set, normalized; empty if the server has no GTIDs. */
@@ -88,7 +81,12 @@ export function backupCommand(request: XtrabackupRequest): readonly string[] {
 
 /** Makes a copy startable. It needs no server and no password. */
 export function prepareCommand(
-  { toolDirectory, directory, useMemory }: PrepareRequest,
+  { toolDirectory, directory, useMemory }: {
+    readonly toolDirectory: string;
+    readonly directory: string;
+    /** Such as "2GB". */
+    readonly useMemory: string;
+  },
 ): readonly string[] {
   return [
     `${toolDirectory}/xtrabackup`,

@@ -14,11 +14,6 @@ import type { Sessions } from "./sessions.ts";
 import { quoteString } from "../sql/quote.ts";
 import { PasswordRing } from "./password_ring.ts";
 
-export interface LoginProbeRequest extends Endpoint {
-  /** Timeout for the whole probe. */
-  readonly deadlineMs: number;
-}
-
 export type LoginProbeResult =
   | {
     readonly kind: "in";
@@ -53,7 +48,10 @@ const probeProgramName = "xenon-visit";
 
 /** Logs in, reads the server's identity and disconnects. Never rejects. */
 export async function probeLogin(
-  { deadlineMs, ...endpoint }: LoginProbeRequest,
+  { deadlineMs, ...endpoint }: Endpoint & {
+    /** Timeout for the whole probe. */
+    readonly deadlineMs: number;
+  },
 ): Promise<LoginProbeResult> {
   const begunAt = performance.now();
   const passedMs = () => Math.round(performance.now() - begunAt);

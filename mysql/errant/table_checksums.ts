@@ -12,14 +12,6 @@ import { type TableName } from "../verify/table.ts";
 import { listTables, systemSchemas } from "../facts/tables.ts";
 import { quoteTable } from "../facts/engines.ts";
 
-export interface ChecksumRequest {
-  readonly table: TableName;
-  /** A GTID set to be applied first; empty for none. */
-  readonly after: string;
-  /** Blocks writes to the table until `unlock`, for `lockMs` at most. */
-  readonly lock: boolean;
-}
-
 export interface Checksum {
   /** Empty, like `definition`, if there is no such table. */
   readonly checksum: string;
@@ -75,7 +67,13 @@ export class TableChecksums {
     }
   }
 
-  async checksum({ table, after, lock }: ChecksumRequest): Promise<Checksum> {
+  async checksum({ table, after, lock }: {
+    readonly table: TableName;
+    /** A GTID set to be applied first; empty for none. */
+    readonly after: string;
+    /** Blocks writes to the table until `unlock`, for `lockMs` at most. */
+    readonly lock: boolean;
+  }): Promise<Checksum> {
     const connection = await this.#sessions.fresh();
     const release = () => this.#sessions.release(connection);
     const quoted = quoteTable(table);

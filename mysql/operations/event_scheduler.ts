@@ -23,15 +23,6 @@ export interface EventSchedulerParts {
   readonly now: () => number;
 }
 
-export interface EventRequest {
-  readonly facts: ServerFacts;
-  readonly term: number;
-  /**
-   * The replication account whose attribute stores the event record; null in a single-node cluster.
-   */
-  readonly account: string | null;
-}
-
 /** The maximum age of the event record. Events changed after it are left to their owner. */
 const checkEveryMs = 5_000;
 /** Retry interval while the acknowledging replicas are not connected. */
@@ -67,7 +58,14 @@ export class EventScheduler {
    *
    * @throws {Error} if a statement fails; a later call continues.
    */
-  async keep(runner: StatementRunner, { facts, term, account }: EventRequest): Promise<void> {
+  async keep(runner: StatementRunner, { facts, term, account }: {
+    readonly facts: ServerFacts;
+    readonly term: number;
+    /**
+     * The replication account whose attribute stores the event record; null in a single-node cluster.
+     */
+    readonly account: string | null;
+  }): Promise<void> {
     if (!this.isDue(term)) return;
     if (term !== this.#term) this.#failures = 0;
     this.#term = term;

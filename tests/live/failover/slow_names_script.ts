@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { waitFor } from "../../../lab/wait.ts";
 import { cacheDirectory, findMysqld } from "../../../lab/checkout.ts";
-import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
+import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import {
   connectAsRoot,
@@ -57,7 +57,7 @@ async function start(number: number): Promise<Sandbox> {
 
 function agentOf(sandbox: Sandbox, bySocket: boolean): MysqlDatabase {
   const place = bySocket ? { socketPath: sandbox.socket } : { host: sandbox.bindAddress };
-  const database = createDatabase({
+  const database = new MysqlDatabase({
     endpoint: { user: "root", password: "", ...place },
     replication: { user: "repl", password: "secret" },
     leaderSysvars: { settings: [], statements: [], dropped: [] },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { assertSafe } from "../../../lab/safety.ts";
 import { connectAsRoot, runStatements, type Sandbox, startSandbox } from "../../../lab/sandbox.ts";
 import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../lab/wait.ts";
-import { createDatabase } from "../../../mysql/database.ts";
+import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { installSource, semiSync } from "../../../mysql/plans/primary_settings.ts";
 import { acknowledgersQuery } from "../../../mysql/replication/acknowledgers.ts";
@@ -36,7 +36,7 @@ async function testGuard(t: Deno.TestContext, mysqld?: string): Promise<void> {
 }
 
 async function openPrimary(sandbox: Sandbox, guarded = true) {
-  const database = createDatabase({
+  const database = new MysqlDatabase({
     endpoint: { user: "root", password: "", host: "127.0.0.1", port: sandbox.port },
     replication: { user: "repl", password: "" },
     ...{ leaderSysvars: parseSysvars(""), followerSysvars: parseSysvars("") },

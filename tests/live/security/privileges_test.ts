@@ -1,7 +1,7 @@
 /** An agent account that lacks privileges for fencing. */
 
 import assert from "node:assert/strict";
-import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
+import { MysqlDatabase } from "../../../mysql/database.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { whyIneligible } from "../../../mysql/eligibility.ts";
 import { DatabaseNode } from "../support/database_node.ts";
@@ -60,7 +60,7 @@ Deno.test("without PROCESS a server is ineligible and a fence kills it; a role c
 });
 
 function databaseOf({ lab }: DatabaseNode, user: string): MysqlDatabase {
-  return createDatabase({
+  return new MysqlDatabase({
     endpoint: { user, password: "p", socketPath: lab.sandbox.socket },
     replication: { user: "repl", password: "geheim" },
     leaderSysvars: parseSysvars(""),

@@ -1,6 +1,6 @@
 /** Temporary accounts on a real server allow logins and leave nothing behind. */
 import assert from "node:assert/strict";
-import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
+import { MysqlDatabase } from "../../../mysql/database.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { LabServer } from "../support/lab.ts";
@@ -79,7 +79,7 @@ Deno.test("temporary accounts", async (test) => {
 });
 
 function agentOf({ sandbox: { socket } }: LabServer): MysqlDatabase {
-  return createDatabase({
+  return new MysqlDatabase({
     endpoint: { user: "root", password: "", socketPath: socket },
     replication: { user: "repl", password: "short" },
     leaderSysvars: parseSysvars(""),

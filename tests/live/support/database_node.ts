@@ -2,7 +2,7 @@
 
 import { waitFor } from "../../../lab/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import { createDatabase, type MysqlDatabase } from "../../../mysql/database.ts";
+import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { ReplicaName } from "../../../mysql/accounts/replication_account.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
@@ -37,7 +37,7 @@ export class DatabaseNode implements AsyncDisposable {
   }
 
   #createDatabase(password: string): MysqlDatabase {
-    return createDatabase({
+    return new MysqlDatabase({
       endpoint: { user: "root", password: "", socketPath: this.lab.sandbox.socket },
       replication: { ...replication, password },
       leaderSysvars: parseSysvars("sync_binlog=1"),
