@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { chooseDonor, type DonorCandidate, problemOf } from "./donor.ts";
 
-type Seen = NonNullable<DonorCandidate["status"]>;
+type Status = NonNullable<DonorCandidate["status"]>;
 
-function member(id: string, status: Partial<Seen> | null): DonorCandidate {
+function member(id: string, status: Partial<Status> | null): DonorCandidate {
   if (status === null) return { id, status };
   return {
     id,

@@ -333,13 +333,13 @@ Deno.test("a node is marked busy from before it reads the cluster until the rebu
   const node = new FakeNode();
   const { task, words } = taskOf();
   const options = optionsOf(node);
-  const status: (string | undefined)[] = [];
+  const backupStates: (string | undefined)[] = [];
   const cluster: typeof options.host.cluster = (from) => {
-    status.push(words.at(-1));
+    backupStates.push(words.at(-1));
     return options.host.cluster(from);
   };
   await rebuildServer({ ...options, host: { ...options.host, cluster } }, task, rebuildRequest);
-  assert.ok(status.every((backupState) => backupState === "BACKUPING"), status.join(" "));
+  assert.ok(backupStates.every((state) => state === "BACKUPING"), backupStates.join(" "));
   assert.ok(words.length > 5 && !words.includes("NONE"), words.join(" "));
   const dry = taskOf();
   await rebuildServer(options, dry.task, { ...rebuildRequest, dryRun: true });
