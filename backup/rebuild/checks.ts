@@ -142,16 +142,8 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, cluster));
   const locations = [...found.locations, ...external.locations];
   const named = await jobDirectories(options.directories, locations, options.job);
-  const findings = {
-    choice,
-    cluster,
-    found: { ...found, locations },
-    local,
-    extra,
-    dataBytes,
-    named,
-  };
-  const draft = initialCheckpoint(options, findings);
+  const findings = { choice, cluster, local, extra, dataBytes, named };
+  const draft = initialCheckpoint(options, { ...findings, found: { ...found, locations } });
   const { method, problems: unusable } = await chooseMethod(
     methods,
     request.method,
