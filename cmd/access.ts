@@ -14,17 +14,17 @@ import {
 } from "../agent/base/schemas/auth.ts";
 import { listed, timeOf } from "../agent/shared/cluster/text.ts";
 import { statusesOf } from "../agent/shared/cluster/gather.ts";
-import { outputOption, parseSpan, withOutput } from "./arguments.ts";
+import { outputOption, spanUpTo, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";
 import { callLocal, callOrThrow } from "./calls/request.ts";
 import { command, group } from "./command.ts";
-import { CommandError, type Outcome, success } from "./exit.ts";
+import { CommandError, type Outcome, printLines, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 
 const defaultLifeMs = 90 * 86_400_000;
 
-const lifeMsMax = 3_650 * 86_400_000;
+const parseLife = spanUpTo(3_650 * 86_400_000, "Expected at most 3650d.");
 
 const next = "check xenon token list and xenon cluster status";
 
@@ -146,12 +146,6 @@ function parseName(text: string): string {
   );
 }
 
-function parseLife(text: string): number {
-  const { ms } = parseSpan(text);
-  if (ms <= lifeMsMax) return ms;
-  throw new InvalidArgumentError("Expected at most 3650d.");
-}
-
 function expiryOf(token: TokenInfo | undefined): string {
   return token?.expiresAt ? `expires at ${timeOf(token.expiresAt)}` : "does not expire";
 }
@@ -164,7 +158,7 @@ function lateMembers(missing: readonly string[]): readonly string[] {
 }
 
 function report(message: string, missing: readonly string[]): Outcome {
-  return success([message, ...lateMembers(missing)].map((line) => `${line}\n`).join(""));
+  return printLines([message, ...lateMembers(missing)]);
 }
 
 function tableOf(tokens: readonly TokenInfo[]): Table {

@@ -12,6 +12,7 @@ import { outputFormats } from "./output/formats.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
 import { splitList } from "../lib/text.ts";
 import { formatQuantity, parseQuantity, type Unit, units } from "../lib/units.ts";
+import { oneLine } from "../agent/shared/cluster/text.ts";
 
 /** A command that has no options or arguments yet. */
 export type CommandLine = Command;
@@ -87,11 +88,20 @@ export function parseSpan(text: string): When & { readonly kind: "ago" } {
   return when;
 }
 
+/** Returns a parser for a duration of up to `msMax`, in milliseconds. */
+export function spanUpTo(msMax: number, tooLong: string): (text: string) => number {
+  return (text) => {
+    const { ms } = parseSpan(text);
+    if (ms > msMax) throw new InvalidArgumentError(tooLong);
+    return ms;
+  };
+}
+
 const reasonCharactersMax = 200;
 
 /** Parses free text for the status and collapses it to one line. */
 export function parseReason(text: string): string {
-  const reason = text.replace(/\s+/g, " ").trim();
+  const reason = oneLine(text);
   if (reason.length > reasonCharactersMax) {
     throw new InvalidArgumentError(`Expected at most ${reasonCharactersMax} characters.`);
   }

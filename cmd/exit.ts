@@ -3,6 +3,7 @@
  * next step. Details, such as config errors, are printed above it, one per line.
  */
 import { Refusal } from "../agent/shared/cluster/agents.ts";
+import { joinLines, oneLine } from "../agent/shared/cluster/text.ts";
 
 export const exitCodes = {
   ok: 0,
@@ -21,13 +22,6 @@ export interface Outcome {
   readonly stderr: string;
 }
 
-interface CommandErrorOptions {
-  readonly next: string;
-  readonly code?: ExitCode;
-  readonly cause?: unknown;
-  readonly details?: readonly string[];
-}
-
 /** An expected failure, with the operator's next step. */
 export class CommandError extends Error {
   override readonly name = "CommandError";
@@ -37,7 +31,12 @@ export class CommandError extends Error {
   readonly details: readonly string[];
 
   /** `message` states what failed and why. `next` starts in lower case. */
-  constructor(message: string, options: CommandErrorOptions) {
+  constructor(message: string, options: {
+    readonly next: string;
+    readonly code?: ExitCode;
+    readonly cause?: unknown;
+    readonly details?: readonly string[];
+  }) {
     super(message, { cause: options.cause });
     this.details = options.details ?? [];
     this.code = options.code ?? exitCodes.failed;
@@ -56,7 +55,7 @@ export function explain(error: unknown): Outcome {
     const room = Math.max(lineLengthMax - next.length, lineLengthMax / 2);
     return failure(
       error.code,
-      oneLine(withCauses(error).replace(/\.$/, ""), room) + next,
+      errorLine(withCauses(error).replace(/\.$/, ""), room) + next,
       error.details,
     );
   }
@@ -70,16 +69,20 @@ export function success(stdout: string, code: ExitCode = exitCodes.ok): Outcome 
   return { code, stdout, stderr: "" };
 }
 
-/** An outcome with one error line on stderr, preceded by any details. */
-export function failure(code: ExitCode, reason: string, details: readonly string[] = []): Outcome {
-  const shown = details.slice(0, detailsMax).map((detail) => oneLine(detail));
-  if (details.length > detailsMax) shown.push(`and ${details.length - detailsMax} more`);
-  const lines = [...shown, `xenon: ${oneLine(reason)}`];
-  return { code, stdout: "", stderr: `${lines.join("\n")}\n` };
+export function printLines(lines: readonly string[]): Outcome {
+  return success(joinLines(lines));
 }
 
-function oneLine(text: string, lengthMax = lineLengthMax): string {
-  const line = text.replace(/\s+/g, " ").trim();
+/** An outcome with one error line on stderr, preceded by any details. */
+export function failure(code: ExitCode, reason: string, details: readonly string[] = []): Outcome {
+  const shown = details.slice(0, detailsMax).map((detail) => errorLine(detail));
+  if (details.length > detailsMax) shown.push(`and ${details.length - detailsMax} more`);
+  const lines = [...shown, `xenon: ${errorLine(reason)}`];
+  return { code, stdout: "", stderr: joinLines(lines) };
+}
+
+function errorLine(text: string, lengthMax = lineLengthMax): string {
+  const line = oneLine(text);
   return line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
 }
 

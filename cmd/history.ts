@@ -9,6 +9,7 @@ import type { Change } from "../agent/shared/cluster/changes.ts";
 import {
   describeChange,
   downtimeOf,
+  joinLines,
   oneLine,
   type Section,
   timeOf,
@@ -140,7 +141,7 @@ function changesTable(changes: readonly Change[]): Table {
 
 /** The list for a narrow terminal. */
 function changesBrief(changes: readonly Change[], columns: number): string {
-  return changes.flatMap((change) => {
+  return joinLines(changes.flatMap((change) => {
     const downtime = downtimeOf(change);
     const first = `${change.term}  ${timeOf(change.at)}  ${change.leader}`;
     const rest = [
@@ -148,7 +149,7 @@ function changesBrief(changes: readonly Change[], columns: number): string {
       ...downtime === "" ? [] : [`write downtime: ${downtime}`],
     ];
     return [first, ...wrap(rest.join("; "), columns, "    ")];
-  }).map((line) => `${line}\n`).join("");
+  }));
 }
 
 /** The details that `history show` prints. */

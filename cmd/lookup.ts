@@ -5,7 +5,11 @@
 import { CommandError } from "./exit.ts";
 import type { CommandContext, Environment, FoundConfig } from "./ports.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
-import { describeConfigMessage, parseConfig } from "../agent/base/config/config.ts";
+import {
+  describeConfigMessage,
+  type DetailedConfig,
+  readConfigText,
+} from "../agent/base/config/config.ts";
 
 /** The default location. */
 export const packagedConfig = "/etc/xenon/xenon.toml";
@@ -135,9 +139,17 @@ export function invalidConfigError(
 /** Null on a host without a configuration. */
 export async function optionalConfig({ env, config }: CommandContext): Promise<Config | null> {
   const { found } = await lookForConfig(env, config);
-  if (found === null) return null;
-  const read = parseConfig(found.text);
-  if (read.kind !== "wrong") return read.config;
-  const details = read.problems.map((problem) => describeConfigMessage(found.path, problem));
-  throw invalidConfigError(found.path, details.length, details);
+  return found === null ? null : readConfig(found);
+}
+
+export function readConfig(found: FoundConfig): Config {
+  return readWhole(found).config;
+}
+
+/** Parses a config. The error lists each problem as `path:line:column key: message`. */
+export function readWhole({ path, text }: FoundConfig): DetailedConfig {
+  const result = readConfigText(text);
+  if (result.kind === "config") return result;
+  const details = result.problems.map((problem) => describeConfigMessage(path, problem));
+  throw invalidConfigError(path, details.length, details);
 }

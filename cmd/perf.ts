@@ -1,4 +1,4 @@
-/** `xenon perf`, and the tools that can capture stack traces. */
+/** `xenon perf`. */
 import { jsonArgument, outputOption } from "./arguments.ts";
 import { command, group } from "./command.ts";
 import { findConfig } from "./lookup.ts";
@@ -32,29 +32,3 @@ export const perfCommand = group({
     },
   })],
 });
-
-export interface StackProgram {
-  readonly name: string;
-  /** The Debian package that provides it, if any. */
-  readonly package: string | null;
-  readonly command: (pid: number) => readonly string[];
-}
-
-/** Least intrusive first. radondb/xenon uses quickstack. */
-export const stackPrograms: readonly StackProgram[] = [
-  {
-    name: "quickstack",
-    package: null,
-    command: (pid) => ["quickstack", "-s", "-k", "10", "-p", String(pid)],
-  },
-  {
-    name: "eu-stack",
-    package: "elfutils",
-    command: (pid) => ["eu-stack", "-p", String(pid)],
-  },
-  {
-    name: "gdb",
-    package: "gdb",
-    command: (pid) => ["gdb", "-nx", "-batch", "-p", String(pid), "-ex", "thread apply all bt"],
-  },
-];

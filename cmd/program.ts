@@ -42,6 +42,7 @@ import { tlsCommand } from "./tls/command.ts";
 import { topCommand } from "./top.ts";
 import { webhookCommand } from "./webhook.ts";
 import { whyCommand } from "./why.ts";
+import { oneLine } from "../agent/shared/cluster/text.ts";
 
 const helpWidth = 80;
 
@@ -231,12 +232,8 @@ function usageErrorOf(target: Tree, text: string): string {
   if (text.startsWith("Usage:") && unmatched !== undefined) {
     return unknownCommand(target, unmatched);
   }
-  const line = withPrefixSuggestions(target, withoutValues(target, text)).replace(/^error: /, "")
-    .replace(
-      /\s+/g,
-      " ",
-    ).trim()
-    .replace(/\.$/, "");
+  const explained = withPrefixSuggestions(target, withoutValues(target, text));
+  const line = oneLine(explained.replace(/^error: /, "")).replace(/\.$/, "");
   return `Invalid command line: ${line}; ${helpHint(target)}`;
 }
 

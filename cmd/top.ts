@@ -2,7 +2,7 @@
 import { askHistory } from "../agent/shared/cluster/history.ts";
 import { assessCluster } from "../agent/shared/cluster/verdict.ts";
 import { type Change, lastChange } from "../agent/shared/cluster/changes.ts";
-import { describeChange, oneLine, statusMessage } from "../agent/shared/cluster/text.ts";
+import { describeChange, joinLines, oneLine, statusMessage } from "../agent/shared/cluster/text.ts";
 import type { Gathered, Unanswered } from "../agent/shared/cluster/gather.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";
@@ -45,13 +45,6 @@ export const topCommand = command({
 /** With three nodes, the screen then fits 24 rows. */
 const eventsMax = 8;
 
-export interface RefreshState {
-  /** The latest failover or switchover. */
-  readonly last: Change | null;
-  readonly date: Date;
-  readonly columns: number;
-}
-
 /** Remembers each node's status message, and lists changes as events. */
 export class TopView {
   /** The last status message of each node. */
@@ -59,7 +52,12 @@ export class TopView {
   /** Newest first. */
   #events: readonly string[] = [];
 
-  page(seen: Gathered | Unanswered, { last, date, columns }: RefreshState): string {
+  page(seen: Gathered | Unanswered, { last, date, columns }: {
+    /** The latest failover or switchover. */
+    readonly last: Change | null;
+    readonly date: Date;
+    readonly columns: number;
+  }): string {
     this.#recordEvents(seen, date);
     const downtime = seen.view?.away ?? null;
     const estimate = downtime === null ? [] : wrap(
@@ -68,7 +66,7 @@ export class TopView {
     );
     const change = last === null ? [] : ["", ...wrap(describeChange(last), columns)];
     const events = this.#events.map((line) => [...line].slice(0, columns).join(""));
-    return [
+    return joinLines([
       `${timeOf(date)}  press q to quit`,
       "",
       ...wrap(assessCluster(seen).message, columns),
@@ -77,7 +75,7 @@ export class TopView {
       ...nodeLines(seen, columns),
       ...change,
       ...events.length === 0 ? [] : ["", ...events],
-    ].map((line) => `${line}\n`).join("");
+    ]);
   }
 
   /** The first refresh only records the messages. */

@@ -19,6 +19,7 @@ import { findConfig, optionalConfig } from "./lookup.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import type { Output } from "./output/formats.ts";
 import { render } from "./output/output.ts";
+import { plural } from "../lib/text.ts";
 
 interface WebhookTest {
   readonly id: string;
@@ -44,7 +45,7 @@ export const webhookCommand = group({
           "Replace existing settings without asking",
           false,
         ),
-      run: (context, options) => setup(context, options),
+      run: setup,
     }),
     command({
       name: "test",
@@ -161,7 +162,7 @@ function failureOf(results: readonly WebhookTest[]): CommandError | null {
   );
   const count = nodeErrors.length + postErrors.length;
   if (count === 0) return null;
-  return new CommandError(`Webhook test failed with ${count} ${count === 1 ? "error" : "errors"}`, {
+  return new CommandError(`Webhook test failed with ${plural(count, "error")}`, {
     next: "fix the errors above and repeat the test",
     details: nodeErrors.map(({ message, next }) => `${message}; next: ${next}`),
   });

@@ -1,7 +1,5 @@
-/** `xenon backup`, and the summary of backups that other commands show. */
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+/** `xenon backup`. */
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
-import { formatDuration } from "../../raft/reason_messages.ts";
 import { withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { callOrThrow } from "../calls/request.ts";
@@ -90,21 +88,4 @@ async function startJob(context: CommandContext, kind: "backup" | "drill"): Prom
   });
   context.env.report(`Started job ${job} on ${node}`);
   return await followJob(createCluster(cluster, node), { number: job, context });
-}
-
-/** For `cluster status` and `doctor`. Empty without a repository. */
-export function repositoryLines(status: NodeStatus | null): readonly string[] {
-  if (status?.repository === undefined) return [];
-  const { at, lagSeconds, lastBackupAt, lastDrill, unknown } = status.repository;
-  if (unknown) return ['Last backup: unknown to this agent; see "xenon backup list"'];
-  const age = (time: number) => `${formatDuration(Math.max(0, at - time))} ago`;
-  const drill = lastDrill === null
-    ? "none"
-    : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
-  return [
-    `Last backup: ${lastBackupAt === null ? "none" : age(lastBackupAt)}; ` +
-    `archive lag: ${
-      lagSeconds === null ? "unknown" : `${lagSeconds} s`
-    }; last restore drill: ${drill}`,
-  ];
 }

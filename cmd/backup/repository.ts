@@ -32,6 +32,7 @@ import { resolveWhen } from "../when.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
 import { applierErrorsOf } from "../../backup/recovery/ranges.ts";
+import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 export { setup } from "./setup.ts";
 
@@ -152,15 +153,13 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   });
 }
 
-export interface Listing {
+export function listOutput({ location, catalog, damage, status }: {
   readonly location: string;
   readonly catalog: Catalog;
   readonly damage: Damage;
   /** Null if no agent answered. */
   readonly status: RepositoryStatus | null;
-}
-
-export function listOutput({ location, catalog, damage, status }: Listing): Output {
+}): Output {
   const { backups, ranges, lastDrill } = contentsOf(catalog);
   const histories = catalog.histories.map((history) => {
     const { number, reason, createdAt } = history;
@@ -205,7 +204,7 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
         backup.damaged ? "DAMAGED" : backup.excluded?.length ? "PARTIAL" : "ok",
       ]),
     },
-    below: lines.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join(""),
+    below: joinLines(lines.map(withoutControls)),
     value: {
       location,
       backups: backups.map((backup) => ({ ...backup, takenAt: formatTime(backup.takenAt) })),

@@ -14,9 +14,8 @@ import { gather } from "../calls/gather.ts";
 import { checkConfiguration, requireAll } from "../config/configure.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { followJob } from "../jobs.ts";
-import { findConfig } from "../lookup.ts";
+import { findConfig, readConfig } from "../lookup.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { readConfig } from "../real/cluster.ts";
 import { checkedSettings, type SetupOptions } from "./repository_options.ts";
 
 const retry = "xenon backup setup";

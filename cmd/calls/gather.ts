@@ -15,6 +15,7 @@ import { CommandError } from "../exit.ts";
 import type { Cluster, Environment } from "../ports.ts";
 import { busyHostMs } from "./connect.ts";
 import { callError } from "./request.ts";
+import { pollUntil } from "../../lib/clock.ts";
 
 /**
  * If no member responds within the default deadline, not even the local one, this host may be
@@ -118,24 +119,27 @@ export async function waitUntil(
 ): Promise<Waited> {
   const startedAt = env.now();
   let gathered: Gathered | null = null;
-  while (true) {
-    const leftMs = limitMs - (env.now() - startedAt);
-    const roundMs = Math.max(deadlineMsMin, Math.min(deadlineMs, leftMs));
-    const round = await gatherCluster(cluster, roundMs).then((seen) =>
-      requireResponse(cluster, seen)
-    ).catch(reasonOf);
-    gathered = typeof round === "string" ? gathered : round;
-    const missing = typeof round === "string" ? round : condition(round);
-    const tookMs = env.now() - startedAt;
-    if (missing === null) return { gathered, failed: null, tookMs };
-    if (tookMs + pauseMs >= limitMs) {
-      const seconds = Math.round(limitMs / 100) / 10;
-      const message = `Timed out after ${seconds} s waiting for ${wanted}: ${missing}`;
-      const next = "run xenon why, or wait longer with --timeout SECONDS";
-      return { gathered, failed: new CommandError(message, { next }), tookMs };
-    }
-    await env.sleep(pauseMs);
-  }
+  let missing: string | null = null;
+  // No round begins after the limit.
+  const holds = await pollUntil(
+    env,
+    { everyMs: pauseMs, limitMs: limitMs - pauseMs },
+    async (waitedMs) => {
+      const roundMs = Math.max(deadlineMsMin, Math.min(deadlineMs, limitMs - waitedMs));
+      const round = await gatherCluster(cluster, roundMs).then((seen) =>
+        requireResponse(cluster, seen)
+      ).catch(reasonOf);
+      gathered = typeof round === "string" ? gathered : round;
+      missing = typeof round === "string" ? round : condition(round);
+      return missing === null;
+    },
+  );
+  const tookMs = env.now() - startedAt;
+  if (holds) return { gathered, failed: null, tookMs };
+  const seconds = Math.round(limitMs / 100) / 10;
+  const message = `Timed out after ${seconds} s waiting for ${wanted}: ${missing}`;
+  const next = "run xenon why, or wait longer with --timeout SECONDS";
+  return { gathered, failed: new CommandError(message, { next }), tookMs };
 }
 
 function reasonOf(error: unknown): string {

@@ -16,9 +16,10 @@ import type {
   ReportingMethod,
   Result,
 } from "../../agent/base/schemas/methods.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
+import { CommandError, type Outcome, printLines } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { changeDeadlineMs, openCluster } from "./connect.ts";
+import { oneLine, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 /** How an error response is reported. */
 interface ErrorWording {
@@ -91,10 +92,8 @@ const lineCharactersMax = 1000;
 
 /** Prints an agent's report, one line for each entry. */
 export function printReport({ sentences }: Report): Outcome {
-  const lines = sentences.slice(0, linesMax).map((line) =>
-    `${line.replace(/\s+/g, " ").trim().slice(0, lineCharactersMax)}\n`
-  );
-  return success(lines.join(""));
+  const lines = sentences.slice(0, linesMax);
+  return printLines(lines.map((line) => oneLine(line).slice(0, lineCharactersMax)));
 }
 
 /** "NODE: reason" for each failed call. */
@@ -120,7 +119,7 @@ export function reportLines(
     });
   const manual = section("manual");
   return [...section("changes"), ...manual.length === 0 ? [] : ["", "Left to do:", ...manual]]
-    .map((line) => line.replace(/\p{Cc}/gu, " "));
+    .map(withoutControls);
 }
 
 /** One step of a change that every member must complete before the next step starts. */

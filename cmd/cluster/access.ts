@@ -6,6 +6,7 @@ import { gatherForChange } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 export const readOnlyCommand = command({
   name: "read-only",
@@ -37,7 +38,7 @@ async function change(
   const seen = await gatherForChange(cluster, deadlineMs);
   const value = await setAccess(cluster, seen, { ...access, deadlineMs });
   return {
-    text: linesOf(value).map((line) => `${line}\n`).join(""),
+    text: joinLines(linesOf(value)),
     table: {
       header: ["Read_Only", "Primary", "Executed_GTID_Set"],
       rows: [[String(value.readOnly), value.primary, value.executed]],

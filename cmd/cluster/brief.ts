@@ -7,13 +7,18 @@ import {
   type StatusResult,
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
-import { oneLine, standbyLines, statusMessage } from "../../agent/shared/cluster/text.ts";
+import {
+  joinLines,
+  oneLine,
+  repositoryLines,
+  standbyLines,
+  statusMessage,
+} from "../../agent/shared/cluster/text.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verdictOf } from "../../agent/shared/cluster/verdict.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
 import { zoneLines } from "../../agent/shared/cluster/next_loss.ts";
-import { repositoryLines } from "../backup/command.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
 import { wrap } from "../output/blocks.ts";
 
@@ -40,8 +45,12 @@ export function statusBrief(gathered: Gathered, columns: number): string {
   ].flatMap(
     (line) => wrap(line, columns),
   );
-  return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...below]
-    .map((line) => `${line}\n`).join("");
+  return joinLines([
+    ...wrap(verdictOf(gathered), columns),
+    "",
+    ...nodeLines(gathered, columns),
+    ...below,
+  ]);
 }
 
 /** Empty if all reachable agents have the same version. */

@@ -27,9 +27,10 @@ import { command, type Declaration } from "../command.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import { joinProgressPath, newConfigPath } from "../lookup.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
-import { enableGtid } from "./enable_gtid.ts";
+import { GtidProcedure } from "./enable_gtid.ts";
 import { quorumOf } from "../../raft/quorum.ts";
 import { requireConfirmation } from "../confirm.ts";
+import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 /** The other membership commands have none of these. */
 type AddOptions = OptionsOf<typeof addOptions>;
@@ -134,7 +135,7 @@ async function runChange(
   const { nodes, dryRun = false } = options;
   const cluster = await openCluster(context);
   if (options.enableGtid) {
-    const stopped = await enableGtid(cluster, options, context);
+    const stopped = await new GtidProcedure(cluster, options, context).run();
     if (stopped !== null) return stopped;
   }
   const request = { ...options, deadlineMs: changeDeadlineMs(context) };
@@ -263,7 +264,7 @@ export async function changeCluster(
   const params = paramsOf(request);
   const answer = await callPeer(cluster, cluster.local, { method, params, deadlineMs });
   if ("ok" in answer) return printReport(answer.ok);
-  if ("failed" in answer && isUnreachable(answer.failed)) {
+  if (isUnreachable(answer.failed)) {
     throw callError(cluster.local, answer.failed);
   }
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
@@ -296,7 +297,7 @@ async function showAddPlan(
     next: "use the same xenon version as the local agent",
   });
   const { report, obstacles } = answer;
-  const printed = report.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("") +
+  const printed = joinLines(report.map(withoutControls)) +
     printReport(answer).stdout;
   if (obstacles.length === 0) return success(`${printed}Dry run: nothing was changed\n`);
   const refusal = new CommandError("Adding the nodes would fail for the reasons above", {

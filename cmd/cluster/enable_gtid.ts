@@ -16,10 +16,11 @@ import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/facts/facts.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
 import { reportLines } from "../calls/request.ts";
-import { CommandError, failure, type Outcome, success } from "../exit.ts";
+import { CommandError, failure, type Outcome, printLines } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { pollUntil } from "../../lib/clock.ts";
+import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */
@@ -33,16 +34,7 @@ const repeat = "correct that and repeat the command; replication keeps working i
 const drift = "GTIDs cover only transactions from now on. Earlier drift between the servers can " +
   "only be found by checksums, for example with pt-table-checksum.";
 
-/** Null if all servers have GTIDs, also after a restart, and the adoption can follow. */
-export function enableGtid(
-  cluster: Cluster,
-  request: EnableGtidRequest,
-  context: CommandContext,
-): Promise<Outcome | null> {
-  return new GtidProcedure(cluster, request, context).run();
-}
-
-class GtidProcedure {
+export class GtidProcedure {
   readonly #cluster: Cluster;
   readonly #request: EnableGtidRequest;
   readonly #context: CommandContext;
@@ -54,6 +46,7 @@ class GtidProcedure {
     this.#context = context;
   }
 
+  /** Null if all servers have GTIDs, also after a restart, and the adoption can follow. */
   async run(): Promise<Outcome | null> {
     const { nodes, dryRun = false } = this.#request;
     const ids = [...new Set([this.#cluster.local, ...nodes])];
@@ -75,12 +68,14 @@ class GtidProcedure {
       await this.#untilReplicated(topology);
     }
     const lines = reportLines(this.#reports);
-    if (dryRun) return printed(["Dry run. Before the adoption, GTIDs would be enabled:", ...lines]);
+    if (dryRun) {
+      return printLines(["Dry run. Before the adoption, GTIDs would be enabled:", ...lines]);
+    }
     if (this.#reports.some(({ manual }) => manual.length > 0)) {
       const why =
         "GTIDs are enabled, but would be off after a restart; the cluster is not formed " +
         "yet; next: change the option files as listed, then repeat the command";
-      return { ...failure(1, why), stdout: printed([...lines, "", drift]).stdout };
+      return { ...failure(1, why), stdout: joinLines([...lines, "", drift]) };
     }
     if (pending.length > 0) this.#report([...lines, `GTIDs are enabled on all servers. ${drift}`]);
     return null;
@@ -91,10 +86,12 @@ class GtidProcedure {
     const lines = reportLines(this.#reports);
     const meaning =
       "MySQL then warns of every statement that GTIDs would reject, and still runs it.";
-    if (this.#request.dryRun) return printed(["Dry run. The first run would:", ...lines, meaning]);
+    if (this.#request.dryRun) {
+      return printLines(["Dry run. The first run would:", ...lines, meaning]);
+    }
     const why = "Step 1 of 2 is done, and the cluster is not formed yet; next: let the " +
       "application run through a full cycle, including nightly jobs, then repeat the command";
-    return { ...failure(1, why), stdout: printed([...lines, meaning]).stdout };
+    return { ...failure(1, why), stdout: joinLines([...lines, meaning]) };
   }
 
   async #confirm({ servers }: Topology): Promise<void> {
@@ -182,7 +179,7 @@ class GtidProcedure {
   }
 
   #report(lines: readonly string[]): void {
-    for (const line of lines) this.#context.env.report(line.replace(/\p{Cc}/gu, " "));
+    for (const line of lines) this.#context.env.report(withoutControls(line));
   }
 }
 
@@ -214,7 +211,7 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
   ];
   if (details.length === 0) return;
   throw new CommandError("Cannot enable GTIDs, and nothing was changed", {
-    details: details.map((reason) => `- ${reason.replace(/\p{Cc}/gu, " ")}`),
+    details: details.map((reason) => `- ${withoutControls(reason)}`),
     next: "correct the reasons above and repeat the command",
   });
 }
@@ -223,8 +220,4 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
 function hasReached(applied: LogPosition, end: LogPosition): boolean {
   const numberOf = ({ file }: LogPosition) => Number(/\d+$/.exec(file)?.[0] ?? 0);
   return (numberOf(applied) - numberOf(end) || applied.position - end.position) >= 0;
-}
-
-function printed(lines: readonly string[]): Outcome {
-  return success(`${lines.join("\n")}\n`);
 }

@@ -16,6 +16,7 @@ import { CommandError, exitCodes } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
 import { resolveAhead, type When } from "../when.ts";
 import { toReleased } from "../../agent/base/schemas/released_keys.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 /** A duration is parsed as "ago", and here means that long from now. */
 const hour: When = { kind: "ago", ms: 3_600_000 };
@@ -77,7 +78,7 @@ function outputOf(value: PauseResult): Output {
   const { message, paused, until } = value;
   const hint = paused ? ['End it with "xenon cluster resume"'] : [];
   return {
-    text: [...pauseLines(value), ...hint].map((line) => `${line}\n`).join(""),
+    text: joinLines([...pauseLines(value), ...hint]),
     table: {
       header: ["Paused", "Until", "Sentence"],
       rows: [[String(paused), until ?? "", message]],

@@ -6,7 +6,7 @@ import { type Addresses, whyNotReaddressed } from "../../agent/shared/cluster/re
 import { parseNodes } from "../arguments.ts";
 import { openLocalCluster } from "../calls/connect.ts";
 import { command } from "../command.ts";
-import { CommandError, success } from "../exit.ts";
+import { CommandError, printLines } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
 import type { FoundConfig } from "../ports.ts";
 
@@ -60,7 +60,7 @@ export const readdressCommand = command({
       ),
       "Start the agent, and run the same command on every other host",
     ];
-    return success(`${lines.join("\n")}\n`);
+    return printLines(lines);
   },
 });
 

@@ -10,6 +10,7 @@ import { exitCodes } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { withRestartOptions } from "../mysql/server.ts";
 import type { Output } from "../output/formats.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 export const restartCommand = command({
   name: "restart",
@@ -65,12 +66,12 @@ function describePlan(plan: RestartPlan, upgrade: boolean): string {
   const { primary, restart, alreadyRestarted, warnings } = plan;
   const continued = `Continuing an unfinished run. Already done: ${alreadyRestarted.join(", ")}.`;
   const title = `MySQL will be ${upgrade ? "upgraded" : "restarted"} in this order:`;
-  return [
+  return joinLines([
     ...alreadyRestarted.length > 0 ? [continued] : [],
     restart.length > 0 ? title : "No member needs a restart.",
     ...restart.map((id, at) => `  ${at + 1}. ${id}${id === primary ? " (the primary)" : ""}`),
     ...warnings.map((warning) => `${warning}.`),
-  ].map((line) => `${line}\n`).join("");
+  ]);
 }
 
 function planOutput(plan: RestartPlan, text: string, done: boolean): Output {

@@ -70,16 +70,14 @@ export async function readVariables(context: CommandContext) {
   });
 }
 
-interface Change {
-  readonly set: Variables;
-  readonly reset?: readonly string[];
-  readonly dryRun?: boolean;
-}
-
 export async function setVariables(
   context: CommandContext,
   seen: Seen,
-  { set, reset = [], dryRun }: Change,
+  { set, reset = [], dryRun }: {
+    readonly set: Variables;
+    readonly reset?: readonly string[];
+    readonly dryRun?: boolean;
+  },
 ): Promise<Output> {
   const { cluster, view, list } = seen;
   const [ids, deadlineMs] = [seen.members.map(({ id }) => id), changeDeadlineMs(context)];

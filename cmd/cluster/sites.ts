@@ -16,6 +16,7 @@ import { requireConfirmation } from "../confirm.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { askJobs, followJob } from "../jobs.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
+import { isForPrograms } from "../output/formats.ts";
 
 /** An agent ends every call after 30 s. */
 const callMs = 35_000;
@@ -59,7 +60,7 @@ export const followCommand = command({
       next: `on ${primary.local}, check xenon jobs`,
     });
     if (!dryRun) context.env.report(`Job ${number} runs on ${primary.local}`);
-    const quiet = ["json", "yaml", "tsv"].some((format) => format === context.format);
+    const quiet = isForPrograms(context.format);
     const outcome = await followJob(primary, { number, context, quiet });
     if (!quiet || outcome.code !== exitCodes.ok) return outcome;
     const { job, lines: messages } = await askJobs(primary, {

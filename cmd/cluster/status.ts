@@ -6,7 +6,13 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { healthyAndCaughtUp, primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
-import { oneLine, standbyLines, statusMessage } from "../../agent/shared/cluster/text.ts";
+import {
+  joinLines,
+  oneLine,
+  repositoryLines,
+  standbyLines,
+  statusMessage,
+} from "../../agent/shared/cluster/text.ts";
 import { pauseOf, verdictOf } from "../../agent/shared/cluster/verdict.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
@@ -20,7 +26,6 @@ import {
   watchOption,
   withOutput,
 } from "../arguments.ts";
-import { repositoryLines } from "../backup/command.ts";
 import { openCluster, readDeadlineMs, roundDeadlineMs, waitMs } from "../calls/connect.ts";
 import { gather, waitUntil } from "../calls/gather.ts";
 import { command } from "../command.ts";
@@ -254,7 +259,7 @@ function summary(gathered: Gathered): string {
   const tolerance = view.margin.sentence === "" ? "" : `: ${oneLine(view.margin.sentence)}`;
   // Only the leader's view of the quorum is current.
   const seen = view.role === "LEADER" || nodes.length === 1 ? "" : ` according to ${view.id}`;
-  return [
+  return joinLines([
     ...(view.role === "LEADER" || view.cluster === null || isRestricted({ nodes, view })
       ? []
       : [verdictOf({ nodes, view })]),
@@ -272,8 +277,7 @@ function summary(gathered: Gathered): string {
     ...coldLines({ nodes }),
     ...pendingRestartLines({ nodes, view }),
     ...mixedVersionLines(gathered),
-  ]
-    .map((line) => `${line}\n`).join("");
+  ]);
 }
 
 function withExtra(json: (node: StatusResult) => Readonly<Record<string, unknown>>) {

@@ -9,7 +9,7 @@ import {
   runSwitchover,
   type SwitchoverPlan,
 } from "../../agent/shared/cluster/switchover.ts";
-import { oneLine, timeOf } from "../../agent/shared/cluster/text.ts";
+import { joinLines, oneLine, timeOf } from "../../agent/shared/cluster/text.ts";
 import { measureTarget, warmTarget } from "../../agent/shared/cluster/warm.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseNode, parseTime } from "../arguments.ts";
@@ -192,7 +192,7 @@ async function scheduleSwitchover(
     "To cancel: xenon cluster switchover --cancel. An earlier change of primary also cancels it",
   ];
   return {
-    text: lines.map((line) => `${line}\n`).join(""),
+    text: joinLines(lines),
     table: {
       header: ["Leader", "To", "At", "Sentence"],
       rows: [[leader, to ?? "", time, message]],

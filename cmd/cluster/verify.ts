@@ -21,9 +21,10 @@ import { valuesIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { askJobs, cancelJob, followJob } from "../jobs.ts";
-import type { Output } from "../output/formats.ts";
+import { isForPrograms, type Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 const deadlineMs = 10_000;
 const codes = { equal: exitCodes.ok, different: exitCodes.failed, incomplete: exitCodes.partial };
@@ -83,7 +84,7 @@ async function verifyCluster(
       `Canceling job ${number} on ${node}. To continue: xenon cluster verify --resume\n`,
     );
   }
-  const quiet = ["json", "yaml", "tsv"].some((format) => format === context.format);
+  const quiet = isForPrograms(context.format);
   const followed = await followJob(agent, { number, context, deadlineMs, quiet });
   const { job } = await askJobs(agent, {
     method: "jobs.read",
@@ -181,7 +182,7 @@ function reportOutput(report: VerifyReport, summary: VerifySummary): Output {
     .map(({ id, skipped }) => ({ node: id, reason: skipped }));
   return {
     table: { header: ["Node", "Table", "Kind", "KeyRange"], rows },
-    text: text.map((line) => `${line}\n`).join(""),
+    text: joinLines(text),
     value: { ...summary, message: describeSummary(summary), primary, skipped, differences },
   };
 }

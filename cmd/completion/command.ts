@@ -8,6 +8,7 @@ import { type Outcome, success } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 import { type Candidate, complete, type Completion } from "./complete.ts";
 import { completionScripts, shells } from "./scripts.ts";
+import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 /** Short, because a user is waiting. A `--timeout` on the line being completed overrides it. */
 const defaultDeadlineMs = 1000;
@@ -36,7 +37,9 @@ export async function completeArguments(
   const candidates = completion.kind === "words"
     ? completion.candidates
     : await nodesOf(completion, { context, words });
-  return success(candidates.map(({ value, help }) => `${plain(value)}\t${plain(help)}\n`).join(""));
+  // Control characters would break the line-based protocol.
+  const lines = candidates.map(({ value, help }) => [value, help].map(withoutControls).join("\t"));
+  return success(joinLines(lines));
 }
 
 async function nodesOf(
@@ -62,9 +65,4 @@ function valueIn(words: readonly string[], option: string): string | undefined {
   const at = words.indexOf(option);
   const next = at < 0 ? undefined : words[at + 1];
   return next ?? words.find((word) => word.startsWith(`${option}=`))?.slice(option.length + 1);
-}
-
-/** Replaces control characters, which would break the line-based protocol. */
-function plain(text: string): string {
-  return text.replace(/\p{Cc}/gu, " ");
 }

@@ -1,6 +1,6 @@
 /** `xenon config`, and its commands for local files: `check`, `show`, `convert` and `downgrade`. */
 import { countProblems, describeFinding, findingsOf } from "../../agent/base/config/findings.ts";
-import { describeConfigMessage, readConfigText } from "../../agent/base/config/config.ts";
+import { readConfigText } from "../../agent/base/config/config.ts";
 import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
 import { downgradeValues } from "../../agent/base/config/config_edit.ts";
 import {
@@ -16,7 +16,7 @@ import { gather } from "../calls/gather.ts";
 import { failuresIn, valuesIn } from "../calls/request.ts";
 import { command, group } from "../command.ts";
 import { CommandError, success, withFailure } from "../exit.ts";
-import { findConfig, invalidConfigError } from "../lookup.ts";
+import { findConfig, invalidConfigError, readWhole } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
@@ -26,6 +26,7 @@ import { parseLenientJson } from "../../agent/base/config/lenient_json.ts";
 import { reloadCommand } from "./reload.ts";
 import { setCommand } from "./set.ts";
 import { toReleased } from "../../agent/base/schemas/released_keys.ts";
+import { plural } from "../../lib/text.ts";
 
 const check = command({
   name: "check",
@@ -75,7 +76,7 @@ const convert = command({
     const stderr = [...twice, ...notes, ...problems].map((note) => `xenon: ${note}\n`).join("");
     const outcome = { ...success(to === undefined ? toml : `Wrote ${to}\n`), stderr };
     if (problems.length === 0) return outcome;
-    const count = problems.length === 1 ? "1 error" : `${problems.length} errors`;
+    const count = plural(problems.length, "error");
     const message =
       `Cannot convert all of "${from}": ${count} would prevent the agent from starting`;
     return withFailure(outcome, new CommandError(message, { next: "correct the errors above" }));
@@ -115,12 +116,7 @@ function withFile(line: CommandLine) {
 }
 
 function showConfig(found: FoundConfig): Output {
-  const read = readConfigText(found.text);
-  if (read.kind === "wrong") {
-    const details = read.problems.map((message) => describeConfigMessage(found.path, message));
-    throw invalidConfigError(found.path, details.length, details);
-  }
-  const settings = effectiveSettings(read);
+  const settings = effectiveSettings(readWhole(found));
   const sections = new Set(settings.map(({ section }) => section));
   const value = Object.fromEntries([...sections].map((name) => [
     name,

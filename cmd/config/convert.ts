@@ -17,7 +17,7 @@ export function convertConfig(
 ): Converted {
   const { settings, notes, problems } = convertSettings(json);
   if (settings.size === 0) return { toml: "", notes, problems };
-  const checked = parseConfig(renderSettings(settings, { head: [] }));
+  const checked = parseConfig(renderSettings(settings));
   const messages = checked.kind === "config" ? checked.warnings : checked.problems;
   const lines = messages.map((message) =>
     describeConfigMessage("", { ...message, line: 0 }).trim()
@@ -29,9 +29,7 @@ export function convertConfig(
     notes.push(`${path}: passwords are not printed: use --to FILE`);
   }
   return {
-    toml: renderSettings(shown, {
-      head: ["Converted from a radondb/xenon JSON configuration."],
-    }),
+    toml: renderSettings(shown, "Converted from a radondb/xenon JSON configuration."),
     notes: checked.kind === "config" ? [...notes, ...lines] : notes,
     problems: checked.kind === "config" ? problems : [...problems, ...lines],
   };

@@ -18,6 +18,7 @@ import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
 import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 interface NodeReload {
   readonly id: string;
@@ -70,7 +71,7 @@ function outputOf(replies: readonly NodeReload[], named: boolean): Output {
   );
   const cell = (value: unknown) => value === null ? "" : String(value);
   return {
-    text: lines.map((line) => `${line}\n`).join(""),
+    text: joinLines(lines),
     table: {
       header: ["ID", "Setting", "Old", "New", "Counts"],
       rows: changes.map(({ id, key, from, to, effect }) => [

@@ -2,7 +2,7 @@
  * The demo's output. On a terminal, progress lines scroll above a status table that is refreshed in
  * place. Otherwise only lines are printed.
  */
-import type { StatusResult } from "../../agent/shared/cluster/gather.ts";
+import { statusesOf, type StatusResult } from "../../agent/shared/cluster/gather.ts";
 import { probeMs } from "../../lab/agent_client.ts";
 import type { Cluster } from "../../lab/cluster.ts";
 import type { Ledger } from "../../lab/ledger.ts";
@@ -22,11 +22,11 @@ export class LiveView implements AsyncDisposable {
   #block: readonly string[] = [];
 
   /** Prints a progress line with the elapsed time. */
-  report(message: string): void {
+  readonly report = (message: string): void => {
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
     writeOut(`${this.#erase()}${seconds} s  ${message}\n`);
     this.#draw();
-  }
+  };
 
   /** Starts refreshing the table, if the output is a terminal. */
   watch(cluster: Cluster, ledger: Ledger): void {
@@ -83,7 +83,7 @@ async function tableOf(cluster: Cluster): Promise<string> {
       ? { id: node.id, failed: { kind: "unreachable", message: "no response" } }
       : { id: node.id, ok: status };
   }));
-  const statuses = answers.flatMap((node) => "ok" in node ? [node.ok] : []);
+  const statuses = statusesOf(answers);
   const view = statuses.find(({ role }) => role === "LEADER") ?? statuses[0];
   return view === undefined ? "" : statusBrief({ nodes: answers, view }, columnsOf());
 }

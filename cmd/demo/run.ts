@@ -7,7 +7,6 @@ import { killOrphans } from "../../backup/orphan_processes.ts";
 import { type Cluster, loopbackCluster } from "../../lab/cluster.ts";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
 import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";
-import type { Ledger } from "../../lab/ledger.ts";
 import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { has } from "../../mysql/capabilities.ts";
@@ -17,13 +16,12 @@ import type { DemoOptions, Environment } from "../ports.ts";
 import { findMysqld, programOf, templateDirectory } from "./find_mysqld.ts";
 import { LiveView } from "./live_view.ts";
 import { dropAndRecover, untilFirstBackup, withRepository } from "./recovery_act.ts";
+import { onSignals, stopSignals } from "../real/terminal.ts";
 
 /** Duration of undisturbed writing before and after each fault. */
 const steadyMs = 3_000;
 /** How long a killed node stays down, to show the cluster running without it. */
 const nodeDownMs = 2_000;
-
-const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Returns the exit code: 1 if a write was lost, a replica fell behind or a failover or the restore failed. */
 export async function runDemo(options: DemoOptions, env: Environment): Promise<number> {
@@ -37,15 +35,17 @@ export async function runDemo(options: DemoOptions, env: Environment): Promise<n
     cacheDirectory: templateDirectory(env),
     program,
     edit: (config) => recovers ? withRepository(config, `${cluster.directory}/repository`) : config,
-    report: (message) => view.report(message),
+    report: view.report,
   });
-  const interrupt = listenForStop();
+  // Later signals are ignored, so that the cleanup can finish.
+  const interrupt = Promise.withResolvers<Deno.Signal>();
+  using _listening = onSignals(stopSignals, interrupt.resolve);
   let kept = false;
   try {
     const scenario = runScenario(cluster, view, { writers: options.writers, recovers });
     // After a signal the scenario fails, because its servers are stopped below.
     scenario.catch(() => {});
-    const ended = await Promise.race([scenario, interrupt.signalled]);
+    const ended = await Promise.race([scenario, interrupt.promise]);
     if (typeof ended === "string") {
       view.report(`Received ${ended}: stopping all servers and agents`);
       return exitCodes.failed;
@@ -56,7 +56,6 @@ export async function runDemo(options: DemoOptions, env: Environment): Promise<n
     await view[Symbol.asyncDispose]();
     if (kept) await printKeptCluster(cluster, { view, program });
     else await close(cluster);
-    interrupt.stopListening();
   }
 }
 
@@ -74,7 +73,7 @@ async function runScenario(
   view: LiveView,
   { writers, recovers }: { readonly writers: number; readonly recovers: boolean },
 ): Promise<number> {
-  const report = (message: string) => view.report(message);
+  const { report } = view;
   await cluster.start();
   await cluster.warmLogins();
   if (recovers) await untilFirstBackup(cluster, report);
@@ -87,9 +86,9 @@ async function runScenario(
     table.watch(cluster, ledger);
     view.report(`Started ${writers} writers; each inserts a unique integer every 5 ms`);
     await pause(steadyMs);
-    failovers.push(await killServer(cluster, ledger, view));
+    failovers.push(await killServer(cluster, view));
     await pause(steadyMs);
-    failovers.push(await killNode(cluster, ledger, view));
+    failovers.push(await killNode(cluster, view));
     await pause(steadyMs);
   }
   await view.table(cluster);
@@ -104,25 +103,23 @@ async function runScenario(
 }
 
 /** First fault: the primary's mysqld crashes while its agent keeps running. */
-async function killServer(cluster: Cluster, ledger: Ledger, view: LiveView): Promise<Failover> {
-  const report = (message: string) => view.report(message);
+async function killServer(cluster: Cluster, { report }: LiveView): Promise<Failover> {
   const failover = await failOver({
     cluster,
-    ledger,
+    ledger: cluster.ledger,
     report,
     what: "kill -9 of mysqld",
     fault: (leader) => leader.signalServer("SIGKILL"),
   });
-  await rejoin(cluster, failover.former, view);
+  await rejoin(cluster, failover.former, report);
   return failover;
 }
 
 /** Second fault: the primary's mysqld and agent die together, as in a host failure. */
-async function killNode(cluster: Cluster, ledger: Ledger, view: LiveView): Promise<Failover> {
-  const report = (message: string) => view.report(message);
+async function killNode(cluster: Cluster, { report }: LiveView): Promise<Failover> {
   const failover = await failOver({
     cluster,
-    ledger,
+    ledger: cluster.ledger,
     report,
     what: "kill -9 of mysqld and agent",
     fault: async (leader) => {
@@ -133,13 +130,16 @@ async function killNode(cluster: Cluster, ledger: Ledger, view: LiveView): Promi
   await pause(nodeDownMs);
   report(`Restarting agent ${failover.former.id}, which starts its MySQL server`);
   await failover.former.startAgent();
-  await rejoin(cluster, failover.former, view);
+  await rejoin(cluster, failover.former, report);
   return failover;
 }
 
 /** Waits for the old primary to become a replica. Rebuilds it if it has diverged. */
-async function rejoin(cluster: Cluster, former: ClusterNode, view: LiveView): Promise<void> {
-  const report = (message: string) => view.report(message);
+async function rejoin(
+  cluster: Cluster,
+  former: ClusterNode,
+  report: LiveView["report"],
+): Promise<void> {
   if (await waitForRejoin(cluster, former, report) !== "invalid") return;
   report(
     `${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`,
@@ -183,18 +183,4 @@ async function printKeptCluster(
   );
   view.report(`The root password is in ${cluster.directory}/root.password`);
   view.report(`To stop it:  pkill -9 -f ${cluster.directory}; rm -r ${cluster.directory}`);
-}
-
-/** Resolves on the first stop signal. Later signals are ignored so that cleanup can finish. */
-function listenForStop() {
-  const { promise, resolve } = Promise.withResolvers<Deno.Signal>();
-  const listeners = stopSignals.map((signal) => {
-    const listener = () => resolve(signal);
-    Deno.addSignalListener(signal, listener);
-    return { signal, listener };
-  });
-  const stopListening = () => {
-    for (const { signal, listener } of listeners) Deno.removeSignalListener(signal, listener);
-  };
-  return { signalled: promise, stopListening };
 }

@@ -11,13 +11,13 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { startFailures } from "../../agent/shared/cluster/member_problems.ts";
-import { repositoryLines } from "../backup/command.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import type { NodeFinding } from "./show.ts";
 import { valuesIn } from "../calls/request.ts";
 import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
+import { repositoryLines } from "../../agent/shared/cluster/text.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */

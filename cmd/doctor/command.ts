@@ -143,16 +143,14 @@ function nextSteps(
   return steps;
 }
 
-interface CheckedHost {
-  readonly facts: HostFacts;
-  readonly findings: readonly Finding[];
-  /** Null if there is no configuration file yet. */
-  readonly configPath: string | null;
-}
-
 /** `--fix`: lists the changes, and applies them after confirmation. Returns whether anything was changed. */
 export async function applyFixes(
-  { facts, findings, configPath }: CheckedHost,
+  { facts, findings, configPath }: {
+    readonly facts: HostFacts;
+    readonly findings: readonly Finding[];
+    /** Null if there is no configuration file yet. */
+    readonly configPath: string | null;
+  },
   { yes }: { readonly yes: boolean },
   context: CommandContext & { readonly doctor: Doctor },
 ): Promise<boolean> {
@@ -210,7 +208,7 @@ async function firstConfig(setup: Setup): Promise<Config> {
   const known = Object.entries(settings).flatMap(([key, value]) =>
     value === null ? [] : [[key, value] as const]
   );
-  const result = parseConfig(renderSettings(new Map(known), { head: [] }));
+  const result = parseConfig(renderSettings(new Map(known)));
   if (result.kind === "config") return result.config;
   throw new Error("Cannot check this host: the detected settings are invalid");
 }

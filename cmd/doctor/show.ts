@@ -4,6 +4,7 @@ import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 /** `node` is empty for a finding about the whole cluster. */
 export type NodeFinding = Finding<string> & { readonly node: string };
@@ -34,7 +35,7 @@ export function shownFindings(report: Report): Output {
     ...report.next.length > 0 ? ["", ...report.next] : [],
   ];
   return {
-    text: lines.map((line) => `${line}\n`).join(""),
+    text: joinLines(lines),
     table: {
       header: ["Severity", "Node", "Name", "About", "Sentence", "Fix"],
       rows: listed.flatMap(of).map(({ severity, node, name, about, sentence, fix }) => {

@@ -8,7 +8,7 @@ import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
+import { CommandError, type Outcome, printLines, success } from "../exit.ts";
 import type { Cluster, Environment } from "../ports.ts";
 import { ask, askReport } from "./report.ts";
 
@@ -57,7 +57,7 @@ export async function accept(request: Acceptance): Promise<Outcome> {
       next: `stop what writes to it, and see xenon errant show ${id}`,
     });
   }
-  return success([...lines, `${id} may become primary`].map((line) => `${line}\n`).join(""));
+  return printLines([...lines, `${id} may become primary`]);
 }
 
 async function commitAll({ cluster, env, replica, primary }: Pair, all: string): Promise<string[]> {

@@ -10,17 +10,15 @@ import type { Environment, Setup } from "../ports.ts";
 
 const sysctlFile = "/etc/sysctl.d/60-xenon.conf";
 
-interface Host {
-  /** Of the configuration file. */
-  readonly path: string;
-  readonly env: Pick<Environment, "readText" | "report">;
-  readonly setup: Pick<Setup, "writeSystemFile">;
-}
-
 /** Turns that off for the agent's interface and address family, and reports it. Never rejects. */
 export async function tolerateCarrierLoss(
   own: ListedAddress,
-  { path, env, setup }: Host,
+  { path, env, setup }: {
+    /** Of the configuration file. */
+    readonly path: string;
+    readonly env: Pick<Environment, "readText" | "report">;
+    readonly setup: Pick<Setup, "writeSystemFile">;
+  },
 ): Promise<void> {
   if (own.interface === "lo") return;
   // With slashes, because the name of a VLAN interface has a dot.

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
 import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/timing.ts";
-import { formatEndpoint, isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
+import { agentPort, formatEndpoint, isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
 import { type ListedAddress, sameAddress } from "../../agent/base/config/ip_address.ts";
 import { messageOf } from "../../lib/text.ts";
 import {
@@ -24,6 +24,7 @@ import { tolerateCarrierLoss } from "./carrier.ts";
 import { describeServer, loginError } from "./server.ts";
 import type { Output } from "../output/formats.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 export const initCommand = command({
   name: "init",
@@ -49,7 +50,7 @@ function initOptions(line: CommandLine) {
     "Also start the agent, and print join tokens for these hosts",
     parseAddresses,
   ).option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
-    .option("--port <port>", "Port of the agent", parsePort, 8801)
+    .option("--port <port>", "Port of the agent", parsePort, agentPort)
     .option("--vip <ip>", "Virtual IP of the primary, as IP or IP/PREFIX", parseVip)
     .option("--interface <name>", "Interface for the virtual IP; by default that of --address")
     .option("--repluser <name>", "Replication account", parseName)
@@ -123,9 +124,10 @@ async function writeConfig(
     ...replication,
     ...tls.settings,
   };
-  const toml = renderSettings(new Map(Object.entries(settings)), {
-    head: ["Written by xenon init. config.example.toml lists all settings and their defaults."],
-  });
+  const toml = renderSettings(
+    new Map(Object.entries(settings)),
+    "Written by xenon init. config.example.toml lists all settings and their defaults.",
+  );
   validateAll(toml);
   const messages = [...server.messages, ...await tls.write()];
   const secret = await env.readText(request.secretFile);
@@ -246,7 +248,7 @@ function virtualAddress(answer: string, own: string): InitRequest["vip"] {
 
 /** Validates one answer as the agent would. */
 function validated(key: string, value: string): string {
-  const result = parseConfig(renderSettings(new Map([[key, value]]), { head: [] }));
+  const result = parseConfig(renderSettings(new Map([[key, value]])));
   const problems = result.kind === "wrong" ? result.problems : [];
   const problem = problems.find((one) => one.key === key);
   if (problem !== undefined) throw new RangeError(problem.message);
@@ -360,7 +362,7 @@ function summary(request: Complete, { path, secretIsNew, messages }: {
     "Next:",
     ...nextSteps(request, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
   ];
-  return lines.map((line) => `${line}\n`).join("");
+  return joinLines(lines);
 }
 
 /** A node that already had the secret is not the first one. */

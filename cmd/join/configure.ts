@@ -21,12 +21,12 @@ import { CommandError } from "../exit.ts";
 import { tolerateCarrierLoss } from "../init/carrier.ts";
 import { describeServer, loginError } from "../init/server.ts";
 import type { CommandContext, SecretSource, Setup } from "../ports.ts";
-import { readWhole } from "../real/cluster.ts";
 import { doctor } from "../real/doctor.ts";
 import { CERTIFICATE_DAYS, writeCertificate } from "../tls/certificates.ts";
 import type { Host } from "./host.ts";
 import type { JoinRequest } from "./options.ts";
 import type { Progress } from "./progress.ts";
+import { readWhole } from "../lookup.ts";
 
 interface Configuring extends CommandContext {
   /** Of the configuration file. */
@@ -219,7 +219,8 @@ export async function useClusterLogin(host: Host, progress: Progress): Promise<v
 }
 
 function render(settings: Settings): string {
-  return renderSettings(new Map(Object.entries(settings)), {
-    head: ["Written by xenon join. config.example.toml lists all settings and their defaults."],
-  });
+  return renderSettings(
+    new Map(Object.entries(settings)),
+    "Written by xenon join. config.example.toml lists all settings and their defaults.",
+  );
 }

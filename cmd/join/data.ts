@@ -55,14 +55,12 @@ export function needsCopy(own: NodeReplication, source: NodeReplication, discard
   });
 }
 
-interface Copy {
+/** Starts a rebuild, or follows the one that an interrupted command has started. */
+export async function copyData(host: Host, members: Gathered, { after, force }: {
   /** A rebuild that started after this time belongs to this join. */
   readonly after: number;
   readonly force: boolean;
-}
-
-/** Starts a rebuild, or follows the one that an interrupted command has started. */
-export async function copyData(host: Host, members: Gathered, { after, force }: Copy) {
+}) {
   const { cluster, format } = host;
   const deadlineMs = changeDeadlineMs(host);
   // A job's start time has whole seconds.

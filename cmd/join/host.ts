@@ -11,9 +11,8 @@ import { changeUnit, readUnit } from "../../mysql/server/server_service.ts";
 import { applyFixes } from "../doctor/command.ts";
 import { observedFindings } from "../doctor/observed.ts";
 import { CommandError } from "../exit.ts";
-import { findConfig } from "../lookup.ts";
+import { findConfig, readConfig } from "../lookup.ts";
 import type { Cluster, CommandContext, CommonOptions, FoundConfig } from "../ports.ts";
-import { readConfig } from "../real/cluster.ts";
 import { doctor } from "../real/doctor.ts";
 import { type Gathered, statusesOf } from "../../agent/shared/cluster/gather.ts";
 

@@ -1,5 +1,4 @@
 /** The options of `xenon invite` and `xenon join`. */
-import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { inviteMsMax } from "../../agent/base/schemas/join.ts";
 import {
   type CommandLine,
@@ -7,9 +6,11 @@ import {
   outputOption,
   parseAddresses,
   parseNode,
-  parseSpan,
   serverOptions,
+  spanUpTo,
 } from "../arguments.ts";
+
+const parseValidity = spanUpTo(inviteMsMax, "Expected at most one day.");
 
 export function inviteOptions(line: CommandLine) {
   return line.argument(
@@ -50,9 +51,3 @@ export function joinOptions(line: CommandLine) {
 }
 
 export type JoinRequest = OptionsOf<typeof joinOptions>;
-
-function parseValidity(text: string): number {
-  const { ms } = parseSpan(text);
-  if (ms > inviteMsMax) throw new InvalidArgumentError("Expected at most one day.");
-  return ms;
-}

@@ -8,10 +8,9 @@ import { waitUntil } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
-import { newConfigPath } from "../lookup.ts";
+import { newConfigPath, readWhole } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
-import { readWhole } from "../real/cluster.ts";
 import { configure, useClusterLogin } from "./configure.ts";
 import { copyData, isEmpty, needsCopy, readServers } from "./data.ts";
 import {

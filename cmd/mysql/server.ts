@@ -1,9 +1,8 @@
 /** The commands of `xenon mysql` that start, stop and adjust the local server. */
-import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 import type { Input, Result } from "../../agent/base/schemas/methods.ts";
 import { restartKinds } from "../../agent/base/schemas/restart.ts";
-import { type CommandLine, integerBetween, parseReason, parseSpan } from "../arguments.ts";
+import { type CommandLine, integerBetween, parseReason, spanUpTo } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
 import { callError, callOrThrow, printReport, requestChange, setSwitch } from "../calls/request.ts";
 import { command } from "../command.ts";
@@ -18,7 +17,7 @@ const callMs = 20_000;
 const pollMs = 200;
 const next = "check xenon cluster status";
 
-const holdDaysMax = 7;
+const parseHoldMs = spanUpTo(7 * 86_400_000, "A hold lasts 7 days at most.");
 
 const replicaNext = "run it on a replica; xenon cluster status lists them";
 
@@ -139,14 +138,6 @@ export function withRestartOptions(line: CommandLine) {
     false,
   )
     .option("--force", "Restart even if writes stop meanwhile", false);
-}
-
-function parseHoldMs(text: string): number {
-  const { ms } = parseSpan(text);
-  if (ms > holdDaysMax * 86_400_000) {
-    throw new InvalidArgumentError(`A hold lasts ${holdDaysMax} days at most.`);
-  }
-  return ms;
 }
 
 /** Starts or stops the server and prints each step. The last message is the result. */

@@ -1,5 +1,5 @@
 /** Layouts of wrapped text: a table as one block per row for narrow terminals, and titled sections. */
-import type { Line, Section } from "../../agent/shared/cluster/text.ts";
+import { joinLines, type Line, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
 import { displayWidth, type Table, type Tint } from "./table.ts";
 
 const indent = "  ";
@@ -14,14 +14,13 @@ export function renderBlocks(
   tint: Tint = (line) => line,
 ): string {
   if (header.length === 2) {
-    return rows.flatMap(([name, value = ""]) => wrap(`${name}: ${value}`, columns))
-      .map((line) => `${line}\n`).join("");
+    return joinLines(rows.flatMap(([name, value = ""]) => wrap(`${name}: ${value}`, columns)));
   }
   const blocks = rows.map(([first = "", ...cells]) => {
     const heading = /^\d+$/.test(first) ? `${header[0]} ${first}` : first;
     const named = cells.map((cell, at) => ({
       name: header[at + 1] ?? "",
-      cell: cell.replace(/\s+/g, " ").trim(),
+      cell: oneLine(cell),
     }));
     return [heading, ...pack(named.filter(({ cell }) => cell !== ""), columns, tint)];
   });
@@ -75,7 +74,7 @@ export function renderSections(
     const width = Math.max(...lines.map(({ node }) => node.length));
     return ["", title, ...lines.flatMap((line) => renderLine(line, { width, columns }))];
   });
-  return [...wrapped(message, columns, ""), ...blocks.flat()].map((line) => `${line}\n`).join("");
+  return joinLines([...wrapped(message, columns, ""), ...blocks.flat()]);
 }
 
 function renderLine(

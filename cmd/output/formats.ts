@@ -10,6 +10,11 @@ export const outputFormats = ["table", "wide", "brief", "json", "yaml", "tsv"] a
  */
 export type OutputFormat = typeof outputFormats[number] | "compatible" | "auto";
 
+/** Progress must not be printed in these formats. */
+export function isForPrograms(format: OutputFormat | undefined): boolean {
+  return format === "json" || format === "yaml" || format === "tsv";
+}
+
 export interface Output {
   readonly table: Table;
   /** The table for `-o wide`, if it has more columns. */

@@ -3,7 +3,7 @@ import { runProcess } from "../../agent/assembly/run.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, FoundConfig } from "../ports.ts";
-import { readWhole } from "./cluster.ts";
+import { readWhole } from "../lookup.ts";
 
 /** Runs the agent, which logs by itself, and returns the exit code. */
 export async function runAgent(found: FoundConfig, env: Environment): Promise<number> {

@@ -1,25 +1,19 @@
 /** Connects a command to the agents with the local config, and reads the local agent's files. */
 import * as v from "valibot";
 import type { Config } from "../../agent/base/config/config_shape.ts";
-import {
-  describeConfigMessage,
-  type DetailedConfig,
-  readConfigText,
-} from "../../agent/base/config/config.ts";
 import { type Endpoint, isWildcard } from "../../agent/base/config/endpoint.ts";
 import { createPeers } from "../../agent/transport/rpc/peers.ts";
 import { loadTls } from "../../agent/transport/tls/files.ts";
 import { readSecretRing } from "../../agent/base/credentials/secrets.ts";
-import { sha256 } from "../../agent/base/credentials/hashes.ts";
 import { membershipSchema } from "../../agent/base/schemas/membership.ts";
-import { openEnvelope } from "../../agent/base/schemas/envelope.ts";
 import { type LeadershipRecord, recordsIn } from "../../agent/base/schemas/history.ts";
 import type { SecretRing } from "../../agent/base/credentials/secret_ring.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
 import { canVote } from "../../raft/quorum.ts";
 import { CommandError } from "../exit.ts";
-import { invalidConfigError } from "../lookup.ts";
+import { readConfig } from "../lookup.ts";
 import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
+import { decodeState } from "../../agent/base/state/codec.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
 export async function openCluster(found: FoundConfig): Promise<Cluster> {
@@ -81,18 +75,6 @@ async function readClusterSecret(path: string): Promise<SecretRing> {
   }
 }
 
-export function readConfig(found: FoundConfig): Config {
-  return readWhole(found).config;
-}
-
-/** Parses a config. The error lists each problem as `path:line:column key: message`. */
-export function readWhole({ path, text }: FoundConfig): DetailedConfig {
-  const result = readConfigText(text);
-  if (result.kind === "config") return result;
-  const details = result.problems.map((problem) => describeConfigMessage(path, problem));
-  throw invalidConfigError(path, details.length, details);
-}
-
 /** After this time the disk counts as hung, and the command continues without the files. */
 const diskMsMax = 10_000;
 
@@ -101,11 +83,9 @@ const stateSchema = v.object({ durable: v.object({ membership: membershipSchema 
 
 /** Safe while the agent runs, because it replaces the file atomically. */
 export async function readMembers(stateDirectory: string): Promise<KnownMembers | null> {
-  const opened = openEnvelope(await readOr(`${stateDirectory}/state.json`));
-  if (opened.kind !== "unchecked") return null;
-  const { payload, checksum, summed } = opened;
-  if (checksum !== sha256(summed)) return null;
-  const read = v.safeParse(stateSchema, payload);
+  const state = decodeState(await readOr(`${stateDirectory}/state.json`));
+  if (state.kind !== "intact") return null;
+  const read = v.safeParse(stateSchema, state.payload);
   if (!read.success) return null;
   const { members } = read.output.durable.membership;
   const idsOf = (some: typeof members) => some.map(({ id }) => id);

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
 import { encodeState } from "../../agent/base/state/codec.ts";
 import { exitCodes, explain } from "../exit.ts";
-import { openCluster, readConfig, readMembers } from "./cluster.ts";
+import { openCluster, readMembers } from "./cluster.ts";
+import { readConfig } from "../lookup.ts";
 
 Deno.test("readConfig() lists every mistake with its line, below them one line that sums up", () => {
   const text = '[server]\nendpoint = 5\n\n[raft]\nheartbeat-timeout = "often"\n';

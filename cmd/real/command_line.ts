@@ -3,12 +3,13 @@
  * imported only by the commands that use them.
  */
 import { run } from "../program.ts";
-import { openCluster, readConfig } from "./cluster.ts";
+import { openCluster } from "./cluster.ts";
 import { createEnvironment, writePrivate } from "./environment.ts";
 import { openRemote } from "./remote.ts";
 import { openPages, openScreen, print } from "./terminal.ts";
 import { replaceInPlace } from "../../lib/files.ts";
 import { readOwnCa } from "../../agent/transport/tls/ca_key.ts";
+import { readConfig } from "../lookup.ts";
 
 /** Prints the outcome and returns the exit code. */
 export async function runCommandLine(args: readonly string[], version: string): Promise<number> {

@@ -1,7 +1,7 @@
 /** The process that a command runs in, its files, and how it starts xenon again. */
 import { fileURLToPath } from "node:url";
 import { decodeFileText } from "../../agent/base/config/file_text.ts";
-import { writeAtomically } from "../../lib/files.ts";
+import { unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { CommandError } from "../exit.ts";
 import { escapeControls } from "../output/escape.ts";
@@ -20,24 +20,20 @@ export function createEnvironment(version: string): Environment {
       return Deno.stdout.isTerminal() ? Deno.consoleSize().columns || null : null;
     },
     now: () => performance.now(),
-    sleep: (ms) => pause(ms),
+    sleep: pause,
     date: () => Date.now(),
     report: (line) => {
       Deno.stderr.writeSync(new TextEncoder().encode(`${escapeControls(line)}\n`));
     },
-    readSecret: async (source, fileOption) => await readSecret(source, fileOption),
+    readSecret,
     variable: (name) => Deno.env.get(name),
     readText,
   };
 }
 
 async function readText(path: string): Promise<string | undefined> {
-  try {
-    return decodeFileText(await Deno.readFile(path));
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
+  const bytes = await unlessMissing(Deno.readFile(path));
+  return bytes === null ? undefined : decodeFileText(bytes);
 }
 
 /** Absolute path of the xenon executable, or an empty string if xenon runs from source. */

@@ -7,7 +7,7 @@ import { replaceInPlace } from "../../lib/files.ts";
 import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig, StoppedAgentState } from "../ports.ts";
-import { readConfig } from "./cluster.ts";
+import { readConfig } from "../lookup.ts";
 
 /** Locks the state directory until disposed of. Fails if the agent is running. */
 export async function openStoppedState(found: FoundConfig): Promise<StoppedAgentState> {

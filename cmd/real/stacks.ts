@@ -2,14 +2,39 @@
 import { openServer, readServerLocation } from "../../agent/features/server/server.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
-import { type StackProgram, stackPrograms } from "../perf.ts";
 import type { FoundConfig, Stacks } from "../ports.ts";
-import { readConfig } from "./cluster.ts";
+import { readConfig } from "../lookup.ts";
 
 /** The server may be frozen for this long. */
 const limitMs = 10_000;
 const termMs = 500;
 const outputBytesMax = 16 * 1024 * 1024;
+
+export interface StackProgram {
+  readonly name: string;
+  /** The Debian package that provides it, if any. */
+  readonly package: string | null;
+  readonly command: (pid: number) => readonly string[];
+}
+
+/** Least intrusive first. radondb/xenon uses quickstack. */
+export const stackPrograms: readonly StackProgram[] = [
+  {
+    name: "quickstack",
+    package: null,
+    command: (pid) => ["quickstack", "-s", "-k", "10", "-p", String(pid)],
+  },
+  {
+    name: "eu-stack",
+    package: "elfutils",
+    command: (pid) => ["eu-stack", "-p", String(pid)],
+  },
+  {
+    name: "gdb",
+    package: "gdb",
+    command: (pid) => ["gdb", "-nx", "-batch", "-p", String(pid), "-ex", "thread apply all bt"],
+  },
+];
 
 export async function takeServerStacks(found: FoundConfig): Promise<Stacks> {
   const config = readConfig(found);

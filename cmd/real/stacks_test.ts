@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { StackProgram } from "../perf.ts";
-import { takeStacks } from "./stacks.ts";
+import { type StackProgram, takeStacks } from "./stacks.ts";
 
 function program(name: string, script: string): StackProgram {
   return { name, package: name, command: (pid) => ["sh", "-c", script, name, String(pid)] };

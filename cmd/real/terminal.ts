@@ -29,15 +29,30 @@ export function writeOut(text: string, stream: typeof Deno.stdout = Deno.stdout)
   }
 }
 
+export const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** Until the result is disposed of, these signals call `listener` and do not end the process. */
+export function onSignals(
+  signals: readonly Deno.Signal[],
+  listener: (signal: Deno.Signal) => void,
+): Disposable {
+  const listening = new DisposableStack();
+  for (const signal of signals) {
+    const call = () => listener(signal);
+    Deno.addSignalListener(signal, call);
+    listening.defer(() => Deno.removeSignalListener(signal, call));
+  }
+  return listening;
+}
+
 /** Signals that the user wants to quit. Until disposed of, these signals do not end the process. */
-export class QuitSignal implements Disposable {
+class QuitSignal implements Disposable {
   readonly #left = Promise.withResolvers<null>();
-  readonly #signals: readonly Deno.Signal[];
+  readonly #listening: Disposable;
   #over = false;
 
   constructor(signals: readonly Deno.Signal[]) {
-    this.#signals = signals;
-    for (const signal of signals) Deno.addSignalListener(signal, this.leave);
+    this.#listening = onSignals(signals, this.leave);
   }
 
   get over(): boolean {
@@ -55,7 +70,7 @@ export class QuitSignal implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const signal of this.#signals) Deno.removeSignalListener(signal, this.leave);
+    this.#listening[Symbol.dispose]();
   }
 }
 
@@ -116,7 +131,7 @@ const leavingKeys = new Set(["q", "Q", "\x03"].map((key) => key.charCodeAt(0)));
 export function openPages(): Pages {
   const terminal = Deno.stdout.isTerminal();
   const drawn = terminal && !["", "dumb"].includes(Deno.env.get("TERM") ?? "");
-  const leaving = new QuitSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
+  const leaving = new QuitSignal(stopSignals);
   const keys = terminal && Deno.stdin.isTerminal();
   if (keys) void readKeys(leaving);
   if (keys && drawn) Deno.stdin.setRaw(true);

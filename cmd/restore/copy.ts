@@ -15,9 +15,8 @@ import { changeDeadlineMs, openLocalCluster, queryDeadlineMs } from "../calls/co
 import { gather } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
 import { CommandError } from "../exit.ts";
-import { findConfig } from "../lookup.ts";
+import { findConfig, readConfig } from "../lookup.ts";
 import type { Cluster, CommandContext, Screen } from "../ports.ts";
-import { readConfig } from "../real/cluster.ts";
 import type { RestoreOptions } from "./options.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 

@@ -29,7 +29,7 @@ import { optionalConfig } from "../lookup.ts";
 import { settingsFor } from "../backup/repository_options.ts";
 import { openCluster, openLocalCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
+import { CommandError, type Outcome, printLines, success } from "../exit.ts";
 import { formatBytes, progressLine } from "../jobs.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
@@ -37,11 +37,12 @@ import { copyToPrimary } from "./copy.ts";
 import type { RestoreOptions } from "./options.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
 import { formatTime, type Target } from "../../backup/recovery/target.ts";
+import { withoutControls } from "../../agent/shared/cluster/text.ts";
+import { onSignals, stopSignals } from "../real/terminal.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
 /** The leader learns of a commit by polling. */
 const commitKnownMs = 3_000;
-const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 export async function restore(context: CommandContext, options: RestoreOptions): Promise<Outcome> {
   const { env, services } = context;
@@ -59,21 +60,21 @@ export async function restore(context: CommandContext, options: RestoreOptions):
       screen,
       signal: interrupt.signal,
     }, options);
-    if (keep || warned) return printed([...lines, kept]);
+    if (keep || warned) return printLines([...lines, kept]);
     await removeRestore(directory);
-    return printed(lines);
+    return printLines(lines);
   };
   if (!(options.time || options.before || options.latest)) return await copy(true);
   const request = await requestOf(options, context);
   const settings = settingsFor(options, config);
   // An unreachable repository fails at once. Later requests are retried for two minutes.
   const checked = await Repository.open(settings);
-  if (options.dryRun) return printed(planLines(await planRestore(checked, request)));
+  if (options.dryRun) return printLines(planLines(await planRestore(checked, request)));
   const run = () => restoreInto({ ...context, directory, request, settings }, options, config);
   if (options.copy === undefined) {
     const clientFile = await run();
-    if (clientFile === null) return printed(datadirLines(directory));
-    return printed(serverLines(clientFile, directory === usual ? null : directory));
+    if (clientFile === null) return printLines(datadirLines(directory));
+    return printLines(serverLines(clientFile, directory === usual ? null : directory));
   }
   // Fails now on a host without a configuration.
   await openLocalCluster(context);
@@ -84,10 +85,6 @@ export async function restore(context: CommandContext, options: RestoreOptions):
     state.skipped === formatLine(request.skip ?? emptySet);
   if (!isRestored) await run();
   return await copy(false);
-}
-
-function printed(lines: readonly string[]): Outcome {
-  return success(`${lines.join("\n")}\n`);
 }
 
 interface Restoring extends CommandContext {
@@ -214,12 +211,7 @@ function reporterOn(screen: Screen, env: Environment): RestoreReporter {
 function abortOnSignals(): Disposable & { readonly signal: AbortSignal } {
   const controller = new AbortController();
   const listener = () => controller.abort(new Error("The restore was interrupted"));
-  for (const name of stopSignals) Deno.addSignalListener(name, listener);
-  return {
-    signal: controller.signal,
-    [Symbol.dispose]: () =>
-      stopSignals.forEach((name) => Deno.removeSignalListener(name, listener)),
-  };
+  return Object.assign(onSignals(stopSignals, listener), { signal: controller.signal });
 }
 
 function planLines(
@@ -237,7 +229,7 @@ function planLines(
     }`,
     `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
     `Resulting GTIDs: ${formatLine(gtids)}`,
-    ...warnings.map((warning) => `Warning: ${warning.replace(/\p{Cc}/gu, " ")}`),
+    ...warnings.map((warning) => `Warning: ${withoutControls(warning)}`),
   ];
 }
 

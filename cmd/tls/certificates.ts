@@ -13,16 +13,6 @@ export const AUTHORITY_DAYS = 3_650;
 /** The longest validity that all browsers accept from a private CA. */
 export const CERTIFICATE_DAYS = 825;
 
-export interface IssueRequest {
-  readonly names: readonly string[];
-  /** The directory of the CA. */
-  readonly dir: string;
-  /** Default: a subdirectory of `dir` with the first name. */
-  readonly out?: string | undefined;
-  readonly days: number;
-  readonly force: boolean;
-}
-
 /** Never replaces a CA, because that would invalidate every certificate of the cluster. */
 export async function writeAuthority(
   { dir, days }: { readonly dir: string; readonly days: number },
@@ -42,7 +32,15 @@ export async function writeAuthority(
 
 /** Returns the directory with the host's certificate, its key, and a copy of the CA certificate. */
 export async function writeCertificate(
-  { names, dir, out = `${dir}/${names[0]}`, days, force }: IssueRequest,
+  { names, dir, out = `${dir}/${names[0]}`, days, force }: {
+    readonly names: readonly string[];
+    /** The directory of the CA. */
+    readonly dir: string;
+    /** Default: a subdirectory of `dir` with the first name. */
+    readonly out?: string | undefined;
+    readonly days: number;
+    readonly force: boolean;
+  },
   { env, services }: CommandContext,
 ): Promise<string> {
   const cert = await env.readText(`${dir}/${tlsFileNames.ca}`);
@@ -104,16 +102,6 @@ export async function shareCa(
     (missed && `. If ${missed} returns, run xenon tls share`);
 }
 
-export interface TlsSetupRequest {
-  /** From --tls or --no-tls. */
-  readonly wanted: boolean | undefined;
-  /** This host's address, then the virtual IP. */
-  readonly names: readonly string[];
-  /** The certificates go into a directory beside this file. */
-  readonly secretFile: string;
-  readonly setup: Setup;
-}
-
 export interface TlsSetup {
   readonly settings: Readonly<Record<string, string>>;
   /** Creates the missing files, and returns lines for the operator. */
@@ -133,7 +121,15 @@ const withoutTls: TlsSetup = {
  * terminal it needs --tls or a certificate, so that existing scripts do not create a CA on each host.
  */
 export async function planTls(
-  request: TlsSetupRequest,
+  request: {
+    /** From --tls or --no-tls. */
+    readonly wanted: boolean | undefined;
+    /** This host's address, then the virtual IP. */
+    readonly names: readonly string[];
+    /** The certificates go into a directory beside this file. */
+    readonly secretFile: string;
+    readonly setup: Setup;
+  },
   context: CommandContext,
 ): Promise<TlsSetup> {
   const { wanted, names, secretFile, setup } = request;

@@ -1,7 +1,7 @@
 /** `xenon tls`: sets up mutual TLS between the agents. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
+import { callEach } from "../../agent/base/schemas/calls.ts";
 import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/schemas/tls.ts";
 import { quantityBetween, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
@@ -140,14 +140,13 @@ async function showStatus(context: CommandContext): Promise<Outcome> {
   const ids = await nodesOf(cluster, "all", readDeadlineMs(context));
   const call = { method: "tls.status", params: {}, deadlineMs: changeDeadlineMs(context) } as const;
   const date = (at: number | null) => at === null ? null : new Date(at).toISOString();
-  const nodes = await Promise.all(ids.map(async (id) => {
-    const answer = await callPeer(cluster, id, call);
+  const nodes = (await callEach(cluster, ids, call)).map(({ id, ...answer }) => {
     if ("failed" in answer) {
       return { id, mode: null, expires: null, caExpires: null, problems: [answer.failed.message] };
     }
     const { mode, expiresAt, caExpiresAt, problems } = answer.ok;
     return { id, mode, expires: date(expiresAt), caExpires: date(caExpiresAt), problems };
-  }));
+  });
   const problems = nodes.flatMap(({ id, problems }) => problems.map((one) => `${id}: ${one}`));
   const day = (time: string | null) => time?.slice(0, "YYYY-MM-DD".length) ?? "";
   const table = {

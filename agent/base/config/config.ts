@@ -20,6 +20,7 @@ import { nearestName } from "./nearest_name.ts";
 import { convertSettings, isJsonConfig } from "./json_config.ts";
 import { parseLenientJson } from "./lenient_json.ts";
 import { renderSettings } from "./toml_text.ts";
+import { isRecord } from "../../../lib/json.ts";
 
 const charactersMax = 256 * 1024;
 
@@ -143,7 +144,7 @@ function readJsonConfig(text: string): DetailedResult {
     return { kind: "wrong", problems: [{ ...aboutFile("Invalid JSON"), line, column }] };
   }
   const converted = convertSettings(json.value);
-  const read = readConfigText(renderSettings(converted.settings, { head: [] }));
+  const read = readConfigText(renderSettings(converted.settings));
   // Their positions refer to the converted text.
   const messages = (read.kind === "wrong" ? read.problems : read.warnings).map((message) => ({
     ...message,
@@ -200,6 +201,6 @@ function suggestion(word: string, known: readonly string[]): string {
 }
 
 function isTable(value: unknown): value is Table {
-  return typeof value === "object" && value !== null && !Array.isArray(value) &&
+  return isRecord(value) &&
     !(value instanceof Date);
 }

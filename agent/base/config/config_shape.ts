@@ -2,7 +2,7 @@
 import type { SourceTransport } from "../../../mysql/replication/source_tls.ts";
 import type { Key, Value } from "./config_key.ts";
 import { sectionNames, type sections, settings } from "./config_schema.ts";
-import { parseEndpoint } from "./endpoint.ts";
+import { agentPort, parseEndpoint } from "./endpoint.ts";
 import { Secret } from "./secret.ts";
 import { type RepositorySettings, settingsOf } from "../../../backup/repository/settings.ts";
 import { deriveTiming } from "./timing.ts";
@@ -33,7 +33,7 @@ export function shapeConfig(values: Values, given: ReadonlySet<string>): Config 
 
 function derive(declared: Declared, given: ReadonlySet<string>) {
   const { server, raft, mysql, replication, vip, backup, rpc } = declared;
-  const endpoint = parseEndpoint(server.id) ?? { host: "127.0.0.1", port: 8801 };
+  const endpoint = parseEndpoint(server.id) ?? { host: "127.0.0.1", port: agentPort };
   const timing = deriveTiming(declared);
   return {
     ...declared,

@@ -3,7 +3,7 @@
  * only that one fail.
  */
 import { messageOf } from "../../../lib/text.ts";
-import { writeAtomically } from "../../../lib/files.ts";
+import { unlessMissing, writeAtomically } from "../../../lib/files.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { within } from "../../../lib/real_clock.ts";
 
@@ -19,12 +19,7 @@ const pendingByPath = new Map<string, Promise<void>>();
 /** The file's text, or null if it does not exist. */
 export async function read(call: string, path: string): Promise<string | null> {
   const subject = `Cannot read ${JSON.stringify(path)} for ${call}`;
-  try {
-    return await withDeadline(readText(path));
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return null;
-    throw failure(subject, error);
-  }
+  return await accessFile(subject, readText(path));
 }
 
 /** Replaces a file atomically. Once it resolves, the text survives a power loss. */
@@ -50,22 +45,20 @@ export async function writeDurably(call: string, path: string, text: string): Pr
 /** The file names in a directory; empty if it does not exist. */
 export async function list(call: string, directory: string): Promise<readonly string[]> {
   const subject = `Cannot list ${JSON.stringify(directory)} for ${call}`;
-  try {
-    return await withDeadline(readNames(directory));
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw failure(subject, error);
-  }
+  return await accessFile(subject, readNames(directory)) ?? [];
 }
 
 /** Removes a file. Succeeds if it does not exist. */
 export async function remove(call: string, path: string): Promise<void> {
   const subject = `Cannot remove ${JSON.stringify(path)} for ${call}`;
-  try {
-    await withDeadline(Deno.remove(path));
-  } catch (error) {
-    if (!(error instanceof Deno.errors.NotFound)) throw failure(subject, error);
-  }
+  await accessFile(subject, Deno.remove(path));
+}
+
+/** Null if the file does not exist. */
+function accessFile<T>(subject: string, work: Promise<T>): Promise<T | null> {
+  return unlessMissing(withDeadline(work)).catch((error) => {
+    throw failure(subject, error);
+  });
 }
 
 async function readNames(directory: string): Promise<readonly string[]> {

@@ -13,7 +13,6 @@ import { type TokenMembership, Tokens } from "../auth/tokens.ts";
 import { createDashboard } from "../dashboard/route.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
 import type { Route } from "../../transport/http/route.ts";
-import type { CallerHooks } from "../../transport/rpc/authentication.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { type DashboardParts, openDashboard } from "../dashboard/service.ts";
@@ -21,6 +20,7 @@ import { openAuditFile } from "../auth/audit_file.ts";
 import { readVariables } from "../server/variables.ts";
 import type { Context } from "../context.ts";
 import type { VirtualIp } from "../vip/vip.ts";
+import type { CallerHooks } from "../../transport/rpc/caller_hooks.ts";
 
 export interface ApiParts
   extends

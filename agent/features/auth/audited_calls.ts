@@ -1,8 +1,8 @@
 /** Which RPC calls go to the audit log, and which of their parameters may appear there. */
 import { isRecord } from "../../../lib/json.ts";
-import type { CallerHooks, FinishedCall } from "../../transport/rpc/authentication.ts";
 import { accessOf, isChange, isMethod, type MethodName } from "../../base/schemas/methods.ts";
 import type { AuditLog } from "./audit_log.ts";
+import type { CallerHooks, FinishedCall } from "../../transport/rpc/caller_hooks.ts";
 
 /** For methods whose other parameters may contain a secret. */
 const shownParams: Readonly<Partial<Record<MethodName, readonly string[]>>> = {

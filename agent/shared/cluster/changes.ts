@@ -212,9 +212,13 @@ function othersOpenMs({ at }: Won, own: Lost | undefined): number | null {
 /** "0.4 s", "12 s", "3 min 5 s". */
 export function seconds(ms: number): string {
   if (ms < 10_000) return `${(ms / 1_000).toFixed(1)} s`;
-  const whole = Math.round(ms / 1_000);
-  if (whole < 60) return `${whole} s`;
-  const minutes = Math.floor(whole / 60);
-  if (minutes < 60) return `${minutes} min ${whole % 60} s`;
+  return formatSeconds(Math.round(ms / 1_000));
+}
+
+/** For whole seconds. */
+export function formatSeconds(seconds: number): string {
+  if (seconds < 60) return `${seconds} s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 60) return `${minutes} min ${seconds % 60} s`;
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }

@@ -1,6 +1,12 @@
 /** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { type Gathered, statusesOf, type StatusResult } from "./gather.ts";
+import {
+  type ClusterView,
+  type Gathered,
+  leaderOf,
+  statusesOf,
+  type StatusResult,
+} from "./gather.ts";
 import { downOrStarting, oneLine } from "./text.ts";
 import { isNeverWritable } from "../../../raft/priority.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
@@ -11,20 +17,13 @@ const noPrimary = "there is no primary";
 /** A busy replica is often a few seconds behind. */
 const lagSecondsMax = 5;
 
-function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
-  // A partitioned former leader may still report itself as the leader.
-  return statusesOf(nodes).filter(({ role }) => role === "LEADER").sort((a, b) =>
-    b.term - a.term
-  )[0];
-}
-
 /** Whether the node has finished its promotion. In a read-only cluster, its server stays read-only. */
 export function servesClients({ role, mysql, readOnlyPrimary }: NodeStatus): boolean {
   return role === "LEADER" && (mysql.option === "READWRITE" || readOnlyPrimary === true);
 }
 
 export function primaryServesClients(gathered: Gathered): string | null {
-  const leader = leaderOf(gathered);
+  const leader = leaderOf(gathered.nodes);
   if (leader === undefined) return noPrimary;
   if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
   const { mysql, promotion } = leader;
@@ -36,6 +35,14 @@ export function primaryServesClients(gathered: Gathered): string | null {
   return leader.reasons[0]?.name === "successor_awaited"
     ? `${leader.id} is configured never to be writable, and keeps the data until another node takes over`
     : `${leader.id} was elected, but its server is not writable yet`;
+}
+
+/** Whether `view` is the status of a primary that serves clients. */
+export function hasServingPrimary(
+  cluster: ClusterView,
+): cluster is Gathered & { view: { role: "LEADER" } } {
+  return cluster.view !== null && cluster.view.role === "LEADER" &&
+    primaryServesClients(cluster) === null;
 }
 
 /** Such a leader keeps its role for a grace period, although another may have been elected. */
@@ -76,7 +83,7 @@ export function caughtUp(): Condition {
   return (gathered) => {
     const lag = lagging(gathered);
     if (lag !== null) return lag;
-    const leader = leaderOf(gathered);
+    const leader = leaderOf(gathered.nodes);
     if (first?.term !== leader?.term) first = leader;
     const target = parse(first?.mysql.executed ?? "");
     const behind = votingReplicas(gathered).find(({ mysql }) =>
@@ -96,6 +103,10 @@ function lagging(gathered: Gathered): string | null {
 /** Without those that are delayed on purpose. */
 function votingReplicas({ nodes }: Gathered): readonly NodeStatus[] {
   return statusesOf(nodes).filter((status) => status.role === "FOLLOWER" && !isDelayed(status));
+}
+
+export function hasWarning({ troubles }: NodeStatus, name: string): boolean {
+  return troubles.some((warning) => warning.name === name);
 }
 
 export function isDelayed({ unfit }: NodeStatus): boolean {
@@ -119,7 +130,7 @@ export function commitsWait({ mysql: { semiSync } }: NodeStatus): boolean {
 
 /** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */
 function fullTolerance(gathered: Gathered): string | null {
-  const leader = leaderOf(gathered);
+  const leader = leaderOf(gathered.nodes);
   if (leader === undefined) return noPrimary;
   const { margin, quorum } = leader;
   // Waiting clears no suspicion, and removing its cause can take a rolling restart.

@@ -3,6 +3,7 @@ import type { DonorCandidate } from "../../../backup/donor.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import { hasWarning, isDelayed } from "./conditions.ts";
 
 /** Agents up to 0.2.0 report an IPv6 endpoint without brackets. */
 function bracketed(endpoint: string): string {
@@ -21,12 +22,12 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       alive: mysql.state === "ALIVE",
       replicates: mysql.receiverRunning && mysql.applierRunning,
       acknowledges: mysql.receiverRunning && mysql.semiSync.replica,
-      delayed: status.unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false,
+      delayed: isDelayed(status),
       suspect: Boolean(status.suspect),
       damaged: status.suspect?.damaged !== undefined,
-      ...status.troubles.some(({ name }) => name === "applier_stopped") &&
+      ...hasWarning(status, "applier_stopped") &&
         { unapplied: formatLine(subtract(parse(mysql.received), parse(mysql.executed))) },
-      errant: status.errant !== "" || status.troubles.some(({ name }) => name === "diverged"),
+      errant: status.errant !== "" || hasWarning(status, "diverged"),
       hasNoLeader: status.leader === "",
       secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,
       backup: backup.state,

@@ -68,11 +68,14 @@ export function statusesOf(nodes: readonly StatusResult[]): readonly NodeStatus[
 }
 
 /** A partitioned former leader may still report itself as the leader; the later term counts. */
+export function leaderOf(nodes: readonly StatusResult[]): NodeStatus | undefined {
+  return statusesOf(nodes).filter(({ role }) => role === "LEADER")
+    .sort((left, right) => right.term - left.term)[0];
+}
+
 export function newestOf(nodes: readonly StatusResult[]): NodeStatus {
   const statuses = statusesOf(nodes);
-  const leaders = statuses.filter(({ role }) => role === "LEADER")
-    .sort((left, right) => right.term - left.term);
-  const newest = leaders[0] ?? statuses.find(({ cluster }) => cluster !== null) ?? statuses[0];
+  const newest = leaderOf(nodes) ?? statuses.find(({ cluster }) => cluster !== null) ?? statuses[0];
   if (newest === undefined) throw new Error("No agent responded");
   return newest;
 }

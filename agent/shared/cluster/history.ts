@@ -3,13 +3,12 @@ import { type Change, changesOf } from "./changes.ts";
 import {
   type Disturbance,
   type HistoryEvent,
-  type LeadershipRecord,
   mergeEvents,
   mergeRecords,
 } from "../../base/schemas/history.ts";
 import type { Cluster } from "./agents.ts";
 import type { ClusterView } from "./gather.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
+import { callEach, callPeer } from "../../base/schemas/calls.ts";
 import { type AuditEntry, type AuditQuery, newest } from "../../base/schemas/auth.ts";
 
 export interface ClusterHistory {
@@ -30,23 +29,20 @@ export async function askHistory(
 ): Promise<ClusterHistory> {
   const answered = nodes.filter((node) => "ok" in node).map(({ id }) => id);
 
-  const replies = await Promise.all(answered.map(async (id) => {
-    const answer = await callPeer(cluster, id, { method: "node.history", params: {}, deadlineMs });
-    return { id, history: "ok" in answer ? answer.ok : null };
-  }));
+  const replies = await callEach(cluster, answered, {
+    method: "node.history",
+    params: {},
+    deadlineMs,
+  });
+  const histories = replies.flatMap((reply) => "ok" in reply ? [reply.ok] : []);
   const stored = await cluster.history?.() ?? [];
-  const parts = [stored, ...replies.map((one) => one.history?.parts ?? [])].reduce<
-    readonly LeadershipRecord[]
-  >(
-    mergeRecords,
-    [],
-  );
+  const parts = [stored, ...histories.map(({ parts }) => parts)].reduce(mergeRecords, []);
   return {
     changes: changesOf(parts, view?.cluster ?? parts[0]?.cluster ?? ""),
-    disturbances: replies.flatMap((one) => one.history?.disturbances ?? [])
+    disturbances: histories.flatMap(({ disturbances }) => disturbances ?? [])
       .sort((left, right) => right.at.localeCompare(left.at)),
-    events: mergeEvents(replies.flatMap((one) => one.history?.events ?? [])),
-    unreachable: replies.filter((one) => one.history === null).map(({ id }) => id),
+    events: mergeEvents(histories.flatMap(({ events }) => events ?? [])),
+    unreachable: replies.filter((reply) => "failed" in reply).map(({ id }) => id),
   };
 }
 
@@ -66,13 +62,9 @@ export async function askAudit(
     const answer = await callPeer(cluster, node.id, { method: "audit.read", params, deadlineMs });
     return "ok" in answer ? answer.ok : { id: node.id, reason: answer.failed.message };
   }));
+  const entries = replies.flatMap((reply) => "entries" in reply ? reply.entries : []);
   return {
-    entries: newest(
-      replies.flatMap((reply) => "entries" in reply ? reply.entries : []),
-      params.limit,
-    ),
-    failures: replies.flatMap((reply) =>
-      "reason" in reply ? [{ id: reply.id, reason: reply.reason }] : []
-    ),
+    entries: newest(entries, params.limit),
+    failures: replies.filter((reply) => "reason" in reply),
   };
 }

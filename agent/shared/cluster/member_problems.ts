@@ -5,6 +5,7 @@ import { type Advice, type Remedy, remedy } from "./advice.ts";
 import {
   commitsWait,
   hasLostQuorum,
+  hasWarning,
   isDelayed,
   isIntended,
   isStoppedByJob,
@@ -114,7 +115,7 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
 }
 
 function warningsOf({ troubles, role, mysql }: NodeStatus, view: NodeStatus): readonly Problem[] {
-  const sourceFails = view.troubles.some(({ name }) => name === "binlog_missing");
+  const sourceFails = hasWarning(view, "binlog_missing");
   return troubles.map((warning) => {
     const [{ name }, message] = [warning, oneLine(warning.sentence)];
     // Clients get errors before the server stalls enough for a failover.
@@ -188,7 +189,7 @@ function serverProblem({ id, witness, role, mysql, mysqld }: NodeStatus): Sympto
 }
 
 function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
-  const { id, cluster, role, mysql, errant, troubles } = status;
+  const { id, cluster, role, mysql, errant } = status;
   const own = oneLine(status.sentence);
   if (cluster === null) return null;
   if (role === "LEADER" && id === view.id) {
@@ -214,7 +215,7 @@ function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
     return symptom("election_pending", ["warn", "Running for election"], "it is waiting for votes");
   }
   if (errant === "") return null;
-  const name = troubles.some(({ name }) => name === "diverged") ? "diverged" : "errant";
+  const name = hasWarning(status, "diverged") ? "diverged" : "errant";
   return symptom(
     name,
     ["warn", "Errant transactions"],

@@ -13,6 +13,7 @@ import type { ReasonName } from "../../../raft/reason.ts";
 import { dataRefusal } from "../../../raft/vote.ts";
 import type { Gathered, MissingNode, StatusResult } from "./gather.ts";
 import { oneLine } from "./text.ts";
+import { hasWarning } from "./conditions.ts";
 
 /** Why a node would not be elected. */
 export interface Blocker {
@@ -95,12 +96,12 @@ function hasVote({ id, ok: status }: Answered): boolean {
   return status.witness === id || status.role === "WITNESS" || status.mysql.state === "ALIVE";
 }
 
-export function cannotWriteState({ troubles }: NodeStatus): boolean {
-  return troubles.some(({ name }) => name === "state_unwritable");
+export function cannotWriteState(status: NodeStatus): boolean {
+  return hasWarning(status, "state_unwritable");
 }
 
-export function isCrashing({ troubles }: NodeStatus): boolean {
-  return troubles.some(({ name }) => name === "server_crashing");
+export function isCrashing(status: NodeStatus): boolean {
+  return hasWarning(status, "server_crashing");
 }
 
 /** These do not prevent a campaign, or a forced failover overrides them. */

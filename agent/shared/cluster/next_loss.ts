@@ -3,7 +3,7 @@
  */
 import { isHeldName } from "../../../raft/held.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
-import { isIntended, primaryServesClients } from "./conditions.ts";
+import { hasServingPrimary, isIntended } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 import { listed } from "./text.ts";
 import type { Advice } from "./advice.ts";
@@ -19,13 +19,9 @@ export interface Loss {
   readonly dependsOn?: readonly string[];
 }
 
-function hasWritablePrimary(gathered: Gathered): boolean {
-  return gathered.view.role === "LEADER" && primaryServesClients(gathered) === null;
-}
-
 /** Empty if writes are down already. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
-  if (!hasWritablePrimary(gathered)) return [];
+  if (!hasServingPrimary(gathered)) return [];
   return statusesOf(gathered.nodes).filter(({ id }) => gathered.view.voters.includes(id))
     .map(({ id }) => ({ node: id, ...effectOfLosing(gathered, [id]) }));
 }
@@ -103,7 +99,7 @@ const unprotected = new Set(["semi_sync_loose", "outsider_acknowledges"]);
 
 /** Empty without zones, and if writes are down already. */
 export function zoneLosses(seen: ClusterView): readonly ZoneLoss[] {
-  if (seen.view === null || !hasWritablePrimary(seen)) return [];
+  if (!hasServingPrimary(seen)) return [];
   const { view } = seen;
   const voters = statusesOf(seen.nodes).filter(({ id, zone }) =>
     view.voters.includes(id) && zone !== ""

@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "../../../raft/reason_messages.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { primaryServesClients } from "./conditions.ts";
+import { hasServingPrimary } from "./conditions.ts";
 import { type ClusterView, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { listed, timeOf } from "./text.ts";
 import { assessCluster, pauseOf } from "./verdict.ts";
@@ -46,7 +46,7 @@ export async function startPause(
   seen: ClusterView,
   pause: Pause,
 ): Promise<PauseResult> {
-  if (seen.view === null || seen.view.role !== "LEADER" || primaryServesClients(seen) !== null) {
+  if (!hasServingPrimary(seen)) {
     throw new Refusal(
       `Cannot pause failovers without a writable primary. ${assessCluster(seen).message}`,
       {

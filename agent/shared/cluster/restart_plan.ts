@@ -24,12 +24,6 @@ export interface RunningJob extends JobSummary {
   readonly node: string;
 }
 
-export interface PlanOptions {
-  readonly date: number;
-  /** The job on `cluster.local` that makes the plan. */
-  readonly ownJob?: number;
-}
-
 /** Generous, because a host is busy while its MySQL starts. */
 export const restartCallMs = 10_000;
 /** The checks run mysqld twice. */
@@ -41,7 +35,11 @@ const continueMs = 86_400_000;
 export async function planRestart(
   cluster: Cluster,
   request: ClusterRestartRequest,
-  { date, ownJob }: PlanOptions,
+  { date, ownJob }: {
+    readonly date: number;
+    /** The job on `cluster.local` that makes the plan. */
+    readonly ownJob?: number;
+  },
 ): Promise<RestartPlan> {
   const seen = await gatherCluster(cluster, restartCallMs);
   if (seen.view === null || primaryServesClients(seen) !== null) {

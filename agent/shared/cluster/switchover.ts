@@ -5,7 +5,7 @@
 import { seconds } from "./changes.ts";
 import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { primaryServesClients } from "./conditions.ts";
+import { hasServingPrimary } from "./conditions.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { askHistory } from "./history.ts";
 import { describePolicy } from "./next_leader.ts";
@@ -43,7 +43,7 @@ const candidatesMs = 10_000;
 
 /** Only the leader knows how far each replica is. */
 export async function askCandidates(cluster: Cluster, seen: ClusterView): Promise<Candidates> {
-  if (seen.view === null || seen.view.role !== "LEADER" || primaryServesClients(seen) !== null) {
+  if (!hasServingPrimary(seen)) {
     throw new Refusal(
       `Cannot switch over without a writable primary. ${assessCluster(seen).message}`,
       {

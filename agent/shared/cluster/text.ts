@@ -20,6 +20,16 @@ export function oneLine(text: string): string {
   return text.replace(/\s+/g, " ").trim();
 }
 
+/** Replaces control characters, including line breaks, with spaces. */
+export function withoutControls(text: string): string {
+  return text.replace(/\p{Cc}/gu, " ");
+}
+
+/** Ends each line with a newline. */
+export function joinLines(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join("");
+}
+
 /** "a, b and c". */
 export function listed(names: readonly string[], word: "and" | "or"): string {
   const last = names.at(-1) ?? "";
@@ -89,5 +99,22 @@ export function standbyLines({ upstream, standbys = [] }: NodeStatus): readonly 
     ...standbys.map(({ cluster, seenAt }) =>
       `Standby cluster ${cluster.slice(0, 8)}: last contact ${timeOf(seenAt)}`
     ),
+  ];
+}
+
+/** For `cluster status` and `doctor`. Empty without a repository. */
+export function repositoryLines(status: NodeStatus | null): readonly string[] {
+  if (status?.repository === undefined) return [];
+  const { at, lagSeconds, lastBackupAt, lastDrill, unknown } = status.repository;
+  if (unknown) return ['Last backup: unknown to this agent; see "xenon backup list"'];
+  const age = (time: number) => `${formatDuration(Math.max(0, at - time))} ago`;
+  const drill = lastDrill === null
+    ? "none"
+    : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
+  return [
+    `Last backup: ${lastBackupAt === null ? "none" : age(lastBackupAt)}; ` +
+    `archive lag: ${
+      lagSeconds === null ? "unknown" : `${lagSeconds} s`
+    }; last restore drill: ${drill}`,
   ];
 }

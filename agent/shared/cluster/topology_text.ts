@@ -8,6 +8,7 @@ import type {
 } from "../../../mysql/replication/state.ts";
 import type { Source, Topology, TopologyServer } from "./topology.ts";
 import type { NodeReplication } from "../../base/schemas/replication.ts";
+import { withoutControls } from "./text.ts";
 
 const indent = "    ";
 const setCharactersMax = 200;
@@ -33,7 +34,7 @@ export function topologyLines(topology: Topology): readonly string[] {
       `${node.id}  ${node.witness ? "witness" : `not readable: ${node.error}`}`,
       ...hostLines(node).map((line) => `  ${line}`),
     ]),
-  ].map((line) => line.replace(/\p{Cc}/gu, " "));
+  ].map(withoutControls);
 }
 
 /** The state of a channel in a few words, such as "replicating, lag 3 s, GTID auto-position". */

@@ -4,6 +4,7 @@ import type { NodeStatus } from "../../base/schemas/status.ts";
 import {
   commitsWait,
   hasLostQuorum,
+  hasWarning,
   lacksServers,
   primaryServesClients,
   readLockOf,
@@ -116,7 +117,7 @@ function assessWrites(seen: ClusterView): Verdict {
   }
   const blocked = commitsWait(view);
   // A server with a full disk fails writes and otherwise looks healthy.
-  const full = view.troubles.some(({ name }) => name === "disk_nearly_full");
+  const full = hasWarning(view, "disk_nearly_full");
   const state = blocked
     ? ", but WRITES ARE BLOCKED until more replicas acknowledge them"
     : ` and writable${full ? ", but WRITES MAY FAIL because its disk is nearly full" : ""}`;

@@ -4,7 +4,7 @@ import type { StatusResult } from "../cluster/gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { isCompared, type Member } from "./report.ts";
 import type { Checkpoint, VerifyRequest } from "../../base/schemas/verify.ts";
-import { servesClients } from "../cluster/conditions.ts";
+import { isDelayed, servesClients } from "../cluster/conditions.ts";
 
 /** Null unless the leader has finished its promotion. */
 export function primaryOf({ view }: ClusterView): NodeStatus | null {
@@ -15,14 +15,12 @@ export function primaryOf({ view }: ClusterView): NodeStatus | null {
 export function obstacleOf(node: StatusResult | undefined): string | null {
   if (node === undefined) return "it has left the cluster";
   if ("failed" in node) return "its agent does not respond";
-  const { role, mysql, unfit, suspect } = node.ok;
+  const { role, mysql, suspect } = node.ok;
   if (suspect === undefined) return "its agent must be upgraded first";
   if (mysql.state !== "ALIVE") return "its MySQL server does not respond";
   if (role === "LEADER") return null;
   if (suspect?.damaged) return "reading its damaged page would crash it";
-  if (unfit?.reasons.some(({ name }) => name === "replica_delayed")) {
-    return "it is a delayed replica";
-  }
+  if (isDelayed(node.ok)) return "it is a delayed replica";
   return mysql.receiverRunning && mysql.applierRunning ? null : "it is not replicating";
 }
 

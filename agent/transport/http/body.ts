@@ -14,17 +14,12 @@ export type BodyRead =
   /** The other side closed the connection, or the signal was aborted. */
   | { readonly kind: "broken"; readonly reason: string };
 
-export interface BodyLimits {
-  readonly bytesMax: number;
-  readonly signal: AbortSignal;
-}
-
 const late: BodyRead = { kind: "broken", reason: "it took too long" };
 
 /** Unless the result is "read", part of the body is unread and the caller must close the connection. */
 export async function readBody(
   { headers, body }: Message,
-  { bytesMax, signal }: BodyLimits,
+  { bytesMax, signal }: { readonly bytesMax: number; readonly signal: AbortSignal },
 ): Promise<BodyRead> {
   if (body === null) return { kind: "read", bytes: new Uint8Array() };
   if (Number(headers.get("content-length") ?? "0") > bytesMax) return { kind: "tooLarge" };

@@ -2,6 +2,7 @@
 import { type Message, readBody } from "./body.ts";
 import { exceededJsonLimit, READ_MS_MAX } from "./limits.ts";
 import { BODY_BYTES_MAX, HttpError, type HttpRequest } from "./route.ts";
+import { parseJson } from "../../../lib/json.ts";
 
 export interface RequestParts extends Message, Omit<HttpRequest, "bytes" | "json" | "signal"> {
   /** Called only if a handler uses the signal; few do. */
@@ -51,10 +52,7 @@ async function readJson(parts: RequestParts, bytesMax: number): Promise<unknown>
     parts.onLimit(limit);
     throw new HttpError(400, limit);
   }
-  try {
-    return JSON.parse(text);
-  } catch {
-    // The parser's message would quote the body, which may contain a password.
-    throw new HttpError(400, "The request body is not valid JSON");
-  }
+  const value = parseJson(text);
+  if (value === undefined) throw new HttpError(400, "The request body is not valid JSON");
+  return value;
 }

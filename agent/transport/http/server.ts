@@ -14,6 +14,7 @@ import { BODY_BYTES_MAX, type Handler, type HttpReply } from "./route.ts";
 import { Scheduler } from "./scheduler.ts";
 import { createRequest } from "./request.ts";
 import { type ServerCredentials, tlsAcceptor } from "./handshake.ts";
+import { after } from "../../../lib/real_clock.ts";
 
 const expiryCheckMs = 1_000;
 
@@ -165,11 +166,6 @@ class HttpServer implements Listener {
     if (whole) response.end(body ?? undefined);
     else await stream(response, body, signal ??= closeSignal(response));
   }
-}
-
-function after(ms: number, then: () => void): () => void {
-  const timer = setTimeout(then, ms);
-  return () => clearTimeout(timer);
 }
 
 const badRequest: HttpReply = { status: 400, headers: {}, body: null };

@@ -18,7 +18,8 @@ import {
   type Stamp,
 } from "./signing.ts";
 import { createSlots } from "./slots.ts";
-import { RPC_CALL_BYTES_MAX, type RpcCall, RpcError } from "../../base/schemas/rpc.ts";
+import { RPC_CALL_BYTES_MAX, RpcError } from "../../base/schemas/rpc.ts";
+import type { CallerHooks } from "./caller_hooks.ts";
 
 /** Large bodies that are read at the same time for callers that have proved nothing yet. */
 const largeBodies = { max: 8, perKeyMax: 4 };
@@ -154,32 +155,4 @@ function hasSignedLength(
   const mac = request.headers.get(HEADER_LENGTH_MAC);
   return mac !== null &&
     secrets.some((secret) => sameSignature(mac, signLength(secret, stamp, lengthOf(request))));
-}
-
-// What the RPC handler reports about its callers, for the audit log.
-
-export interface Caller {
-  /** IP address, without a port. */
-  readonly remote: string;
-  /** Common name of the verified client certificate. */
-  readonly peerName: string | null;
-}
-
-export interface RefusedLogin extends Caller {
-  /** A short fixed text, such as "wrong signature". */
-  readonly reason: string;
-}
-
-export interface FinishedCall extends Caller {
-  /** The params may contain passwords. `sealed` is true if they arrived encrypted. */
-  readonly call: RpcCall;
-  /** The error message that the caller received; null on success. */
-  readonly error: string | null;
-}
-
-export interface CallerHooks {
-  /** Anonymous clients can trigger this thousands of times a second. */
-  readonly onRefusedLogin?: (login: RefusedLogin) => void;
-  /** Called after every authenticated call except `raft.message`. */
-  readonly onCall?: (call: FinishedCall) => void;
 }

@@ -44,6 +44,7 @@ import type {
   Peers,
   RpcRequest,
 } from "../../base/schemas/calls.ts";
+import { isRecord, parseJson } from "../../../lib/json.ts";
 
 export interface PeerConnections extends Peers {
   /** Closes the idle connections. */
@@ -95,10 +96,11 @@ interface Received {
 }
 
 export function createPeers(options: PeersOptions): PeerConnections {
-  const http = options.transport === undefined ? createHttpTransport(options) : null;
+  // It connects only when it is used.
+  const http = createHttpTransport(options);
   const caller: Caller = {
     options,
-    send: options.transport ?? http?.send ?? fail,
+    send: options.transport ?? http.send,
     nowMs: options.nowMs ?? (() => performance.now()),
     clocks: createPeerClocks(),
     nextId: 1,
@@ -106,12 +108,8 @@ export function createPeers(options: PeersOptions): PeerConnections {
   return {
     call: (endpoint, request, callOptions) =>
       callWithin(caller, { endpoint, ...request }, callOptions),
-    close: () => http?.close(),
+    close: () => http.close(),
   };
-}
-
-function fail(): never {
-  throw new TypeError("Cannot call peers without a transport");
 }
 
 /** The deadline holds even if the transport ignores its signal. */
@@ -272,11 +270,9 @@ function resultOf({ endpoint, id }: Attempt, received: Received): CallResult {
 /** Extracts the message of a refusal. Any other content is not shown to the operator. */
 function reasonIn(text: string, endpoint: string, status: number): string {
   const reasonCharactersMax = 500;
-  try {
-    const { because } = JSON.parse(text) as { readonly because?: unknown };
-    if (typeof because === "string") return because.slice(0, reasonCharactersMax);
-  } catch {
-    // Another program answered.
+  const body = parseJson(text);
+  if (isRecord(body) && typeof body.because === "string") {
+    return body.because.slice(0, reasonCharactersMax);
   }
   return `${endpoint} answered with HTTP status ${status}`;
 }

@@ -8,6 +8,7 @@ import {
   formatRing,
   type SecretRing,
 } from "../../base/credentials/secret_ring.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
 
 /** Each interrupted rotation leaves one more, and each costs time when a signature is wrong. */
 const othersMax = 12;
@@ -26,7 +27,7 @@ export class SecretRotation {
   #ring: SecretRing | null;
   /** Only the latest rotation may continue, so that two cannot drop each other's secrets. */
   #latest: string | null = null;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #inOrder = serialQueue();
 
   constructor(options: SecretRotationOptions) {
     this.#options = options;
@@ -40,9 +41,7 @@ export class SecretRotation {
 
   /** Writes the file before it uses the result, so a restart never goes back a step. */
   step(params: Params<"secret.step">): Promise<void> {
-    const done = this.#queue.then(() => this.#step(params));
-    this.#queue = done.catch(() => {});
-    return done;
+    return this.#inOrder(() => this.#step(params));
   }
 
   /** Applies a file that an operator has edited, unless that would lock out the other members. */

@@ -4,12 +4,9 @@ export interface Slots {
   take(key: string): (() => void) | null;
 }
 
-export interface SlotLimits {
-  readonly max: number;
-  readonly perKeyMax: number;
-}
-
-export function createSlots({ max, perKeyMax }: SlotLimits): Slots {
+export function createSlots(
+  { max, perKeyMax }: { readonly max: number; readonly perKeyMax: number },
+): Slots {
   const takenByKey = new Map<string, number>();
   let taken = 0;
   function take(key: string): (() => void) | null {
@@ -17,10 +14,10 @@ export function createSlots({ max, perKeyMax }: SlotLimits): Slots {
     if (taken >= max || takenHere >= perKeyMax) return null;
     taken++;
     takenByKey.set(key, takenHere + 1);
-    let held = true;
+    let released = false;
     return function release() {
-      if (!held) return;
-      held = false;
+      if (released) return;
+      released = true;
       taken--;
       const left = (takenByKey.get(key) ?? 1) - 1;
       if (left === 0) takenByKey.delete(key);

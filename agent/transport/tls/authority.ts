@@ -11,14 +11,6 @@ export interface KeyPair {
   readonly key: string;
 }
 
-export interface IssueOptions {
-  /** IP addresses and DNS names. The first is also the common name. */
-  readonly names: readonly string[];
-  readonly days: number;
-  /** Default: now. */
-  readonly issuedAt?: number;
-}
-
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const dayMs = 86_400_000;
 /** macOS and iOS refuse a server certificate with a longer validity. */
@@ -45,7 +37,13 @@ export async function createAuthority(days: number): Promise<KeyPair> {
 /** The certificate is valid for servers and clients. `authority.cert` may list several CAs. */
 export async function issueCertificate(
   authority: KeyPair,
-  { names, days, issuedAt = Date.now() }: IssueOptions,
+  { names, days, issuedAt = Date.now() }: {
+    /** IP addresses and DNS names. The first is also the common name. */
+    readonly names: readonly string[];
+    readonly days: number;
+    /** Default: now. */
+    readonly issuedAt?: number;
+  },
 ): Promise<KeyPair> {
   const { issuer, signingKey } = await openAuthority(authority);
   const keys = await newKeys();

@@ -4,8 +4,8 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { stackPrograms } from "../../../cmd/perf.ts";
 import { type ProcessResult, run as runProgram } from "../../../lib/process.ts";
+import { stackPrograms } from "../../../cmd/real/stacks.ts";
 
 const program = new URL("../../../dist/xenon", import.meta.url).pathname;
 const waitMs = 60_000;
