@@ -32,7 +32,7 @@ export const auditCommand = command({
   async run(context, { only, since, limit }) {
     const { env } = context;
     const cluster = await openCluster(context);
-    const seen = await gatherAnywhere(cluster, readDeadlineMs(context));
+    const gathered = await gatherAnywhere(cluster, readDeadlineMs(context));
     const sinceMs = since === undefined ? 0 : Math.max(0, resolveWhen(since, env.date()));
     const query = {
       kind: only ?? "all" as const,
@@ -40,9 +40,9 @@ export const auditCommand = command({
       since: new Date(sinceMs).toISOString(),
       deadlineMs: context.timeoutMs ?? readMs,
     };
-    const { entries, failures } = await askAudit(cluster, seen, query);
+    const { entries, failures } = await askAudit(cluster, gathered, query);
     const notes = failures.map(({ id, reason }) => `no entries from ${id}: ${oneLine(reason)}`);
-    if (failures.length === seen.nodes.length) {
+    if (failures.length === gathered.nodes.length) {
       throw new CommandError("Cannot read the audit log of any member", {
         details: notes,
         next: "fix the cause shown above",

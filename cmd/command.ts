@@ -117,5 +117,5 @@ export function formatExamples(lines: readonly string[]): string {
 
 /** Finds a subcommand by its name or by a hidden alias. */
 export function findSubcommand(parent: Tree, name: string): Tree | undefined {
-  return parent.commands.find((one) => one.name() === name || one.aliases().includes(name));
+  return parent.commands.find((child) => child.name() === name || child.aliases().includes(name));
 }

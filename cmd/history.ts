@@ -73,10 +73,10 @@ async function showHistory(
 ): Promise<Output> {
   const cluster = await openCluster(context);
   const deadlineMs = readDeadlineMs(context);
-  const seen = await gatherAnywhere(cluster, deadlineMs);
-  const history = await askHistory(cluster, seen, deadlineMs);
+  const gathered = await gatherAnywhere(cluster, deadlineMs);
+  const history = await askHistory(cluster, gathered, deadlineMs);
   const output = view(history);
-  const missing = seen.nodes.filter((node) => "failed" in node);
+  const missing = gathered.nodes.filter((node) => "failed" in node);
   const notes = [
     ...missing.map(({ id }) => `${id} is unreachable, so its disturbances are not listed`),
     ...history.unreachable.map((id) =>
@@ -111,7 +111,7 @@ function showOutput(
   term: number | null,
   columns: number | null,
 ): Output {
-  const change = term === null ? changes[0] : changes.find((one) => one.term === term);
+  const change = term === null ? changes[0] : changes.find((candidate) => candidate.term === term);
   if (change === undefined) {
     const which = term === null ? "" : ` in term ${term}`;
     throw new CommandError(`No member has recorded a change of primary${which}`, {
@@ -197,7 +197,14 @@ function eventsSummary(events: ClusterHistory["events"]): string {
 function disturbancesTable(disturbances: readonly Disturbance[]): Table {
   return {
     header: ["Time", "Node", "Length", "Disturbance"],
-    rows: disturbances.map((one) => [timeOf(one.at), one.node, lengthOf(one), describeKind(one)]),
+    rows: disturbances.map((
+      disturbance,
+    ) => [
+      timeOf(disturbance.at),
+      disturbance.node,
+      lengthOf(disturbance),
+      describeKind(disturbance),
+    ]),
   };
 }
 

@@ -240,7 +240,7 @@ function usageErrorOf(target: Tree, text: string): string {
 /** Removes unrecognized arguments from the message, because one of them may be a password. */
 function withoutValues(target: Tree, text: string): string {
   const takesPassword = [...target.registeredArguments, ...target.options]
-    .some((one) => /^(passw|value$)/.test(one.name()));
+    .some((parameter) => /^(passw|value$)/.test(parameter.name()));
   return text
     .replace(/(too many arguments[^]*? but got \d+)[^]*/, "$1")
     .replace(/unknown option '([^]*)'/, (_all, arg: string) => {
@@ -253,7 +253,7 @@ function withoutValues(target: Tree, text: string): string {
 /** Suggests commands that start with the typed prefix, in preference to similar spellings. */
 function withPrefixSuggestions(target: Tree, text: string): string {
   const prefix = /unknown command '([^']+)'/.exec(text)?.[1];
-  const meant = target.commands.map((one) => one.name())
+  const meant = target.commands.map((child) => child.name())
     .filter((name) => prefix !== undefined && name.startsWith(prefix));
   if (meant.length === 0) return text;
   return `${text.replace(/\(Did you mean[^)]*\)/, "").trim()} (Did you mean ${meant.join(", ")}?)`;

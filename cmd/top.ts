@@ -29,14 +29,14 @@ export const topCommand = command({
     let last: Change | null = null;
     let askedAt = -Infinity;
     const refresh = async () => {
-      const seen = await gatherAnywhere(cluster, deadlineMs);
-      const changed = seen.view?.role === "LEADER" && seen.view.term !== last?.term;
+      const gathered = await gatherAnywhere(cluster, deadlineMs);
+      const changed = gathered.view?.role === "LEADER" && gathered.view.term !== last?.term;
       if (changed || env.now() - askedAt >= historyRefreshMs) {
         askedAt = env.now();
-        last = lastChange((await askHistory(cluster, seen, deadlineMs)).changes);
+        last = lastChange((await askHistory(cluster, gathered, deadlineMs)).changes);
       }
       const date = new Date(env.date());
-      return success(view.page(seen, { last, date, columns: env.columns ?? defaultColumns }));
+      return success(view.page(gathered, { last, date, columns: env.columns ?? defaultColumns }));
     };
     return await watch(refresh, refreshMs, context);
   },
@@ -52,16 +52,16 @@ export class TopView {
   /** Newest first. */
   #events: readonly string[] = [];
 
-  page(seen: Gathered | Unanswered, { last, date, columns }: {
+  page(gathered: Gathered | Unanswered, { last, date, columns }: {
     /** The latest failover or switchover. */
     readonly last: Change | null;
     readonly date: Date;
     readonly columns: number;
   }): string {
-    this.#recordEvents(seen, date);
-    const downtime = seen.view?.away ?? null;
+    this.#recordEvents(gathered, date);
+    const downtime = gathered.view?.away ?? null;
     const estimate = downtime === null ? [] : wrap(
-      `Expected write downtime if ${seen.view?.id} fails now: ${oneLine(downtime.sentence)}`,
+      `Expected write downtime if ${gathered.view?.id} fails now: ${oneLine(downtime.sentence)}`,
       columns,
     );
     const change = last === null ? [] : ["", ...wrap(describeChange(last), columns)];
@@ -69,10 +69,10 @@ export class TopView {
     return joinLines([
       `${timeOf(date)}  press q to quit`,
       "",
-      ...wrap(assessCluster(seen).message, columns),
+      ...wrap(assessCluster(gathered).message, columns),
       ...estimate,
       "",
-      ...nodeLines(seen, columns),
+      ...nodeLines(gathered, columns),
       ...change,
       ...events.length === 0 ? [] : ["", ...events],
     ]);

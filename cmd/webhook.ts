@@ -127,7 +127,7 @@ function testOf(result: NodeResult<Result<"node.tryWebhooks">>): WebhookTest {
 }
 
 function outputOf(results: readonly WebhookTest[]): Output {
-  const rows = results.flatMap(({ id, tried }) => tried.map((one) => ({ id, ...one })));
+  const rows = results.flatMap(({ id, tried }) => tried.map((result) => ({ id, ...result })));
   return {
     text: rows.map(({ id, url, because }) =>
       `${id} ${because === null ? "posted to" : "could not post to"} ${url}${

@@ -24,22 +24,22 @@ export const whyCommand = command({
     const { env } = context;
     const cluster = await openCluster(context);
     const deadlineMs = readDeadlineMs(context);
-    const seen = withLocalNode(await gatherAnywhere(cluster, deadlineMs));
-    const { changes } = await askHistory(cluster, seen, deadlineMs);
-    const node = seen.nodes.find(({ id }) => id === named);
+    const gathered = withLocalNode(await gatherAnywhere(cluster, deadlineMs));
+    const { changes } = await askHistory(cluster, gathered, deadlineMs);
+    const node = gathered.nodes.find(({ id }) => id === named);
     if (named !== undefined && node === undefined) {
       throw new CommandError(`"${named}" is not a member of the cluster`, {
         code: exitCodes.usage,
-        next: `name one of ${seen.nodes.map(({ id }) => id).join(", ")}`,
+        next: `name one of ${gathered.nodes.map(({ id }) => id).join(", ")}`,
       });
     }
     const explained = node === undefined
-      ? explainCluster(seen, lastChange(changes))
-      : explainNode(seen, node);
-    const observed = await askObserved(cluster, seen.view, deadlineMs);
+      ? explainCluster(gathered, lastChange(changes))
+      : explainNode(gathered, node);
+    const observed = await askObserved(cluster, gathered.view, deadlineMs);
     const { verdict, sections, value } = observed === null
       ? explained
-      : explainObserved(explainCluster(seen, null), observed);
+      : explainObserved(explainCluster(gathered, null), observed);
     const rows = sections.flatMap(({ title, lines }) =>
       lines.map((line) => [title, line.node, line.message])
     );
@@ -50,7 +50,7 @@ export const whyCommand = command({
         rows: [["Verdict", "", verdict.message], ...rows],
       },
       value,
-      complete: seen.nodes.every((node) => "ok" in node),
+      complete: gathered.nodes.every((node) => "ok" in node),
     };
   },
 });
@@ -87,7 +87,7 @@ function explainObserved(
     ],
     value: {
       ...value,
-      advice: advice.map((one) => ({ node: id, ...toReleased(one) })),
+      advice: advice.map((item) => ({ node: id, ...toReleased(item) })),
       replication: node,
     },
   };

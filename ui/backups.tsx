@@ -119,12 +119,12 @@ function RangeBar(
         {ranges.map(({ from, to }) => (
           <span key={from} style={{ left: percent(from - start), width: percent(to - from) }} />
         ))}
-        {backups.filter(({ damaged, takenAt }) => !damaged && takenAt >= start).map((one) => (
+        {backups.filter(({ damaged, takenAt }) => !damaged && takenAt >= start).map((backup) => (
           <span
-            key={one.name}
+            key={backup.name}
             class="mark"
-            title={`Full backup ${one.name}`}
-            style={{ left: percent(one.takenAt - start) }}
+            title={`Full backup ${backup.name}`}
+            style={{ left: percent(backup.takenAt - start) }}
           />
         ))}
       </div>

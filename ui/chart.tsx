@@ -37,8 +37,8 @@ export function Chart({ title, unit, series }: ChartProps) {
         role="img"
         aria-label={`${title}, at most ${Math.round(peak)} ${unit}`}
       >
-        {series.map((one, index) => (
-          <path key={one.name} class={`series-${index % styles}`} d={pathOf(one)} />
+        {series.map((line, index) => (
+          <path key={line.name} class={`series-${index % styles}`} d={pathOf(line)} />
         ))}
       </svg>
       <p class="row spread note muted">

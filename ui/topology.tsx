@@ -55,7 +55,12 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
             </div>
           </li>
         ))}
-        {primary?.status?.standbys?.map((one) => <Standby key={one.cluster} {...one} />)}
+        {primary?.status?.standbys?.map((standby) => (
+          <Standby
+            key={standby.cluster}
+            {...standby}
+          />
+        ))}
       </ul>
     </div>
   );

@@ -128,7 +128,7 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   const catalog = await new CatalogReader(repository).read({ useIndex: false });
   const items = [...catalog.backups, ...catalog.segments];
   const total = items.reduce(
-    (sum, one) => sum + one.storedBytes,
+    (sum, item) => sum + item.storedBytes,
     0,
   );
   let [objects, bytesDone, damaged] = [0, 0, 0];

@@ -22,9 +22,11 @@ import { pollUntil } from "../../lib/clock.ts";
  * overloaded. The members then get a second, longer one.
  */
 async function gatherOnBusyHost(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const seen = await gatherCluster(cluster, deadlineMs);
-  const late = seen.view === null && seen.nodes[0]?.failed.kind === "timeout";
-  return late && deadlineMs === roundDeadlineMs ? await gatherCluster(cluster, busyHostMs) : seen;
+  const gathered = await gatherCluster(cluster, deadlineMs);
+  const late = gathered.view === null && gathered.nodes[0]?.failed.kind === "timeout";
+  return late && deadlineMs === roundDeadlineMs
+    ? await gatherCluster(cluster, busyHostMs)
+    : gathered;
 }
 
 /** Throws if no member responds. */
@@ -32,21 +34,21 @@ export async function gather(cluster: Cluster, deadlineMs: number): Promise<Gath
   return requireResponse(cluster, await gatherOnBusyHost(cluster, deadlineMs));
 }
 
-function requireResponse(cluster: Cluster, seen: ClusterView): Gathered {
-  if (seen.view !== null) return seen;
-  throw missingLocal(cluster.local, seen.nodes[0]);
+function requireResponse(cluster: Cluster, gathered: ClusterView): Gathered {
+  if (gathered.view !== null) return gathered;
+  throw missingLocal(cluster.local, gathered.nodes[0]);
 }
 
 /** Throws only if no member responds and this host knows of no other member. */
 export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const seen = await gatherOnBusyHost(cluster, deadlineMs);
-  if (seen.view !== null) return seen;
-  const [local] = seen.nodes;
+  const gathered = await gatherOnBusyHost(cluster, deadlineMs);
+  if (gathered.view !== null) return gathered;
+  const [local] = gathered.nodes;
   // With the wrong secret every member refuses, and that is the error to report.
-  if ((local && !isUnreachable(local.failed)) || seen.members.length < 2) {
+  if ((local && !isUnreachable(local.failed)) || gathered.members.length < 2) {
     throw missingLocal(cluster.local, local);
   }
-  return seen;
+  return gathered;
 }
 
 /**
@@ -54,18 +56,18 @@ export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Prom
  * be overloaded, so the members get the change's own deadline.
  */
 export async function gatherForChange(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const seen = await gatherCluster(cluster, roundDeadlineMs);
-  return seen.view === null ? await gatherAnywhere(cluster, deadlineMs) : seen;
+  const gathered = await gatherCluster(cluster, roundDeadlineMs);
+  return gathered.view === null ? await gatherAnywhere(cluster, deadlineMs) : gathered;
 }
 
 /** For a change that is refused without the leader: a late leader gets the change's deadline too. */
 export async function gatherWithLeader(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const seen = await gatherForChange(cluster, deadlineMs);
-  const leader = seen.nodes.find(({ id }) => id === seen.view?.leader);
-  if (leader === undefined || "ok" in leader || leader.failed.kind !== "timeout") return seen;
+  const gathered = await gatherForChange(cluster, deadlineMs);
+  const leader = gathered.nodes.find(({ id }) => id === gathered.view?.leader);
+  if (leader === undefined || "ok" in leader || leader.failed.kind !== "timeout") return gathered;
   const answer = await askStatus(cluster, leader.id, deadlineMs);
-  if ("failed" in answer) return seen;
-  const nodes = seen.nodes.map((node) => node === leader ? answer : node);
+  if ("failed" in answer) return gathered;
+  const nodes = gathered.nodes.map((node) => node === leader ? answer : node);
   return { nodes, view: newestOf(nodes) };
 }
 
@@ -126,8 +128,8 @@ export async function waitUntil(
     { everyMs: pauseMs, limitMs: limitMs - pauseMs },
     async (waitedMs) => {
       const roundMs = Math.max(deadlineMsMin, Math.min(deadlineMs, limitMs - waitedMs));
-      const round = await gatherCluster(cluster, roundMs).then((seen) =>
-        requireResponse(cluster, seen)
+      const round = await gatherCluster(cluster, roundMs).then((gathered) =>
+        requireResponse(cluster, gathered)
       ).catch(reasonOf);
       gathered = typeof round === "string" ? gathered : round;
       missing = typeof round === "string" ? round : condition(round);

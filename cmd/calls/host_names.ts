@@ -14,8 +14,8 @@ export async function resolveNodes(
   if (hosts.every((host) => isIpv4(host) || isIpv6(host))) return nodes;
   const cluster = await openCluster(context).catch(() => null);
   if (cluster === null) return nodes;
-  const seen = await gatherCluster(cluster, readDeadlineMs(context));
-  return [...new Set(nodes.map((node) => memberNamed(node, seen)))];
+  const gathered = await gatherCluster(cluster, readDeadlineMs(context));
+  return [...new Set(nodes.map((node) => memberNamed(node, gathered)))];
 }
 
 /** Returns `node` if it is a member's address, or names no member. The domain is optional. */
@@ -27,7 +27,7 @@ export function memberNamed(node: string, { nodes }: Pick<ClusterView, "nodes">)
   ];
   if (wanted === null || ids.includes(node)) return node;
   const matches = ids.filter((id) => {
-    const name = statuses.find((one) => one.id === id)?.names?.host ??
+    const name = statuses.find((status) => status.id === id)?.names?.host ??
       statuses.map(({ names }) => names?.members?.[id]).find(Boolean) ?? "";
     return `${name}.`.toLowerCase().startsWith(`${wanted.host}.`.toLowerCase()) &&
       [agentPort, parseEndpoint(id)?.port].includes(wanted.port);

@@ -98,13 +98,15 @@ export function printReport({ sentences }: Report): Outcome {
 
 /** "NODE: reason" for each failed call. */
 export function failuresIn(results: readonly NodeResult<unknown>[]): readonly string[] {
-  return results.flatMap((one) => "failed" in one ? `${one.id}: ${one.failed.message}` : []);
+  return results.flatMap((result) =>
+    "failed" in result ? `${result.id}: ${result.failed.message}` : []
+  );
 }
 
 export function valuesIn<T>(
   results: readonly NodeResult<T>[],
 ): readonly (T & { readonly id: string })[] {
-  return results.flatMap((one) => "ok" in one ? [{ ...one.ok, id: one.id }] : []);
+  return results.flatMap((result) => "ok" in result ? [{ ...result.ok, id: result.id }] : []);
 }
 
 /** The changes under each node, then what is left to the operator. */
@@ -114,7 +116,9 @@ export function reportLines(
   const ids = [...new Set(reports.map(({ id }) => id))];
   const section = (part: keyof ChangeReport) =>
     ids.flatMap((id) => {
-      const lines = new Set(reports.filter((one) => one.id === id).flatMap((one) => one[part]));
+      const lines = new Set(
+        reports.filter((report) => report.id === id).flatMap((report) => report[part]),
+      );
       return lines.size === 0 ? [] : [id, ...[...lines].map((line) => `  ${line}`)];
     });
   const manual = section("manual");

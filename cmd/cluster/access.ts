@@ -35,8 +35,8 @@ async function change(
 ): Promise<Output> {
   const cluster = await openCluster(context);
   const deadlineMs = changeDeadlineMs(context);
-  const seen = await gatherForChange(cluster, deadlineMs);
-  const value = await setAccess(cluster, seen, { ...access, deadlineMs });
+  const gathered = await gatherForChange(cluster, deadlineMs);
+  const value = await setAccess(cluster, gathered, { ...access, deadlineMs });
   return {
     text: joinLines(linesOf(value)),
     table: {

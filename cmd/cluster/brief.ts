@@ -61,15 +61,15 @@ export function mixedVersionLines({ nodes }: Gathered): readonly string[] {
 }
 
 /** The leader first, then unhealthy nodes, then the rest. */
-export function nodeLines(seen: ClusterView, columns: number): readonly string[] {
-  const { nodes } = withLocalNode(seen);
+export function nodeLines(gathered: ClusterView, columns: number): readonly string[] {
+  const { nodes } = withLocalNode(gathered);
   const shown = nodes.map((node) => {
-    const flagged = assessMember(seen, node).advice.length > 0;
+    const flagged = assessMember(gathered, node).advice.length > 0;
     return { node, flagged, rank: isLeader(node) ? 0 : flagged ? 1 : 2 };
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
   return shown.flatMap(({ node, flagged }) => {
-    const { role, state } = labelsOf(node, seen);
+    const { role, state } = labelsOf(node, gathered);
     const line = `${flagged ? "!" : " "} ${role.padEnd(9)} ${node.id.padEnd(idWidth)}  ${state}`;
     return [line, ...(flagged ? wrap(reasonOf(node), columns, "    ") : [])];
   });
@@ -82,13 +82,13 @@ function isLeader(node: StatusResult): boolean {
 /** The role and a short state. */
 function labelsOf(
   node: StatusResult,
-  seen: ClusterView,
+  gathered: ClusterView,
 ): { readonly role: string; readonly state: string } {
   if ("failed" in node) return { role: "UNKNOWN", state: "unreachable" };
   const { role, mysql, leader, ageMs, backup } = node.ok;
   const state = () => {
     if (role === "WITNESS") return "votes only";
-    const { level, message } = assessMember(seen, node).rating;
+    const { level, message } = assessMember(gathered, node).rating;
     if (level === "bad" || mysql.state !== "ALIVE") {
       return message.replace(/^(?!MySQL)./, (letter) => letter.toLowerCase());
     }
@@ -100,7 +100,7 @@ function labelsOf(
     if (behind !== "" && behind !== "0") return `${behind} s behind`;
     // MySQL reports no lag until it notices that its source is gone.
     const known = behind === "0" && ageMs < staleMs &&
-      isUp(seen.nodes.find(({ id }) => id === leader));
+      isUp(gathered.nodes.find(({ id }) => id === leader));
     return known ? "caught up" : "lag unknown";
   };
   const age = ageMs >= staleMs ? [`seen ${Math.round(ageMs / 1_000)} s ago`] : [];

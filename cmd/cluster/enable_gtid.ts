@@ -131,7 +131,7 @@ export class GtidProcedure {
     const left = new Set(servers);
     const isReady = ({ id, sources }: TopologyServer) =>
       primaries.includes(id) ||
-      ![...left].some((one) => sources.some(({ node }) => node === one.id));
+      ![...left].some((replica) => sources.some(({ node }) => node === replica.id));
     while (left.size > 0) {
       const node = [...left].find(isReady) ?? [...left][0]!;
       left.delete(node);
@@ -190,8 +190,10 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
     ...withoutServer.filter(({ witness }) => !witness).map(({ id, error }) => `${id}: ${error}`),
     ...servers.flatMap(({ id, server, sources, unmanaged }) =>
       [
-        ...unmanaged.filter(({ serverUuid, byGtid }) => serverUuid !== "" && !byGtid).map((one) =>
-          `the replica at ${one.host} (server_id ${one.serverId}) does not use GTIDs and would stop: ` +
+        ...unmanaged.filter(({ serverUuid, byGtid }) => serverUuid !== "" && !byGtid).map((
+          reader,
+        ) =>
+          `the replica at ${reader.host} (server_id ${reader.serverId}) does not use GTIDs and would stop: ` +
           `${include}, or stop its replication and convert it later`
         ),
         ...server.gtidMode === "ON" ? [] : sources.flatMap(({ channel, node }) => {

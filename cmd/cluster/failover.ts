@@ -331,26 +331,28 @@ async function promote(
   const answer = await callPeer(cluster, to, { method, params, deadlineMs: limitMs });
   if ("ok" in answer) return { id: to, members: [] };
   const poll = () => gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
-  let seen = await poll();
-  if (isPending(seen)) {
-    const what = seen?.view?.role === "LEADER" ? "a writable primary" : "the next election";
+  let gathered = await poll();
+  if (isPending(gathered)) {
+    const what = gathered?.view?.role === "LEADER" ? "a writable primary" : "the next election";
     env.report(`Waiting for ${what}: ${oneLine(answer.failed.message)}`);
   }
-  while (isPending(seen) && env.now() < endsAt) {
+  while (isPending(gathered) && env.now() < endsAt) {
     await env.sleep(pauseMs);
-    seen = await poll();
+    gathered = await poll();
   }
-  if (seen !== null && seen.view !== null && seen.view.role === "LEADER") {
-    const { view } = seen;
+  if (gathered !== null && gathered.view !== null && gathered.view.role === "LEADER") {
+    const { view } = gathered;
     const awaitsSuccessor = view.reasons[0]?.name === "successor_awaited";
     // A promotion that is still in progress counts as success.
-    if (primaryServesClients(seen) === null || (view.id === to && !awaitsSuccessor)) return view;
+    if (primaryServesClients(gathered) === null || (view.id === to && !awaitsSuccessor)) {
+      return view;
+    }
     if (awaitsSuccessor) {
-      const next = repair(seen, view.id);
+      const next = repair(gathered, view.id);
       throw new CommandError(`${view.id}: ${oneLine(view.sentence)}`, { next });
     }
   }
-  const now = seen === null ? "" : `; now: ${assessCluster(seen).message}`;
+  const now = gathered === null ? "" : `; now: ${assessCluster(gathered).message}`;
   throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.failed.message)}${now}`, {
     next: "retry, or find the cause with xenon why",
   });
@@ -367,8 +369,8 @@ async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Pr
   }
   env.report(`Waiting for ${to}: MySQL restarts if commits were waiting`);
   for (; env.now() < endsAt; await env.sleep(pauseMs)) {
-    const seen = await gatherAnywhere(cluster, roundDeadlineMs);
-    if (seen.view !== null && primaryServesClients(seen) === null) return;
+    const gathered = await gatherAnywhere(cluster, roundDeadlineMs);
+    if (gathered.view !== null && primaryServesClients(gathered) === null) return;
   }
   throw new CommandError("The lost members are evicted, but no primary is writable yet", { next });
 }
@@ -377,10 +379,10 @@ async function promoteAgain(cluster: Cluster, to: string, call: PromoteCall): Pr
  * True if a primary will emerge by waiting. A receiver thread that is still connected to a dead
  * host can take a minute to stop.
  */
-function isPending(seen: ClusterView | null): boolean {
-  if (seen === null || seen.view === null) return false;
-  if (seen.view.role === "LEADER") return primaryServesClients(seen) !== null;
-  return nextLeader(seen).winner !== null;
+function isPending(gathered: ClusterView | null): boolean {
+  if (gathered === null || gathered.view === null) return false;
+  if (gathered.view.role === "LEADER") return primaryServesClients(gathered) !== null;
+  return nextLeader(gathered).winner !== null;
 }
 
 function planOf(inventory: FailoverInventory, to: string, columns: number | null): string {

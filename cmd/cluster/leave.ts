@@ -62,8 +62,8 @@ async function refuseIfStillMember(
     params: {},
     deadlineMs,
   });
-  const listing = valuesIn(answers).filter((one) =>
-    one.cluster === state.cluster && one.members.includes(self)
+  const listing = valuesIn(answers).filter((answer) =>
+    answer.cluster === state.cluster && answer.members.includes(self)
   ).map(({ id }) => id);
   if (listing.length > 0) {
     throw new CommandError(

@@ -66,7 +66,7 @@ export async function clusterLog(
     text: lines.map(({ id, line }) => `${id.padEnd(width)} ${line}\n`).join(""),
     table: {
       header: ["ID", "Time", "Line"],
-      rows: lines.map((one) => [one.id, one.time, one.line]),
+      rows: lines.map((entry) => [entry.id, entry.time, entry.line]),
     },
     value: { log: lines },
     notes: answers.flatMap(notesOf).concat(answers.length > 1 ? [clockCaveat] : []),

@@ -233,9 +233,11 @@ export function extraKeys(node: StatusResult): Json {
 export function readerLines(node: StatusResult): readonly string[] {
   const readers = "ok" in node ? node.ok.readers ?? [] : [];
   // A reader without a UUID, such as mysqlbinlog, is remembered only for a rewind.
-  return readers.filter((one) => one.connected || one.serverUuid !== "").map((one) => {
-    const kind = one.serverUuid === "" ? "Binary log reader" : "Unmanaged replica";
-    return `${kind} of ${node.id}: ${readerName(one)}${one.connected ? "" : ", disconnected"}`;
+  return readers.filter((reader) => reader.connected || reader.serverUuid !== "").map((reader) => {
+    const kind = reader.serverUuid === "" ? "Binary log reader" : "Unmanaged replica";
+    return `${kind} of ${node.id}: ${readerName(reader)}${
+      reader.connected ? "" : ", disconnected"
+    }`;
   });
 }
 

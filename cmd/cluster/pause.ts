@@ -39,14 +39,14 @@ export const pauseCommand = command({
   async run(context, { for: span = hour, until = span, reason = "" }) {
     const cluster = await openCluster(context);
     const forMs = durationUntil(until, context.env.date());
-    const seen = await gatherForChange(cluster, changeDeadlineMs(context));
+    const gathered = await gatherForChange(cluster, changeDeadlineMs(context));
     const pause = {
       forMs,
       reason,
       date: context.env.date(),
       deadlineMs: changeDeadlineMs(context),
     };
-    return outputOf(await startPause(cluster, seen, pause));
+    return outputOf(await startPause(cluster, gathered, pause));
   },
 });
 
@@ -57,9 +57,9 @@ export const resumeCommand = command({
   options: withOutput,
   async run(context) {
     const cluster = await openCluster(context);
-    const seen = await gatherForChange(cluster, changeDeadlineMs(context));
+    const gathered = await gatherForChange(cluster, changeDeadlineMs(context));
     const options = { date: context.env.date(), deadlineMs: changeDeadlineMs(context) };
-    return outputOf(await endPause(cluster, seen, options));
+    return outputOf(await endPause(cluster, gathered, options));
   },
 });
 

@@ -23,7 +23,7 @@ import { command } from "../command.ts";
 import type { CommandLine, OptionsOf } from "../arguments.ts";
 import { requireConfirmation } from "../confirm.ts";
 
-type Seen = Inspection & { readonly id: string };
+type MemberInspection = Inspection & { readonly id: string };
 
 /** An interrupted release stays paused until an operator finishes it. */
 const pauseMs = 365 * 86_400_000;
@@ -69,49 +69,49 @@ class ReleaseRun {
     const members = own?.member?.members ?? own?.released?.plan.members;
     if (members === undefined) return success(`${local} is not in a cluster: nothing to release\n`);
     const replies = await this.#inspect(members);
-    const seen = valuesIn(replies);
-    const begun = begunPlan(seen, own?.member?.cluster ?? own?.released?.plan.cluster);
+    const inspections = valuesIn(replies);
+    const begun = begunPlan(inspections, own?.member?.cluster ?? own?.released?.plan.cluster);
     if (begun === null || !this.#options.force) {
       const lost = begun === null ? "xenon cluster remove" : "--force";
       required(replies, `start or upgrade that agent; if its host is lost, use ${lost}`);
     }
-    if (seen.every(({ released }) => released?.finished)) {
+    if (inspections.every(({ released }) => released?.finished)) {
       return success(`Cluster ${begun?.cluster} is already released: nothing was changed\n`);
     }
-    const plan = begun ?? await this.#plan(seen);
+    const plan = begun ?? await this.#plan(inspections);
     const skipped = failuresIn(replies);
-    if (skipped.length > 0) refuseMinority(seen, plan);
+    if (skipped.length > 0) refuseMinority(inspections, plan);
     if (this.#options.dryRun) {
       const head = `Dry run, nothing was changed. The release would leave ${resultOf(plan)}.`;
-      return printed([head, "", ...reportLines(await this.#steps(seen, plan))]);
+      return printed([head, "", ...reportLines(await this.#steps(inspections, plan))]);
     }
     if (begun === null) {
       await this.#confirm(plan);
       await this.#begin(plan, pause ?? null);
     }
-    const ids = seen.map(({ id }) => id);
+    const ids = inspections.map(({ id }) => id);
     required(await this.#callAll(ids, { method: "release.detach", params: { plan } }), again);
-    const reports = await this.#steps(seen, plan);
+    const reports = await this.#steps(inspections, plan);
     required(await this.#callAll(ids, { method: "release.finish", params: { plan } }), again);
     const result = ids.includes(plan.primary)
       ? resultOf(plan)
       : "its primary is lost and no server was changed; choose a new one with xenon cluster add";
     const head = `Released cluster ${plan.cluster}: ${result}. The agents only observe.`;
-    const lost = skipped.map((one) => `Not released, keep its agent stopped: ${one}`);
+    const lost = skipped.map((failure) => `Not released, keep its agent stopped: ${failure}`);
     return printed([head, ...lost, "", ...reportLines(reports)]);
   }
 
-  async #plan(seen: readonly Seen[]): Promise<ReleasePlan> {
-    const leader = seen.find(({ id, member }) => member?.leader === id);
+  async #plan(inspections: readonly MemberInspection[]): Promise<ReleasePlan> {
+    const leader = inspections.find(({ id, member }) => member?.leader === id);
     if (leader === undefined || leader.member === null) {
       throw new CommandError("Cannot release the cluster: it has no primary", {
         next: "run xenon why; a release keeps the current primary, so there must be one",
       });
     }
     const { id: primary, source, member: { cluster, term, members } } = leader;
-    refuseAny(blockers(seen, { cluster, term, members, primary }));
+    refuseAny(blockers(inspections, { cluster, term, members, primary }));
     const question = { method: "release.probe", params: { primary, source } } as const;
-    const servers = seen.filter(({ witness }) => !witness);
+    const servers = inspections.filter(({ witness }) => !witness);
     const probes = required(
       await this.#callAll(servers.map(({ id }) => id), question),
       "start that server, or remove the node with xenon cluster remove",
@@ -120,7 +120,9 @@ class ReleaseRun {
     const { user = "", semiSync } = probes.find(({ id }) => id === primary) ?? {};
     const usable = probes.every(({ account }) => account === "usable");
     const absent = probes.every(({ account }) => account === "absent");
-    const acknowledging = probes.filter((one) => one.id !== primary && one.semiSync.acknowledges);
+    const acknowledging = probes.filter((probe) =>
+      probe.id !== primary && probe.semiSync.acknowledges
+    );
     const waitCount = semiSync?.waitCount ?? 0;
     return {
       ...{ cluster, term, members, primary, source },
@@ -170,8 +172,8 @@ class ReleaseRun {
   }
 
   /** One replica at a time, so that the others acknowledge if the primary keeps semi-sync. */
-  async #steps(seen: readonly Seen[], plan: ReleasePlan) {
-    const servers = seen.filter(({ witness }) => !witness).map(({ id }) => id);
+  async #steps(inspections: readonly MemberInspection[], plan: ReleasePlan) {
+    const servers = inspections.filter(({ witness }) => !witness).map(({ id }) => id);
     const replicas = servers.filter((id) => id !== plan.primary);
     const steps: (readonly [string, StepParams["step"]])[] = !servers.includes(plan.primary)
       ? []
@@ -200,23 +202,29 @@ class ReleaseRun {
 }
 
 /** The plan of a release that was interrupted; null if none has begun, or the members have elected since. */
-function begunPlan(seen: readonly Seen[], cluster: string | undefined): ReleasePlan | null {
-  const plan = seen.find(({ released }) => released?.plan.cluster === cluster)?.released?.plan;
+function begunPlan(
+  inspections: readonly MemberInspection[],
+  cluster: string | undefined,
+): ReleasePlan | null {
+  const plan = inspections.find(({ released }) => released?.plan.cluster === cluster)?.released
+    ?.plan;
   if (plan === undefined) return null;
-  const elected = seen.some(({ member }) =>
+  const elected = inspections.some(({ member }) =>
     member !== null && member.cluster === cluster && member.term > plan.term && member.leader !== ""
   );
   return elected ? null : plan;
 }
 
 function blockers(
-  seen: readonly Seen[],
+  inspections: readonly MemberInspection[],
   plan: Pick<ReleasePlan, "cluster" | "term" | "members" | "primary">,
 ): readonly string[] {
-  const unseen = plan.members.filter((id) => !seen.some((one) => one.id === id));
+  const unseen = plan.members.filter((id) =>
+    !inspections.some((inspection) => inspection.id === id)
+  );
   return [
     ...unseen.map((id) => `${id}: this node does not know it as a member yet`),
-    ...seen.filter(({ id }) => plan.members.includes(id)).flatMap(({ id, member }) => {
+    ...inspections.filter(({ id }) => plan.members.includes(id)).flatMap(({ id, member }) => {
       if (member?.cluster !== plan.cluster) return `${id}: it is not in cluster ${plan.cluster}`;
       if (member.blocker !== null) return `${id}: ${member.blocker}`;
       const follows = member.term === plan.term && member.leader === plan.primary;
@@ -226,11 +234,11 @@ function blockers(
 }
 
 /** The agents check this too, but only after they have left the cluster. */
-function refuseMinority(seen: readonly Seen[], plan: ReleasePlan): void {
-  const record = seen.find(({ released }) =>
+function refuseMinority(inspections: readonly MemberInspection[], plan: ReleasePlan): void {
+  const record = inspections.find(({ released }) =>
     released?.plan.cluster === plan.cluster && released.voters
   )?.released;
-  const refusal = quorumRefusal(record ?? { plan }, seen.map(({ id }) => id));
+  const refusal = quorumRefusal(record ?? { plan }, inspections.map(({ id }) => id));
   if (refusal === null) return;
   throw new CommandError(`Cannot release the cluster: ${refusal}`, {
     next: "start one more of those agents, then repeat the command",

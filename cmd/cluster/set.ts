@@ -41,13 +41,13 @@ export const setCommand = command({
     const given = parseVariables(entries);
     const change = reset ? { set: {}, reset: Object.keys(given) } : { set: given, reset: [] };
     refuse(Object.entries(change.set).flatMap((entry) => variableRefusal(...entry) ?? []));
-    const seen = await readVariables(context);
-    if (entries.length === 0) return show(seen, Object.keys(seen.list.variables));
-    return await setVariables(context, seen, { ...change, dryRun });
+    const current = await readVariables(context);
+    if (entries.length === 0) return show(current, Object.keys(current.list.variables));
+    return await setVariables(context, current, { ...change, dryRun });
   },
 });
 
-type Seen = Awaited<ReturnType<typeof readVariables>>;
+type ClusterVariables = Awaited<ReturnType<typeof readVariables>>;
 
 export async function readVariables(context: CommandContext) {
   const cluster = await openCluster(context);
@@ -72,20 +72,22 @@ export async function readVariables(context: CommandContext) {
 
 export async function setVariables(
   context: CommandContext,
-  seen: Seen,
+  current: ClusterVariables,
   { set, reset = [], dryRun }: {
     readonly set: Variables;
     readonly reset?: readonly string[];
     readonly dryRun?: boolean;
   },
 ): Promise<Output> {
-  const { cluster, view, list } = seen;
-  const [ids, deadlineMs] = [seen.members.map(({ id }) => id), changeDeadlineMs(context)];
+  const { cluster, view, list } = current;
+  const [ids, deadlineMs] = [current.members.map(({ id }) => id), changeDeadlineMs(context)];
   if (view.cluster === null) refuse(["this host is in no cluster"]);
   if (view.voters.filter((id) => ids.includes(id)).length < view.quorum.q) {
-    refuse(["a majority of the voters must be reachable and up to date", ...seen.absent]);
+    refuse(["a majority of the voters must be reachable and up to date", ...current.absent]);
   }
-  if (reset.length === 0 && !seen.primary?.running) refuse(["no primary can validate the values"]);
+  if (reset.length === 0 && !current.primary?.running) {
+    refuse(["no primary can validate the values"]);
+  }
   refuse(
     reset.flatMap((name) => name in list.variables ? [] : `${name} is not set for the cluster`),
   );
@@ -96,7 +98,7 @@ export async function setVariables(
     ...Object.keys(set),
     ...reset,
   ]];
-  const changed = { ...seen, list: { ...list, variables } };
+  const changed = { ...current, list: { ...list, variables } };
   if (dryRun) return show(changed, named, () => "valid; not changed");
   // The time keeps an interrupted command and a later one from using the same revision.
   const revision = Math.max(list.revision + 1, context.env.date());
@@ -131,7 +133,7 @@ function stateOf(member: MemberVariables, name: string, value: string | undefine
 }
 
 function show(
-  { members, list, view, absent }: Seen,
+  { members, list, view, absent }: ClusterVariables,
   names: readonly string[],
   state = stateOf,
 ): Output {
@@ -144,8 +146,8 @@ function show(
       state: state(member, name, list.variables[name]),
     }))
   );
-  const rows = variables.map((one) =>
-    Object.values(one).map((cell) => (cell ?? "").replace(/^(\S{57})\S{4,}$/, "$1..."))
+  const rows = variables.map((variable) =>
+    Object.values(variable).map((cell) => (cell ?? "").replace(/^(\S{57})\S{4,}$/, "$1..."))
   );
   const restart = members.some(({ pending }) => pending.length > 0);
   return {

@@ -105,7 +105,7 @@ type FollowOptions = OptionsOf<typeof followOptions>;
 
 /** An invalid address is not echoed, because it may be a URL with a password. */
 function serverAddress(text: string): string {
-  const address = [text, `${text}:3306`].find((one) => parseEndpoint(one) !== null);
+  const address = [text, `${text}:3306`].find((candidate) => parseEndpoint(candidate) !== null);
   if (address === undefined) {
     throw new InvalidArgumentError("Expected the source as HOST or HOST:PORT.");
   }
@@ -237,15 +237,15 @@ async function openPrimary(
   feature: "standby" | "reseed" = "standby",
 ): Promise<Cluster> {
   const cluster = await openCluster(context);
-  const seen = await gatherWithLeader(cluster, changeDeadlineMs(context));
-  if (seen.view?.role !== "LEADER") {
+  const gathered = await gatherWithLeader(cluster, changeDeadlineMs(context));
+  if (gathered.view?.role !== "LEADER") {
     throw new CommandError(
-      `Nothing was changed: this needs a primary. ${assessCluster(seen).message}`,
+      `Nothing was changed: this needs a primary. ${assessCluster(gathered).message}`,
       { next: "run xenon why" },
     );
   }
-  const unsupported = featureRefusal(statusesOf(seen.nodes), feature);
-  if (unsupported === null) return { ...cluster, local: seen.view.id };
+  const unsupported = featureRefusal(statusesOf(gathered.nodes), feature);
+  if (unsupported === null) return { ...cluster, local: gathered.view.id };
   throw new CommandError(`Nothing was changed: ${unsupported}`, {
     next: "check xenon version --all",
   });

@@ -258,12 +258,14 @@ function summary(gathered: Gathered): string {
   const { n, q, k } = view.quorum;
   const tolerance = view.margin.sentence === "" ? "" : `: ${oneLine(view.margin.sentence)}`;
   // Only the leader's view of the quorum is current.
-  const seen = view.role === "LEADER" || nodes.length === 1 ? "" : ` according to ${view.id}`;
+  const attribution = view.role === "LEADER" || nodes.length === 1
+    ? ""
+    : ` according to ${view.id}`;
   return joinLines([
     ...(view.role === "LEADER" || view.cluster === null || isRestricted({ nodes, view })
       ? []
       : [verdictOf({ nodes, view })]),
-    `n=${n} q=${q} k=${k}${seen}${tolerance}`,
+    `n=${n} q=${q} k=${k}${attribution}${tolerance}`,
     ...standbyLines(view),
     ...zoneLines({ nodes, view }),
     ...(view.away === null || view.upstream

@@ -50,20 +50,20 @@ export const switchoverCommand = command({
   async run(context, { at, ...options }) {
     const { env } = context;
     const cluster = await openCluster(context);
-    const seen = await gatherWithLeader(cluster, changeDeadlineMs(context));
+    const gathered = await gatherWithLeader(cluster, changeDeadlineMs(context));
     if (options.cancel) {
-      const { leader } = await askCandidates(cluster, seen);
+      const { leader } = await askCandidates(cluster, gathered);
       return await cancelSwitchover(cluster, leader, context);
     }
     if (at !== undefined) {
-      const candidates = await askCandidates(cluster, seen);
+      const candidates = await askCandidates(cluster, gathered);
       return await scheduleSwitchover(
         cluster,
         { ...candidates, to: options.to ?? null, at, warm: options.warm },
         context,
       );
     }
-    let plan = await planSwitchover(cluster, seen, options.to);
+    let plan = await planSwitchover(cluster, gathered, options.to);
     if (options.dryRun) {
       await askTarget(cluster, plan);
       const cold = options.warm ? await measureTarget(cluster, plan.to) : [];

@@ -75,8 +75,8 @@ async function verifyCluster(
   options: VerifyOptions,
 ): Promise<Outcome> {
   const cluster = await openCluster(context);
-  const seen = await gather(cluster, readDeadlineMs(context));
-  const { node, number } = await chooseJob(cluster, options, seen);
+  const gathered = await gather(cluster, readDeadlineMs(context));
+  const { node, number } = await chooseJob(cluster, options, gathered);
   const agent = createCluster(cluster, node);
   if (options.cancel) {
     await cancelJob(agent, number, deadlineMs);
@@ -109,10 +109,10 @@ async function verifyCluster(
 }
 
 /** The job that the command refers to, which it submits if necessary. */
-async function chooseJob(cluster: Cluster, options: VerifyOptions, seen: Gathered) {
+async function chooseJob(cluster: Cluster, options: VerifyOptions, gathered: Gathered) {
   const { tables = [], nodes = [], maxLag: maxLagMs = null, upstream } = options;
-  const action = (["resume", "last", "cancel"] as const).find((one) => options[one]) ?? "start";
-  const last = await lastJob(cluster, seen);
+  const action = (["resume", "last", "cancel"] as const).find((flag) => options[flag]) ?? "start";
+  const last = await lastJob(cluster, gathered);
   const submit = async (node: string, resume: number | null) => {
     const params = encodeSubmitParams("verify", {
       tables,
@@ -133,7 +133,7 @@ async function chooseJob(cluster: Cluster, options: VerifyOptions, seen: Gathere
     });
   }
   if (action === "start") {
-    const primary = primaryOf(seen);
+    const primary = primaryOf(gathered);
     if (primary === null) {
       throw new CommandError("Cannot verify without a primary", { next: "run xenon why" });
     }
@@ -175,10 +175,10 @@ function reportOutput(report: VerifyReport, summary: VerifySummary): Output {
   const text = lines.length === 0 ? [] : ["", ...lines, ...advice(report, summary)];
   const rows = differences.flatMap(({ node, table, kind, ranges }) =>
     (ranges.length > 0 ? ranges : [{ keyRange: "" }]).map((
-      one,
-    ) => [node, table, kind, one.keyRange])
+      range,
+    ) => [node, table, kind, range.keyRange])
   );
-  const skipped = members.filter((one) => one.selected && one.skipped !== null)
+  const skipped = members.filter((member) => member.selected && member.skipped !== null)
     .map(({ id, skipped }) => ({ node: id, reason: skipped }));
   return {
     table: { header: ["Node", "Table", "Kind", "KeyRange"], rows },
@@ -198,12 +198,12 @@ function advice(
       'Repeat your "xenon cluster follow" command with --replace, or repair the rows and verify again.',
     ];
   }
-  const doubtful =
+  const suspectsPrimary =
     members.some(({ id, suspectSince }) => id === primary && suspectSince !== null) ||
     differing.length === members.length - 1;
   return [
     "",
-    ...doubtful
+    ...suspectsPrimary
       ? [`The primary ${primary} may be the one that is wrong: compare the rows first.`]
       : [],
     'Run "xenon mysql rebuildme" on a member with wrong data, or repair it and verify again.',

@@ -91,9 +91,9 @@ function optionsOf(command: Tree, begun: string): Completion {
 }
 
 function commandsOf(command: Tree, begun: string): Completion {
-  const known = command.commands.map((one) => ({
-    value: one.name(),
-    help: one.summary() || one.description(),
+  const known = command.commands.map((child) => ({
+    value: child.name(),
+    help: child.summary() || child.description(),
   }));
   const help = command.parent === null ? [{ value: "help", help: "Show help for a command" }] : [];
   return words([...known, ...help], begun);

@@ -160,7 +160,7 @@ async function checkConfig(found: FoundConfig, services: Services) {
     : { problems: [], warnings: [] };
   const findings = findingsOf(read, files);
   const problems = countProblems(findings);
-  const lines = findings.map((one) => `${describeFinding(path, one)}\n`);
+  const lines = findings.map((finding) => `${describeFinding(path, finding)}\n`);
   const good = problems > 0 ? "" : `${path} is valid${warned(findings.length)}\n`;
   const output: Output = {
     text: lines.join("") + good,
@@ -217,12 +217,12 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
   }));
   const known = valuesIn(replies).map(({ id, settings }) => ({
     id,
-    settings: new Map(settings.map((one) => [`${one.section}.${one.key}`, one])),
+    settings: new Map(settings.map((setting) => [`${setting.section}.${setting.key}`, setting])),
   }));
   const keys = [...new Set(known.flatMap(({ settings }) => [...settings.keys()]))];
   const rows = keys.map((key) => ({ key, own: known.map(({ settings }) => settings.get(key)) }))
     .filter(({ key, own }) => key !== "server.endpoint" && differ(own));
-  const value = (one: EffectiveSetting | undefined) => one?.value ?? null;
+  const value = (setting: EffectiveSetting | undefined) => setting?.value ?? null;
   const table = (style: Style) => ({
     header: ["Setting", ...known.map(({ id }) => id)],
     rows: rows.map(({ key, own }) => style(key, own.map(value))),
@@ -244,6 +244,6 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
 
 /** A value that is derived on every node differs only because another setting does. */
 function differ(own: readonly (EffectiveSetting | undefined)[]): boolean {
-  const values = new Set(own.map((one) => one?.value ?? null));
-  return values.size > 1 && own.some((one) => one?.origin !== "derived");
+  const values = new Set(own.map((setting) => setting?.value ?? null));
+  return values.size > 1 && own.some((setting) => setting?.origin !== "derived");
 }

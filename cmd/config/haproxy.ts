@@ -45,8 +45,8 @@ export const haproxyCommand = command({
         "haproxy",
       ),
   async run(context, { write, read, maxLag, user }) {
-    const seen = await gather(await openCluster(context), readDeadlineMs(context));
-    return printHaproxy(seen, { write, read, lagSecondsMax: maxLag, user });
+    const gathered = await gather(await openCluster(context), readDeadlineMs(context));
+    return printHaproxy(gathered, { write, read, lagSecondsMax: maxLag, user });
   },
 });
 

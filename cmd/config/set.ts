@@ -47,10 +47,10 @@ export const setCommand = command({
     const previews = await callEach(cluster, ids, call(false));
     const failures = failuresIn(previews);
     if (failures.length > 0) throw nothingChanged(key, failures);
-    const seen = valuesIn(previews);
-    const due = seen.filter(({ from, to }) => from !== to);
+    const answers = valuesIn(previews);
+    const due = answers.filter(({ from, to }) => from !== to);
     const warning = wanted.warning === undefined ? "" : `warning: ${wanted.warning}\n`;
-    const lines = warning + seen.map((one) => `${one.id} ${lineOf(one)}\n`).join("");
+    const lines = warning + answers.map((preview) => `${preview.id} ${lineOf(preview)}\n`).join("");
     if (dryRun || due.length === 0) return success(lines);
     if (!yes) {
       const next = "pass --yes to confirm, or --dry-run to preview";

@@ -149,18 +149,20 @@ async function rejoin(
 }
 
 function reportResult(verdict: Verdict, failovers: readonly Failover[], view: LiveView): number {
-  const seen = failovers.filter(({ leader }) => leader !== null).length;
+  const completed = failovers.filter(({ leader }) => leader !== null).length;
   view.report(
     `${verdict.unknown} writes had an unknown outcome, ${verdict.failed} were rejected; ` +
       `verified on ${verdict.checked.join(", ")}`,
   );
   for (const server of verdict.behind) view.report(`${server} did not catch up with the primary`);
   const outages = failovers.map(({ outageMs }) => `${Math.round(outageMs)} ms`).join(" and ");
-  view.report(`${seen} of ${failovers.length} failovers completed. Write downtime: ${outages}`);
+  view.report(
+    `${completed} of ${failovers.length} failovers completed. Write downtime: ${outages}`,
+  );
   const examples = verdict.lost === 0 ? "" : `: ${verdict.missing.join("; ")}`;
   view.report(`${verdict.acknowledged} acknowledged, ${verdict.lost} lost${examples}`);
   const complete = verdict.lost === 0 && verdict.behind.length === 0;
-  const good = complete && verdict.acknowledged > 0 && seen === failovers.length;
+  const good = complete && verdict.acknowledged > 0 && completed === failovers.length;
   return good ? exitCodes.ok : exitCodes.failed;
 }
 

@@ -86,7 +86,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     checkCaKey(cluster, answering, deadlineMs),
   ]);
   const covered = (id: string) => [
-    ...(members.find((one) => one.id === id)?.diagnostics.findings ?? [])
+    ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
       .flatMap(({ name, severity }) =>
         severity === "good"
           ? []
@@ -98,7 +98,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     "setting_differs",
   ];
   const on = (node: string, findings: Iterable<Finding<string>>) =>
-    [...findings].map((one) => ({ ...one, node }));
+    [...findings].map((finding) => ({ ...finding, node }));
   return {
     findings: [
       ...assessed(withLocalNode(gathered)).filter(({ node, name }) =>
@@ -238,7 +238,11 @@ async function checkSsh(
         : problems.map((problem) => ({
           message: `${from} cannot send data to ${to}: ${problem}`,
         }));
-      return results.map((one): Finding => ({ ...one, name: "copy_way", about: `${from} ${to}` }));
+      return results.map((result): Finding => ({
+        ...result,
+        name: "copy_way",
+        about: `${from} ${to}`,
+      }));
     })
   );
   return (await Promise.all(checks)).flat();

@@ -69,7 +69,7 @@ export const doctorCommand = command({
       if (await applyFixes(checked, options, { ...context, doctor })) host = await check();
     }
     const node = config?.server.id ?? "";
-    const own = [...ofConfig, ...host.findings].map((one) => ({ ...one, node }));
+    const own = [...ofConfig, ...host.findings].map((finding) => ({ ...finding, node }));
     const cluster = lookup.found === null || options.here
       ? noCluster
       : await checkMembers(host.facts, lookup.found, context);
@@ -114,10 +114,10 @@ async function readConfig(
   const { problems = [], warnings = [] } = read.kind === "config"
     ? await services.checkFiles(found)
     : {};
-  const findings = findingsOf(read, { problems, warnings }).map((one): Finding => ({
-    name: one.severity === "problem" ? "config_wrong" : "config_doubtful",
-    about: one.key,
-    message: one.line === 0 ? one.message : describeConfigMessage(found.path, one),
+  const findings = findingsOf(read, { problems, warnings }).map((finding): Finding => ({
+    name: finding.severity === "problem" ? "config_wrong" : "config_doubtful",
+    about: finding.key,
+    message: finding.line === 0 ? finding.message : describeConfigMessage(found.path, finding),
   }));
   if (read.kind === "wrong") return { config: null, findings };
   const valid = passed(`the agent would start with ${found.path}`, found.path);
@@ -155,15 +155,15 @@ export async function applyFixes(
   context: CommandContext & { readonly doctor: Doctor },
 ): Promise<boolean> {
   const { env, doctor } = context;
-  const fixes = findings.flatMap((one) => one.autoFix ?? []);
+  const fixes = findings.flatMap((finding) => finding.autoFix ?? []);
   const { login, config, stopHook } = facts;
   const hook = stopHook !== null && configPath !== null && lacksStopHook(stopHook, configPath)
     ? { unit: stopHook.unit, configPath }
     : null;
   if (fixes.length === 0 && hook === null) return false;
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
-  const lines = fixes.filter((one) => one.kind === "line");
-  const statements = fixes.flatMap((one) => one.kind === "statement" ? [one.sql] : []);
+  const lines = fixes.filter((fix) => fix.kind === "line");
+  const statements = fixes.flatMap((fix) => fix.kind === "statement" ? [fix.sql] : []);
   if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
   for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
   if (statements.length > 0) env.report("Statements for the running MySQL:");

@@ -21,8 +21,8 @@ export interface Report {
 const titles = { error: "Errors", warning: "Warnings", note: "Notes", good: "Good" };
 
 export function shownFindings(report: Report): Output {
-  const rows = report.findings.map((one) => ({ node: one.node, ...toJson(one) }));
-  const of = (severity: string) => rows.filter((one) => one.severity === severity);
+  const rows = report.findings.map((finding) => ({ node: finding.node, ...toJson(finding) }));
+  const of = (severity: string) => rows.filter((row) => row.severity === severity);
   const failed = severities.filter((severity) => severity !== "good" && of(severity).length > 0);
   const listed = report.all && of("good").length > 0 ? [...failed, "good" as const] : failed;
   const passed = `${plural(of("good").length, "check")} passed`;
@@ -48,7 +48,7 @@ export function shownFindings(report: Report): Output {
 
 /** Whether there is an error or a warning. */
 export function needsWork(findings: readonly Finding<string>[]): boolean {
-  return findings.some((one) => ["error", "warning"].includes(toJson(one).severity));
+  return findings.some((finding) => ["error", "warning"].includes(toJson(finding).severity));
 }
 
 /** A finding that several hosts share is printed once. */

@@ -59,8 +59,8 @@ export const errantCommand = group({
             "Skip the checksums; the replica may become primary with its current data",
           ),
       async run(context, { force = false }, [node]) {
-        const { cluster, seen, replica } = await findReplica(context, "accept", node);
-        const primary = seen.view.role === "LEADER" ? seen.view : null;
+        const { cluster, gathered, replica } = await findReplica(context, "accept", node);
+        const primary = gathered.view.role === "LEADER" ? gathered.view : null;
         return await accept({ cluster, env: context.env, replica, primary, force });
       },
     }),
@@ -75,8 +75,8 @@ export const errantCommand = group({
         line.argument("[node]", "The replica (default: this host)", parseNode)
           .option("--dry-run", "Run the checks; change nothing"),
       async run(context, { dryRun = false }, [node]) {
-        const { cluster, seen, replica } = await findReplica(context, "rebuild", node);
-        await demandRebuildable(cluster, seen, replica);
+        const { cluster, gathered, replica } = await findReplica(context, "rebuild", node);
+        await demandRebuildable(cluster, gathered, replica);
         // `force` discards the errant transactions. The other checks that it skips were made above.
         const request = { from: null, method: "auto", force: true, dryRun };
         return await submitJob(
@@ -95,31 +95,35 @@ async function listErrant(
   { node, others, full }: { node: string | null; others: readonly string[]; full: boolean },
 ): Promise<Output> {
   const cluster = await openCluster(context);
-  const seen = await gather(cluster, readDeadlineMs(context));
-  const { reports, notes } = seen.view.cluster === null
+  const gathered = await gather(cluster, readDeadlineMs(context));
+  const { reports, notes } = gathered.view.cluster === null
     ? await collectObserved(cluster, others, node)
-    : await collect(cluster, seen, node);
+    : await collect(cluster, gathered, node);
   return { ...errantOutput(reports, full), notes, complete: notes.length === 0 };
 }
 
 /** The named member, by default this host. */
 async function findReplica(context: CommandContext, verb: string, node: string | undefined) {
   const cluster = await openCluster(context);
-  const seen = await gather(cluster, readDeadlineMs(context));
-  if (seen.view.cluster === null) {
+  const gathered = await gather(cluster, readDeadlineMs(context));
+  if (gathered.view.cluster === null) {
     throw new CommandError(`Cannot ${verb}: this node is not in a cluster`, {
       next: "run xenon cluster add first; a replica with errant transactions may join",
     });
   }
-  return { cluster, seen, replica: statusOf(seen, node ?? cluster.local) };
+  return { cluster, gathered, replica: statusOf(gathered, node ?? cluster.local) };
 }
 
 /** The reports of one or all nodes, with a note for each node that returned none. */
-async function collect(cluster: Cluster, seen: Gathered, only: string | null): Promise<Collected> {
-  const ids = only === null ? seen.nodes.map(({ id }) => id) : [statusOf(seen, only).id];
+async function collect(
+  cluster: Cluster,
+  gathered: Gathered,
+  only: string | null,
+): Promise<Collected> {
+  const ids = only === null ? gathered.nodes.map(({ id }) => id) : [statusOf(gathered, only).id];
   const reports: NodeReport[] = [];
   const notes: string[] = [];
-  for (const node of seen.nodes.filter(({ id }) => ids.includes(id))) {
+  for (const node of gathered.nodes.filter(({ id }) => ids.includes(id))) {
     if ("failed" in node) notes.push(`${node.id} is unreachable: ${node.failed.message}`);
     else {
       await askReport(cluster, node.id).then(
@@ -132,19 +136,19 @@ async function collect(cluster: Cluster, seen: Gathered, only: string | null): P
 }
 
 function statusOf({ nodes }: Gathered, id: string): NodeStatus {
-  const node = nodes.find((one) => one.id === id);
+  const node = nodes.find((candidate) => candidate.id === id);
   if (node !== undefined && "ok" in node) return node.ok;
   if (node !== undefined) {
     throw new CommandError(`Cannot reach ${id}: ${node.failed.message}`, {
       next: "start its agent",
     });
   }
-  const next = `specify one of ${nodes.map((one) => one.id).join(", ")}`;
+  const next = `specify one of ${nodes.map((member) => member.id).join(", ")}`;
   throw new CommandError(`${id} is not a member of this cluster`, { next });
 }
 
 /** Only a replica with errant transactions is rebuilt, and only while the others have all writes and a quorum. */
-async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: NodeStatus) {
+async function demandRebuildable(cluster: Cluster, gathered: Gathered, replica: NodeStatus) {
   const { id } = replica;
   const refuse = (reason: string, next: string) => {
     throw new CommandError(`Cannot rebuild ${id}: ${reason}`, { next });
@@ -152,7 +156,7 @@ async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: Node
   if ((await askReport(cluster, id)).classes.length === 0) {
     refuse("it has no errant transactions", "find the affected replica with xenon errant list");
   }
-  const { view } = seen;
+  const { view } = gathered;
   if (!servesClients(view) || view.id === id) {
     refuse(
       "no other node is a writable primary, so it may have the latest writes",
@@ -160,7 +164,7 @@ async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: Node
     );
   }
   if (replica.mysql.state !== "ALIVE") refuse("its MySQL server does not respond", "run xenon why");
-  const others = seen.nodes.flatMap((node) => "ok" in node && node.id !== id ? [node.ok] : []);
+  const others = gathered.nodes.flatMap((node) => "ok" in node && node.id !== id ? [node.ok] : []);
   const busy = others.find(({ backup }) => backup.state !== "NONE");
   if (busy !== undefined) {
     refuse(`a rebuild or backup is using ${busy.id}`, "wait until it has finished");

@@ -64,7 +64,7 @@ function entriesOf({ node, report }: NodeReport): readonly Entry[] {
     return { node, gtid, class: kind, state: stateOf(gtid), time: at, tables, statement };
   });
   const others = report.classes.flatMap(({ kind, gtids }): Entry[] => {
-    const gtid = minus(gtids, ...detailed.map((one) => one.gtid));
+    const gtid = minus(gtids, ...detailed.map((entry) => entry.gtid));
     if (gtid === "") return [];
     const statement = `(${plural(count(parse(gtid)), "transaction")} without details)`;
     return [{ node, gtid, class: kind, state: stateOf(gtid), time: null, tables: [], statement }];
@@ -78,14 +78,14 @@ export function errantOutput(reports: readonly NodeReport[], full: boolean): Out
   const affected = reports.filter(({ report }) => report.classes.length > 0);
   const table = (width: number) => ({
     header: ["Node", "GTID", "Class", "State", "Time", "Tables", "Statement"],
-    rows: transactions.map((one) => [
-      one.node,
-      one.gtid,
-      one.class,
-      one.state,
-      one.time ?? "",
-      tablesOf(one),
-      truncate(one.statement, width),
+    rows: transactions.map((entry) => [
+      entry.node,
+      entry.gtid,
+      entry.class,
+      entry.state,
+      entry.time ?? "",
+      tablesOf(entry),
+      truncate(entry.statement, width),
     ]),
   });
   const nodes = affected.map(({ node, report: { errant, unverified, diverged } }) => {
@@ -98,7 +98,7 @@ export function errantOutput(reports: readonly NodeReport[], full: boolean): Out
   };
   if (affected.length === 0) return { ...output, text: "No errant transactions\n" };
   if (full) return { ...output, text: affected.map(nodeText).join("\n") };
-  return { ...output, below: affected.map((one) => `${headline(one)}\n`).join("") };
+  return { ...output, below: affected.map((nodeReport) => `${headline(nodeReport)}\n`).join("") };
 }
 
 function tablesOf({ tables }: Entry): string {
@@ -114,8 +114,8 @@ function headline({ node, report, member }: NodeReport): string {
   return `${node} has only harmless errant transactions${member ? ": it may become primary" : ""}`;
 }
 
-function nodeText(one: NodeReport): string {
-  const blocks = entriesOf(one).map((entry) =>
+function nodeText(nodeReport: NodeReport): string {
+  const blocks = entriesOf(nodeReport).map((entry) =>
     [
       `  GTID       ${entry.gtid}`,
       `  Class      ${entry.class}, ${entry.state}`,
@@ -124,7 +124,7 @@ function nodeText(one: NodeReport): string {
       `  Statement  ${entry.statement}`,
     ].join("\n")
   );
-  return `${[headline(one), ...blocks, remedies(one).join("\n")].join("\n\n")}\n`;
+  return `${[headline(nodeReport), ...blocks, remedies(nodeReport).join("\n")].join("\n\n")}\n`;
 }
 
 function remedies({ node, report, member }: NodeReport): readonly string[] {

@@ -153,13 +153,13 @@ interface Prompting {
 
 /** The other hosts receive the replication password when they join, so nobody needs to know it. */
 function withDefaults(request: InitRequest, { setup, addresses }: Prompting): Complete {
-  const own = addresses.filter((one) =>
-    !request.vip || !sameAddress(one.address, request.vip.address)
+  const own = addresses.filter((listed) =>
+    !request.vip || !sameAddress(listed.address, request.vip.address)
   );
   const address = request.address ?? onlyAddress(own) ??
-    onlyAddress(own.filter((one) => isIpv4(one.address)));
+    onlyAddress(own.filter((listed) => isIpv4(listed.address)));
   if (address === null) {
-    const known = own.map((one) => one.address).join(", ");
+    const known = own.map((listed) => listed.address).join(", ");
     throw new CommandError(`Cannot choose among the addresses of this host: ${known}`, {
       code: exitCodes.usage,
       next: "give the one that the other hosts reach with --address",
@@ -250,7 +250,7 @@ function virtualAddress(answer: string, own: string): InitRequest["vip"] {
 function validated(key: string, value: string): string {
   const result = parseConfig(renderSettings(new Map([[key, value]])));
   const problems = result.kind === "wrong" ? result.problems : [];
-  const problem = problems.find((one) => one.key === key);
+  const problem = problems.find((found) => found.key === key);
   if (problem !== undefined) throw new RangeError(problem.message);
   return value;
 }
@@ -258,9 +258,9 @@ function validated(key: string, value: string): string {
 type Settings = Readonly<Record<string, TomlValue>>;
 
 function ownAddress(address: string, addresses: readonly ListedAddress[]): ListedAddress {
-  const own = addresses.find((one) => sameAddress(one.address, address));
+  const own = addresses.find((listed) => sameAddress(listed.address, address));
   if (own !== undefined) return own;
-  const known = addresses.map((one) => `${one.address} (${one.interface})`).join(", ");
+  const known = addresses.map((listed) => `${listed.address} (${listed.interface})`).join(", ");
   throw new RangeError(
     `Cannot use ${address}: it is not an address of this host, which has ${known}`,
   );

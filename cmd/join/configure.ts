@@ -120,7 +120,9 @@ async function readToken({ request: { tokenFile }, setup, env }: Configuring): P
 async function ownAddress(host: string, { setup }: Configuring): Promise<ListedAddress> {
   const resolved = await lookup(host, { all: true }).catch(() => []);
   const addresses = await setup.addresses();
-  const own = addresses.find((one) => resolved.some((it) => sameAddress(one.address, it.address)));
+  const own = addresses.find((listed) =>
+    resolved.some((it) => sameAddress(listed.address, it.address))
+  );
   if (own !== undefined) return own;
   const known = addresses.map(({ address }) => address).join(", ");
   throw new CommandError(`The token is for ${host}, but this host has the addresses ${known}`, {

@@ -77,7 +77,7 @@ export async function copyData(host: Host, members: Gathered, { after, force }: 
     ? earlier
     : await askJobs(cluster, { method: "jobs.submit", params, deadlineMs });
   await followJob(cluster, { number, context: host, deadlineMs, quiet: format !== undefined });
-  const job = (await list()).find((one) => one.number === number);
+  const job = (await list()).find((candidate) => candidate.number === number);
   if (job?.state === "done") return;
   const state = job?.state === "running" ? "is still running" : `failed: ${job?.sentence}`;
   throw new CommandError(`This host has not joined yet, because the copy of the data ${state}`, {

@@ -102,7 +102,9 @@ function uniqueServerId({ id, server }: NodeReplication, how: Preparation): read
 /** One automatic fix for each variable. */
 function lastForEach(findings: readonly Finding[]): readonly Finding[] {
   return [
-    ...new Map(findings.filter((one) => one.autoFix).map((one) => [one.about, one])).values(),
+    ...new Map(
+      findings.filter((finding) => finding.autoFix).map((finding) => [finding.about, finding]),
+    ).values(),
   ];
 }
 

@@ -26,7 +26,9 @@ export async function invite(
     chooseIssuer(cluster, request, context),
     callEach(cluster, nodes, { method: "node.ping", params: {}, deadlineMs: probeMs(context) }),
   ]);
-  const secrets = pings.flatMap((one) => "ok" in one ? [] : [[one.id, newTokenSecret()] as const]);
+  const secrets = pings.flatMap((answer) =>
+    "ok" in answer ? [] : [[answer.id, newTokenSecret()] as const]
+  );
   const { expiresAt, caHash } = await callOrThrow(cluster, {
     node: issuer.id,
     method: "join.invite",

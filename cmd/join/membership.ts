@@ -122,12 +122,14 @@ export async function startCluster(
 ): Promise<readonly string[]> {
   const { cluster, request, env } = joining;
   const ping = { method: "node.ping", params: {}, deadlineMs: probeMs(joining) } as const;
-  const running = (await callEach(cluster, nodes, ping)).filter((one) => "ok" in one);
+  const running = (await callEach(cluster, nodes, ping)).filter((answer) => "ok" in answer);
   const servers = await readServers(joining, running.map(({ id }) => id));
-  const hasData = servers.some((one) => one.server !== null && !isEmpty(one));
+  const hasData = servers.some((node) => node.server !== null && !isEmpty(node));
   // An empty server beside one with data is still waiting for its copy.
-  const ready = servers.filter((one) => one.witness || one.server && !(hasData && isEmpty(one)));
-  const missing = nodes.filter((id) => !ready.some((one) => one.id === id));
+  const ready = servers.filter((node) =>
+    node.witness || node.server && !(hasData && isEmpty(node))
+  );
+  const missing = nodes.filter((id) => !ready.some((node) => node.id === id));
   if (missing.length > 0) return missing;
   if (hasData) {
     const plan = await callOrThrow(cluster, {

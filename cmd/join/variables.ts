@@ -12,11 +12,11 @@ export async function offerVariables(
 ): Promise<boolean> {
   let warning = "Cannot compare the MySQL variables with the primary's: run xenon doctor";
   try {
-    const seen = await readVariables(context);
+    const current = await readVariables(context);
     const differing = ([name, value]: [string, string]) =>
-      seen.members.filter(({ running }) => (running?.[name] ?? value) !== value);
-    const offered = Object.entries(seen.primary?.running ?? {}).filter((entry) =>
-      resultVariables.includes(entry[0]) && !(entry[0] in seen.list.variables) &&
+      current.members.filter(({ running }) => (running?.[name] ?? value) !== value);
+    const offered = Object.entries(current.primary?.running ?? {}).filter((entry) =>
+      resultVariables.includes(entry[0]) && !(entry[0] in current.list.variables) &&
       differing(entry).some(({ id }) => joined.includes(id))
     );
     if (offered.length === 0) return false;
@@ -34,7 +34,7 @@ export async function offerVariables(
       const question = "Set the primary's values on all members?";
       await requireConfirmation(context, { question, withoutTerminal: "refuse", next: "" });
     }
-    await setVariables(context, seen, { set });
+    await setVariables(context, current, { set });
     context.env.report("Set the primary's values for the cluster: xenon cluster set lists them");
     return true;
   } catch (error) {

@@ -25,15 +25,16 @@ export const rotateCommand = command({
     ];
     const key = `${account === "admin" ? "mysql" : account}.passwd-file`;
     const cluster = await openCluster(context);
-    const seen = await gather(cluster, queryDeadlineMs(context));
-    const problem = failuresIn(seen.nodes)[0] ?? featureRefusal(statusesOf(seen.nodes), "rotate") ??
-      primaryServesClients(seen);
+    const gathered = await gather(cluster, queryDeadlineMs(context));
+    const problem = failuresIn(gathered.nodes)[0] ??
+      featureRefusal(statusesOf(gathered.nodes), "rotate") ??
+      primaryServesClients(gathered);
     if (problem !== null) {
       throw new CommandError(`${failure}, and nothing was changed: ${problem}`, {
         next: `every member must take part: correct that, then run ${retry} again`,
       });
     }
-    const members = seen.nodes.map(({ id }) => id);
+    const members = gathered.nodes.map(({ id }) => id);
     const password = newPassword((await context.services.openSetup()).newSecret());
     const run = (step: Input<"password.step">["step"], ids = members, executed = "") => {
       const params = { account, step, password, members, executed };
@@ -45,14 +46,14 @@ export const rotateCommand = command({
       return callEachMember(cluster, ids, { call, failure, retry });
     };
     const logins = (await run("check")).flatMap(({ id, login }) => login ? { id, ...login } : []);
-    const accounts = [...new Set(logins.map((one) => one.accounts))];
+    const accounts = [...new Set(logins.map((login) => login.accounts))];
     if (!logins.some(({ hasPassword }) => hasPassword)) {
       return success(`Nothing was changed: ${accounts.join(", ")} has no password\n`);
     }
     if (accounts.length > 1 || logins.some(({ hasPassword }) => !hasPassword)) {
       throw new CommandError(`${failure}, and nothing was changed: the members' accounts differ`, {
-        details: logins.map((one) =>
-          `- ${one.id}: ${one.accounts}${one.hasPassword ? "" : ", no password"}`
+        details: logins.map((login) =>
+          `- ${login.id}: ${login.accounts}${login.hasPassword ? "" : ", no password"}`
         ),
         next: `give every member the same account and plugin, then run ${retry} again`,
       });
@@ -60,9 +61,11 @@ export const rotateCommand = command({
     await run("accept");
     await run("use");
     context.env.report("Every agent knows the old and the new password");
-    const [applied] = await run("apply", [seen.view.leader]);
+    const [applied] = await run("apply", [gathered.view.leader]);
     context.env.report(`Changed the password of ${accounts[0]} on the primary`);
-    const behind = (await run("finish", members, applied?.executed)).filter((one) => one.behind);
+    const behind = (await run("finish", members, applied?.executed)).filter((answer) =>
+      answer.behind
+    );
     return success(
       `Rotated the ${account} password; it is in each member's ${key}\n` +
         behind.map(({ id }) => `MySQL on ${id} has the old one until it applies the change\n`).join(

@@ -55,7 +55,7 @@ function pack(cells: readonly Named[], columns: number, tint: Tint): readonly st
 /** Word-wraps text and indents every line. */
 export function wrap(text: string, columns: number, indent = ""): readonly string[] {
   const lines: string[] = [];
-  for (const word of text.split(/\s+/).filter((one) => one !== "")) {
+  for (const word of text.split(/\s+/).filter((part) => part !== "")) {
     const longer = `${lines.at(-1)} ${word}`;
     if (lines.length > 0 && displayWidth(longer) <= columns) lines[lines.length - 1] = longer;
     else lines.push(indent + word);

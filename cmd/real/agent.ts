@@ -21,6 +21,6 @@ function withNextStep(error: unknown): unknown {
   const several = error instanceof AggregateError ? error.errors.map(String) : [];
   if (several.length < 2) return new CommandError(error.message, { next, cause: error.cause });
   const message = `Cannot start the agent: ${several.length} of its files are unusable`;
-  const details = several.map((one) => one.replace(/^Error: /, ""));
+  const details = several.map((text) => text.replace(/^Error: /, ""));
   return new CommandError(message, { next, details });
 }

@@ -79,7 +79,7 @@ function failureOf(pid: number, { failures, programs }: {
     });
   }
   const names = programs.map(({ name }) => name).join(", ");
-  const packages = programs.flatMap((one) => one.package === null ? [] : [one.package]);
+  const packages = programs.flatMap((program) => program.package === null ? [] : [program.package]);
   return new CommandError(`Cannot capture stack traces: none of ${names} is installed`, {
     next: `install one of the packages ${packages.join(", ")}`,
   });

@@ -117,9 +117,9 @@ async function changeMode(target: TlsMode, context: CommandContext): Promise<Out
   const deadlineMs = changeDeadlineMs(context);
   const modes = await callEach(cluster, ids, { method: "tls.status", params: {}, deadlineMs });
   // Turning TLS off on one node needs all others in "prefer" or "off", which the skipped nodes are.
-  const pending = modes.filter((one) => "failed" in one || one.ok.mode !== target).map(({ id }) =>
-    id
-  );
+  const pending = modes.filter((answer) => "failed" in answer || answer.ok.mode !== target).map((
+    { id },
+  ) => id);
   for (const [mode, write] of steps) {
     // Opened for each step, because this host's own configuration changes too.
     await callEachMember(await openCluster(context), pending, {
@@ -147,7 +147,9 @@ async function showStatus(context: CommandContext): Promise<Outcome> {
     const { mode, expiresAt, caExpiresAt, problems } = answer.ok;
     return { id, mode, expires: date(expiresAt), caExpires: date(caExpiresAt), problems };
   });
-  const problems = nodes.flatMap(({ id, problems }) => problems.map((one) => `${id}: ${one}`));
+  const problems = nodes.flatMap(({ id, problems }) =>
+    problems.map((problem) => `${id}: ${problem}`)
+  );
   const day = (time: string | null) => time?.slice(0, "YYYY-MM-DD".length) ?? "";
   const table = {
     header: ["ID", "Mode", "Certificate expires", "CA expires"],

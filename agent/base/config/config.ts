@@ -86,7 +86,9 @@ export function readConfigText(typed: string): DetailedResult {
       places.get(key.split(".")[0] ?? "") ?? { line: 0, column: 0 };
     list.push({ ...place, key, message });
   };
-  const values = new Map<string, Value | null>(settings.map((one) => [one.path, one.fallback]));
+  const values = new Map<string, Value | null>(
+    settings.map((setting) => [setting.path, setting.fallback]),
+  );
   const [given, converted] = [new Set<string>(), new Set<string>()];
   const take = (section: string, name: string, written: unknown) => {
     const path = `${section}.${name}`;

@@ -33,7 +33,7 @@ const setupCommands: Readonly<Record<string, string>> = {
 export function readWanted(path: string, typed: string): Wanted | Refused {
   const setting = findSetting(path);
   if (setting === undefined) {
-    const names = settings.map((one) => displayName(one.path));
+    const names = settings.map((setting) => displayName(setting.path));
     const nearest = names.find((name) => name.endsWith(`.${path}`)) ?? nearestName(path, names);
     const hint = nearest === null ? "xenon config show lists all" : `did you mean ${nearest}?`;
     return { refused: `There is no setting ${JSON.stringify(path)}: ${hint}` };
@@ -84,15 +84,18 @@ export function editSettings(
 ): { readonly text: string; readonly before: DetailedConfig["values"] } | Refused {
   const before = readConfigText(text);
   if (before.kind === "wrong") return { refused: hasErrors };
-  const due = wanted.filter((one) => before.values.get(pathOf(one)) !== one.value);
+  const due = wanted.filter((edit) => before.values.get(pathOf(edit)) !== edit.value);
   if (due.length > 0 && isJsonConfig(text)) {
     return {
       refused:
         "xenon does not edit a JSON configuration: run xenon config convert, and restart the agent with the new file",
     };
   }
-  const edited = due.reduce((all, one) => replaceValue(all, one) ?? addKey(all, one) ?? all, text);
-  const values = new Map(due.map((one) => [pathOf(one), one.value]));
+  const edited = due.reduce(
+    (all, edit) => replaceValue(all, edit) ?? addKey(all, edit) ?? all,
+    text,
+  );
+  const values = new Map(due.map((edit) => [pathOf(edit), edit.value]));
   const after = readConfigText(edited);
   if (after.kind === "wrong") {
     // An error without a key is a syntax error, caused by the edit and not by the value.
@@ -102,8 +105,8 @@ export function editSettings(
     [...before.values].every(([key, old]) => after.values.get(key) === (values.get(key) ?? old)) &&
     after.given.symmetricDifference(before.given.union(values)).size === 0
   ) return { text: edited, before: before.values };
-  const edits = due.map((one) =>
-    findSetting(pathOf(one))?.secret ? one.name : `${one.name} = ${JSON.stringify(one.value)}`
+  const edits = due.map((edit) =>
+    findSetting(pathOf(edit))?.secret ? edit.name : `${edit.name} = ${JSON.stringify(edit.value)}`
   );
   return {
     refused: `[${due[0]?.section}] uses TOML syntax that xenon cannot edit: ` +

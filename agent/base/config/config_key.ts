@@ -189,7 +189,9 @@ export function quantity(
     v.transform((value): unknown => typeof value === "string" ? parseQuantity(value, unit) : value),
     count(name, fallback, [min, max]).spec.shape,
   );
-  const [sample, from, to] = [fallback || 50, min, max].map((one) => formatQuantity(one, unit));
+  const [sample, from, to] = [fallback || 50, min, max].map((amount) =>
+    formatQuantity(amount, unit)
+  );
   const wanted = `a ${unit.kind} such as "${sample}", from ${from} to ${to} in whole ${unit.name}`;
   return key(name, fallback, { shape, wanted, unit }).plausibleFrom(Math.min(1000, fallback / 10));
 }

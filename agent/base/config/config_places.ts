@@ -21,8 +21,8 @@ export function findPlaces(text: string): ReadonlyMap<string, Place> {
 /** The first occurrence of the key or header on the given line. */
 export function findFirst(text: string, line: number): { path: string; line: number } | null {
   const lines = namedLines(text);
-  const path = lines.find((one) => one.line === line)?.path;
-  return lines.find((one) => one.path === path) ?? null;
+  const path = lines.find((named) => named.line === line)?.path;
+  return lines.find((named) => named.path === path) ?? null;
 }
 
 function namedLines(text: string): readonly Named[] {

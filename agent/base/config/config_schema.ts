@@ -446,7 +446,9 @@ export const settings: readonly Setting[] = Object.entries(sections).flatMap(([s
 
 /** Looks up `section.key` by its name or its alias. */
 export function findSetting(path: string): Setting | undefined {
-  return settings.find((one) => one.path === path || `${one.section}.${one.name}` === path);
+  return settings.find((setting) =>
+    setting.path === path || `${setting.section}.${setting.name}` === path
+  );
 }
 
 /** The documented spelling of `section.key`, for messages. */
@@ -456,7 +458,7 @@ export function displayName(path: string): string {
 }
 
 export function keyNames(section: string): readonly string[] {
-  return settings.filter((one) => one.section === section).map(({ name }) => name);
+  return settings.filter((setting) => setting.section === section).map(({ name }) => name);
 }
 
 /** An invalid list converts to an empty one; config_rules.ts reports it. */

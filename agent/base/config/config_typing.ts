@@ -112,7 +112,7 @@ function adviseOn(line: string): string {
     [];
   if (/[“”„‟‘’‚‛]/.test(line)) return 'use straight quotes (") instead of curly ones';
   if (sectionNames.includes(name)) return `write [${name}] on a line of its own`;
-  const keys = settings.filter((one) => one.name === name || one.alias === name);
+  const keys = settings.filter((setting) => setting.name === name || setting.alias === name);
   if (keys.length === 0) return "";
   if (sign !== "=") return `write ${name} = and then the value`;
   if (value === "") return `add a value after ${name} =, or remove the line`;

@@ -70,7 +70,9 @@ export class RunningConfig {
 
 function compare(used: DetailedConfig, written: DetailedConfig) {
   const changed = settings.filter(({ path }) => used.values.get(path) !== written.values.get(path));
-  const applied = new Set(changed.filter((one) => one.effect !== "restart").map((one) => one.path));
+  const applied = new Set(
+    changed.filter((setting) => setting.effect !== "restart").map((setting) => setting.path),
+  );
   let merged = merge(used, written, applied);
   // A value that is valid only together with a change that needs a restart must wait too.
   for (;;) {

@@ -11,7 +11,9 @@ export type Settings = ReadonlyMap<string, TomlValue>;
 export function renderSettings(settings: Settings, head?: string): string {
   const lines = head === undefined ? [] : [`# ${head}`];
   for (const section of sectionNames) {
-    const present = declared.filter((one) => one.section === section && settings.has(one.path));
+    const present = declared.filter((setting) =>
+      setting.section === section && settings.has(setting.path)
+    );
     if (present.length > 0) lines.push("", `[${section}]`);
     for (const setting of present) {
       const { path, name, alias } = setting;

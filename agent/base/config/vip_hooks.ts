@@ -36,7 +36,9 @@ export function findVip(start: string, stop: string): FoundVip | null {
   const move = first[0] ?? last[0];
   if (move === undefined) return null;
   const all = [...first, ...last];
-  const same = all.every((one) => one.address === move.address && one.interface === move.interface);
+  const same = all.every((other) =>
+    other.address === move.address && other.interface === move.interface
+  );
   const swapped = first.every(({ verb }) => verb === "remove") &&
     last.every(({ verb }) => verb === "add");
   const usual = first.every(({ verb }) => verb === "add") &&

@@ -25,7 +25,7 @@ export function otherSecretsIn(text: string): readonly Secret[] {
 }
 
 export function formatRing({ current, others }: SecretRing): string {
-  return formatPasswords([current, ...others].map((one) => one.reveal()));
+  return formatPasswords([current, ...others].map((known) => known.reveal()));
 }
 
 /** A password file has the same form during `mysql rotate`. */
@@ -34,7 +34,7 @@ export function formatPasswords(all: readonly string[]): string {
 }
 
 export function accepts({ current, others }: SecretRing, secret: Secret): boolean {
-  return [current, ...others].some((one) => one.reveal() === secret.reveal());
+  return [current, ...others].some((known) => known.reveal() === secret.reveal());
 }
 
 /** Repeating a step changes nothing. */
@@ -42,6 +42,8 @@ export function afterStep(ring: SecretRing, step: RotationStep, secret: Secret):
   if (step === "accept") {
     return accepts(ring, secret) ? ring : { ...ring, others: [...ring.others, secret] };
   }
-  const previous = [ring.current, ...ring.others].filter((one) => one.reveal() !== secret.reveal());
+  const previous = [ring.current, ...ring.others].filter((known) =>
+    known.reveal() !== secret.reveal()
+  );
   return { current: secret, others: step === "use" ? previous : [] };
 }

@@ -107,12 +107,14 @@ export async function checkConfigMode(path: string, config: Config): Promise<str
 export async function loadPasswords(source: SecretSource, key: string): Promise<PasswordRing> {
   if (source.kind === "inline") return new PasswordRing([source.secret.reveal()]);
   const { current, others } = await readSecretRing(source.path, key);
-  return new PasswordRing([current, ...others].map((one) => one.reveal()));
+  return new PasswordRing([current, ...others].map((secret) => secret.reveal()));
 }
 
 async function loadRpcSecret(path: string): Promise<SecretRing> {
   const ring = await readSecretRing(path, "rpc.secret-file");
-  const length = Math.min(...[ring.current, ...ring.others].map((one) => one.reveal().length));
+  const length = Math.min(
+    ...[ring.current, ...ring.others].map((secret) => secret.reveal().length),
+  );
   if (length >= RPC_SECRET_CHARACTERS_MIN) return ring;
   throw new Error(
     `Cannot use rpc.secret-file ${JSON.stringify(path)}: the secret has ${length} characters, ` +

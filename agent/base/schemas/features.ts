@@ -9,7 +9,7 @@ export function featureRefusal(
   statuses: readonly { readonly id: string; readonly features?: readonly string[] }[],
   feature: Feature,
 ): string | null {
-  const old = statuses.filter((one) => !one.features?.includes(feature)).map(({ id }) => id);
+  const old = statuses.filter((status) => !status.features?.includes(feature)).map(({ id }) => id);
   if (old.length === 0) return null;
   return `the xenon version on ${
     old.join(", ")

@@ -237,7 +237,9 @@ export const eventsSchema = v.fallback(v.pipe(v.array(eventSchema), v.readonly()
 
 /** Newest first, and each event once, because members keep copies of each other's events. */
 export function mergeEvents(events: readonly HistoryEvent[]): readonly HistoryEvent[] {
-  const unique = new Map(events.map((one) => [`${one.at} ${one.node} ${one.message}`, one]));
+  const unique = new Map(
+    events.map((event) => [`${event.at} ${event.node} ${event.message}`, event]),
+  );
   return [...unique.values()].sort((left, right) => right.at.localeCompare(left.at));
 }
 

@@ -48,12 +48,13 @@ const cachedCharactersMin = 1_024;
 /** Every heartbeat repeats the same few operations, which a long history makes expensive. */
 function cached<Result>(operation: (a: string, b: string) => Result, a: string, b: string): Result {
   if (a.length + b.length < cachedCharactersMin) return operation(a, b);
-  const at = recent.findLastIndex((one) =>
-    one.operation === operation && one.a === a && one.b === b
+  const at = recent.findLastIndex((cached) =>
+    cached.operation === operation && cached.a === a && cached.b === b
   );
   const [entry = { operation, a, b, result: operation(a, b) }] = at < 0 ? [] : recent.splice(at, 1);
   recent.push(entry);
-  const characters = () => recent.reduce((sum, one) => sum + one.a.length + one.b.length, 0);
+  const characters = () =>
+    recent.reduce((sum, cached) => sum + cached.a.length + cached.b.length, 0);
   while (recent.length > recentMax || characters() > recentCharactersMax) recent.shift();
   return entry.result as Result;
 }

@@ -44,8 +44,8 @@ export class ReaderTracker {
       return maybeMember && !known.has(readerName(reader)) ? [] : [reader];
     });
     const all = new Map(
-      [...before.map((one) => ({ ...one, connected: false })), ...connected]
-        .map((one) => [readerName(one), one]),
+      [...before.map((reader) => ({ ...reader, connected: false })), ...connected]
+        .map((reader) => [readerName(reader), reader]),
     );
     const kept = [...all].filter(([name, reader]) => {
       if (reader.connected || !this.#seenAt.has(name)) this.#seenAt.set(name, at);

@@ -191,7 +191,7 @@ function decodeError(error: Readonly<Record<string, unknown>>): DecodedAnswer {
     return { kind: "undecodable", message: "the answer is an error of an unknown kind" };
   }
   const reasons = isRecord(error.data) ? error.data.reasons : undefined;
-  const hasReasons = Array.isArray(reasons) && reasons.every((one) => typeof one === "string");
+  const hasReasons = Array.isArray(reasons) && reasons.every((item) => typeof item === "string");
   const answer = { name: found[0] as RpcErrorName, message: error.message };
   return { kind: "error", ...answer, ...(hasReasons ? { reasons } : {}) };
 }

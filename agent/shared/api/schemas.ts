@@ -235,13 +235,13 @@ export function encodeRelayed(result: CallResult): Body<typeof rpcAnswerSchema> 
 /** Of the names of errors, the API carries only "busy". */
 export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
   if (body.kind === "answered") return { ok: body.result };
-  const { because } = body;
+  const { because: message } = body;
   if (body.kind === "silent") {
     const kind = body.gone ? "refused" : body.late ? "timeout" : "unreachable";
-    return { failed: { kind, message: because } };
+    return { failed: { kind, message } };
   }
-  if (body.denied) return { failed: { kind: "denied", message: because } };
-  return errorResult(body.busy ? "busy" : "refused", because, body.reasons);
+  if (body.denied) return { failed: { kind: "denied", message } };
+  return errorResult(body.busy ? "busy" : "refused", message, body.reasons);
 }
 
 export type Body<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;

@@ -64,9 +64,9 @@ export function overviewOf(
     id,
     history: { number, reason, createdAt },
     ranges: ranges.slice(-listedMax),
-    backups: backups.slice(-listedMax).map((one) => ({
-      ...one,
-      excluded: one.excluded?.slice(0, entriesMax),
+    backups: backups.slice(-listedMax).map((backup) => ({
+      ...backup,
+      excluded: backup.excluded?.slice(0, entriesMax),
     })),
     lastDrill,
     gap: formatLine(subtract(unavailable, newest?.gtids ?? emptySet)),

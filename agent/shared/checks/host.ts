@@ -120,11 +120,11 @@ function notScanned(what: string) {
 
 const hostChecks: Checks<HostFacts> = {
   // This comes first, because a full disk may be why MySQL is down.
-  disk_nearly_full({ login, fullDirectory: scarceDirectory }) {
+  disk_nearly_full({ login, fullDirectory }) {
     if (login === null) return null;
-    return scarceDirectory === null
+    return fullDirectory === null
       ? passed("MySQL's disks have free space")
-      : diskFull(scarceDirectory);
+      : diskFull(fullDirectory);
   },
   agent_login_failed: ({ login }) =>
     login?.kind === "refused"
@@ -149,29 +149,33 @@ const hostChecks: Checks<HostFacts> = {
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { message: `another program listens at ${about}`, fix, about };
   },
-  folder_closed({ unwritableDirectories: closedDirectories, blockingProfile, config }) {
-    if (closedDirectories.length === 0 && blockingProfile !== null) {
+  folder_closed({ unwritableDirectories, blockingProfile, config }) {
+    if (unwritableDirectories.length === 0 && blockingProfile !== null) {
       return blockedByAppArmor(workDirectoryOf(config), blockingProfile);
     }
-    if (closedDirectories.length === 0) return passed("the agent can write its state and its log");
-    return closedDirectories.map(({ key, path }) => ({
+    if (unwritableDirectories.length === 0) {
+      return passed("the agent can write its state and its log");
+    }
+    return unwritableDirectories.map(({ key, path }) => ({
       message: `the directory ${path} (${key}) is not writable`,
       fix: `make it writable for the agent, or change ${key}`,
       about: key,
     }));
   },
-  clock_free({ clockSynchronized: clockKept }) {
-    if (clockKept === null) return null;
+  clock_free({ clockSynchronized }) {
+    if (clockSynchronized === null) return null;
     const message = "the clock is not synchronized, so logs of different nodes are hard to " +
       "compare; elections do not depend on it";
-    return clockKept ? passed("the clock is synchronized") : { message, fix: remedies.timeSync };
+    return clockSynchronized
+      ? passed("the clock is synchronized")
+      : { message, fix: remedies.timeSync };
   },
   timing: ({ config }) => checkTiming(config),
   virtual_address(host) {
     const { vip, raft } = host.config;
     if (vip === null || raft.witness) return null;
     const problems = [...virtualIpProblems(host, vip)];
-    if (problems.length > 0) return problems.map((one) => ({ ...one, about: vip.address }));
+    if (problems.length > 0) return problems.map((problem) => ({ ...problem, about: vip.address }));
     if (host.refusesClients) return passed(`${vip.address} fits ${vip.interface}`, vip.address);
     const message = `clients that connect while ${vip.address} moves wait for a second or longer`;
     const fix = "install the package nftables";
@@ -215,15 +219,15 @@ function needsXtrabackup(host: HostFacts): boolean {
   return !canClone(host, host.login.server) || host.config.backup.sshKey !== null;
 }
 
-function canClone({ rebuildTools: copies }: HostFacts, { facts }: ServerSettingFacts): boolean {
-  return has(facts.version, "the plugin clone") && copies?.clone === true;
+function canClone({ rebuildTools }: HostFacts, { facts }: ServerSettingFacts): boolean {
+  return has(facts.version, "the plugin clone") && rebuildTools?.clone === true;
 }
 
 function checkCopyTool(host: LoggedIn): Result | null {
-  const { rebuildTools: copies, server, config: { backup: { xtrabackupDirectory } } } = host;
-  if (copies === null) return null;
+  const { rebuildTools, server, config: { backup: { xtrabackupDirectory } } } = host;
+  if (rebuildTools === null) return null;
   if (!needsXtrabackup(host)) return passed("rebuilds and backups use the clone plugin");
-  const { xtrabackup, ssh, xbstream } = copies;
+  const { xtrabackup, ssh, xbstream } = rebuildTools;
   const incompatible = xtrabackup === null
     ? null
     : toolVersionProblem(xtrabackup, server.facts.version);
@@ -244,14 +248,14 @@ export function* virtualIpProblems(
   { addresses, addressPrograms, unit }: Pick<HostFacts, "addresses" | "addressPrograms" | "unit">,
   vip: NonNullable<HostFacts["config"]["vip"]>,
 ): Iterable<Result> {
-  const own = addresses.filter((one) =>
-    isOn(one, vip.interface) && !sameAddress(one.address, vip.address)
+  const own = addresses.filter((listed) =>
+    isOn(listed, vip.interface) && !sameAddress(listed.address, vip.address)
   );
   const inSubnet = own.some(({ address, prefix }) =>
     networkOf(vip.address, prefix) === networkOf(address, prefix)
   );
   if (own.length === 0) {
-    const names = [...new Set(addresses.map((one) => one.interface))].join(", ");
+    const names = [...new Set(addresses.map((listed) => listed.interface))].join(", ");
     const message = `the interface ${vip.interface} has no address, or does not exist`;
     yield { message, fix: `set vip.interface to one of: ${names}` };
   } else if (!inSubnet && !isIpv6(vip.address)) {

@@ -68,17 +68,19 @@ export function checkLogins(
     const fixedLater = login.errorNumber === noPlugin || wrongPassword.has(login.errorNumber);
     return !fixedLater || target.id === primary;
   };
-  const failed = outcomes.filter((one) => one.failures > 0 && !isUnconfirmed(one) && matters(one));
+  const failed = outcomes.filter((outcome) =>
+    outcome.failures > 0 && !isUnconfirmed(outcome) && matters(outcome)
+  );
   const atReplicas = outcomes.filter(({ target }) =>
     target.kind === "member" && target.id !== primary
   );
   // If at least half of them accept the login, the next primary still finds enough replicas.
   const tolerable =
-    2 * atReplicas.filter((one) => failed.includes(one)).length <= atReplicas.length;
-  return failed.map((one) =>
-    tolerable && atReplicas.includes(one)
-      ? { ...findingOf(one), countsAt: Infinity }
-      : findingOf(one)
+    2 * atReplicas.filter((outcome) => failed.includes(outcome)).length <= atReplicas.length;
+  return failed.map((outcome) =>
+    tolerable && atReplicas.includes(outcome)
+      ? { ...findingOf(outcome), countsAt: Infinity }
+      : findingOf(outcome)
   );
 }
 

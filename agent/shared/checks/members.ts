@@ -118,12 +118,15 @@ export function ownConflicts(
   // Both nodes report a duplicate ID. Only the minority reports a differing setting.
   const own = all.filter(({ name, about }) =>
     name !== "settings_differ" ||
-    2 * all.filter((one) => one.about === about).length > others.length
+    2 * all.filter((conflict) => conflict.about === about).length > others.length
   );
   const since = durations.update(own.map(describe), at);
-  return own.map((one) => {
-    if (one.name !== "settings_differ") return one;
-    return { ...one, countsAt: isTiming(one) ? Infinity : since(describe(one)) + rollingChangeMs };
+  return own.map((conflict) => {
+    if (conflict.name !== "settings_differ") return conflict;
+    return {
+      ...conflict,
+      countsAt: isTiming(conflict) ? Infinity : since(describe(conflict)) + rollingChangeMs,
+    };
   });
 }
 

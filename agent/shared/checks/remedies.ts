@@ -44,7 +44,7 @@ export function slowLogin(greetingMs: number, node?: string): Result {
 }
 
 export function listensLocally({ bindAddress }: Pick<ListenAddress, "bindAddress">): boolean {
-  return bindAddress.split(",").every((one) => isLoopback(one.trim()));
+  return bindAddress.split(",").every((address) => isLoopback(address.trim()));
 }
 
 export function loopbackOnly(listenAddress: ListenAddress, node?: string): Result | null {

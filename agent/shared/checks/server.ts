@@ -17,7 +17,9 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
     yield { name: "replica_skips_changes", ...result, countsAt: Infinity };
   }
   const plugins = { source: facts.semiSyncSource, replica: facts.semiSyncReplica };
-  const missing = Object.entries(plugins).flatMap(([name, one]) => one.installed ? [] : [name]);
+  const missing = Object.entries(plugins).flatMap(([name, plugin]) =>
+    plugin.installed ? [] : [name]
+  );
   if (acknowledges && missing.length > 0) {
     const message = `semi-sync is not installed (${missing.join(" and ")} plugin)`;
     yield { name: "semi_sync_missing", message, fix: "check plugin_dir and MySQL's error log" };

@@ -34,7 +34,9 @@ function* required({ facts, untouched, address }: ServerSettingFacts): Recommend
   );
   yield* unmet;
   for (const name of ["gtid_mode", "enforce_gtid_consistency", "log_bin", "performance_schema"]) {
-    if (!unmet.some((one) => one.name === name)) yield { name, value: "ON", problem: null };
+    if (!unmet.some((variable) => variable.name === name)) {
+      yield { name, value: "ON", problem: null };
+    }
   }
   if (facts.serverId === 0) return;
   const problem = untouched.has("server_id")
@@ -69,14 +71,14 @@ function* durability({ facts, followerSets }: ServerSettingFacts): Recommendatio
   const { syncBinlog, flushLogAtTrxCommit, relayLogRecovery, syncRelayLog } = facts.durability;
   // An operator who relaxes sync_binlog on replicas accepts that a host crash makes them uncertain.
   const relaxed = followerSets.has("sync_binlog");
-  const one = { value: "1", live: true };
+  const durable = { value: "1", live: true };
   yield expect(
-    { name: "sync_binlog", ...one },
+    { name: "sync_binlog", ...durable },
     relaxed ? 1 : syncBinlog,
     "a host crash can lose commits",
   );
   yield expect(
-    { name: "innodb_flush_log_at_trx_commit", ...one },
+    { name: "innodb_flush_log_at_trx_commit", ...durable },
     flushLogAtTrxCommit,
     "a host crash can lose rows of transactions that stay in the binary log and the GTID set",
   );
@@ -108,8 +110,7 @@ function* durability({ facts, followerSets }: ServerSettingFacts): Recommendatio
 const workersMin = 16;
 
 function* replication(
-  { facts: { version, replication }, variables, startsReadOnly: startsClosed, untouched }:
-    ServerSettingFacts,
+  { facts: { version, replication }, variables, startsReadOnly, untouched }: ServerSettingFacts,
 ): Recommendations {
   const word = has(version, "variables with replica and source") ? "replica" : "slave";
   const name = `${word}_parallel_workers`;
@@ -138,7 +139,7 @@ function* replication(
   if (has(version, "SET PERSIST")) return;
   const problem = `no option file sets super_read_only, and MySQL ${version.text} cannot persist ` +
     "it: if started without the agent, the server accepts errant writes";
-  yield { name: "super_read_only", value: "ON", problem: startsClosed ? null : problem };
+  yield { name: "super_read_only", value: "ON", problem: startsReadOnly ? null : problem };
 }
 
 function expect(

@@ -19,13 +19,13 @@ export interface AccessResult {
 
 export async function setAccess(
   cluster: Cluster,
-  seen: ClusterView,
+  gathered: ClusterView,
   { deadlineMs, force, ...params }: Params<"cluster.setAccess"> & { readonly deadlineMs: number },
 ): Promise<AccessResult> {
-  const { view, nodes } = seen;
+  const { view, nodes } = gathered;
   const cannot = `Cannot make the cluster ${params.readOnly ? "read-only" : "writable"}`;
   if (view?.role !== "LEADER") {
-    throw new Refusal(`${cannot}. ${assessCluster(seen).message}`, {
+    throw new Refusal(`${cannot}. ${assessCluster(gathered).message}`, {
       next: "run xenon why, and repeat the command once there is a primary",
     });
   }

@@ -25,25 +25,25 @@ export interface Rating {
 const recommendedVoters = 3;
 
 /** The verdict, and everything that needs an operator's attention. */
-export function assess(seen: ClusterView): { verdict: Verdict; advice: readonly Advice[] } {
-  const verdict = assessCluster(seen);
+export function assess(gathered: ClusterView): { verdict: Verdict; advice: readonly Advice[] } {
+  const verdict = assessCluster(gathered);
   const all = [
-    ...seen.nodes.flatMap((node) => assessMember(seen, node).advice),
-    ...tooFewVoters(seen),
-    ...zoneAdvice(seen),
-    ...failedSwitchover(seen),
+    ...gathered.nodes.flatMap((node) => assessMember(gathered, node).advice),
+    ...tooFewVoters(gathered),
+    ...zoneAdvice(gathered),
+    ...failedSwitchover(gathered),
   ];
-  const outage = outageAdvice(seen, verdict);
+  const outage = outageAdvice(gathered, verdict);
   const isNew = ({ node, name }: Advice) =>
     !outage.some((advice) => advice.node === node && advice.name === name);
   return { verdict, advice: [...all.filter(isNew), ...outage] };
 }
 
 export function assessMember(
-  seen: ClusterView,
+  gathered: ClusterView,
   node: StatusResult,
 ): { rating: Rating; advice: readonly Advice[] } {
-  const problems = problemsOf(node, seen);
+  const problems = problemsOf(node, gathered);
   const advice = problems.map(({ state: _, ...problem }) => ({ node: node.id, ...problem }));
   const state = problems.find(({ state }) => state)?.state;
   if (state || "failed" in node) return { rating: rating(...state ?? ["bad", ""]), advice };

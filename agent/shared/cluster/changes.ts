@@ -74,7 +74,7 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
       at: won.at,
       leader: won.node,
       before: before?.id ?? null,
-      cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : describeCause(end),
+      cause: won.forced ? forcedCause : end === undefined ? observedCause(won) : describeCause(end),
       opened: won.openMs !== null,
       downtime: downtimeOf(won, end, own),
       votes: won.votes,
@@ -113,7 +113,10 @@ function reconstructed(won: readonly Won[], lost: readonly Lost[]): readonly Cha
     if (![...won, ...lost].some(({ term }) => term < leader.term)) return [];
     const own = lost.find((part) => part.node === leader.id && part.term === leader.term);
     const former = lost.filter(({ term }) => term < leader.term)
-      .reduce<Lost | null>((last, one) => last !== null && last.term > one.term ? last : one, null);
+      .reduce<Lost | null>(
+        (last, record) => last !== null && last.term > record.term ? last : record,
+        null,
+      );
     const downtimeMs = former?.downtimeMs ?? null;
     return [{
       term: leader.term,
@@ -168,7 +171,7 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
 }
 
 /** The cause as the elected node saw it, if the previous leader left no record. */
-function seenCause({ before, stood, unreachableMs }: Won): Cause {
+function observedCause({ before, stood, unreachableMs }: Won): Cause {
   const who = before?.id ?? "the previous leader";
   const silence = unreachableMs === null ? "" : ` for ${seconds(unreachableMs)}`;
   const messages = {

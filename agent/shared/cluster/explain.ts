@@ -29,9 +29,9 @@ export interface Explained<V = Verdict> {
 }
 
 /** `last` is the most recent failover or switchover. */
-export function explainCluster(seen: ClusterView, last: Change | null): Explained {
-  const { verdict, advice } = assess(seen);
-  const { nodes, view } = seen;
+export function explainCluster(gathered: ClusterView, last: Change | null): Explained {
+  const { verdict, advice } = assess(gathered);
+  const { nodes, view } = gathered;
   // While the primary is writable, only the nodes that need attention are listed.
   const shown = verdict.name === "writes_open" || verdict.name === "read_only"
     ? nodes.filter(({ id }) => advice.some(({ node }) => node === id))
@@ -45,7 +45,7 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
     title: "Last change of primary",
     lines: lastChangeLines(last && view?.upstream ? { ...last, downtime: null } : last),
   };
-  const zones = zoneLosses(seen);
+  const zones = zoneLosses(gathered);
   const common = {
     verdict,
     pause: pauseOf(nodes),
@@ -61,8 +61,8 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
     return { verdict, sections: [statuses, changed, remedies], value };
   }
   const leads = view.role === "LEADER";
-  const next = nextLeader(seen, leads ? [view.id] : []);
-  const losses = nextLosses(seen);
+  const next = nextLeader(gathered, leads ? [view.id] : []);
+  const losses = nextLosses(gathered);
   const title = leads ? `Candidates to replace ${view.id}` : "Candidates in an election now";
   return {
     verdict,
@@ -70,10 +70,10 @@ export function explainCluster(seen: ClusterView, last: Change | null): Explaine
       statuses,
       changed,
       { title, lines: outlookLines(next) },
-      { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, seen)) },
+      { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, gathered)) },
       {
         title: "Zones",
-        lines: zoneLines(seen).map((message) => ({ node: "", message })),
+        lines: zoneLines(gathered).map((message) => ({ node: "", message })),
       },
       remedies,
     ],
@@ -116,16 +116,18 @@ function candidateLine(
   return { node: id, message: `${rank}${describePolicy(policy)}` };
 }
 
-function lossLine({ node, then, successor, warning, ...loss }: Loss, seen: ClusterView): Line {
+function lossLine({ node, then, successor, warning, ...loss }: Loss, gathered: ClusterView): Line {
   if (then === "another_leads") {
     const message = warning === undefined
       ? `${successor} takes over within seconds${describeDependency(loss)}`
       : `${successor} may take over, but has a health warning: ${warning}`;
     return { node, message };
   }
-  const voter = seen.view !== null && unavailableVoters(seen) !== 0 ? "it or another voter" : "it";
+  const voter = gathered.view !== null && unavailableVoters(gathered) !== 0
+    ? "it or another voter"
+    : "it";
   const until = then === "writes_go_on" ? describeDependency(loss) : ` until ${voter} is back`;
-  return { node, message: lossImpacts(seen)[then] + until };
+  return { node, message: lossImpacts(gathered)[then] + until };
 }
 
 /** One element of `nodes` in the JSON output. */
@@ -145,12 +147,12 @@ interface NodeVerdict {
 }
 
 /** `xenon why NODE`: one node's state, whether it could be promoted, and what to do about it. */
-export function explainNode(seen: ClusterView, node: StatusResult): Explained<NodeVerdict> {
-  const verdict = assessNode(seen, node);
-  const { advice } = assessMember(seen, node);
-  const losses = seen.view === null ? [] : nextLosses(seen);
+export function explainNode(gathered: ClusterView, node: StatusResult): Explained<NodeVerdict> {
+  const verdict = assessNode(gathered, node);
+  const { advice } = assessMember(gathered, node);
+  const losses = gathered.view === null ? [] : nextLosses(gathered);
   const own = losses.filter((loss) => loss.node === node.id);
-  const whole = assessCluster(seen);
+  const whole = assessCluster(gathered);
   const remedies = advice.length === 0 ? [{ node: "", message: "Nothing: it is healthy" }] : advice;
   return {
     verdict,
@@ -158,7 +160,7 @@ export function explainNode(seen: ClusterView, node: StatusResult): Explained<No
       { title: "Status", lines: [{ node: "", message: statusMessage(node) }] },
       {
         title: "If it fails",
-        lines: own.map((loss) => ({ ...lossLine(loss, seen), node: "" })),
+        lines: own.map((loss) => ({ ...lossLine(loss, gathered), node: "" })),
       },
       { title: "Cluster", lines: [{ node: "", message: whole.message }] },
       { title: "What to do", lines: remedies.map(({ message }) => ({ node: "", message })) },
@@ -167,26 +169,26 @@ export function explainNode(seen: ClusterView, node: StatusResult): Explained<No
   };
 }
 
-function assessNode(seen: ClusterView, node: StatusResult): NodeVerdict {
+function assessNode(gathered: ClusterView, node: StatusResult): NodeVerdict {
   const { id } = node;
-  if ("failed" in node || seen.view === null) {
+  if ("failed" in node || gathered.view === null) {
     const reason = "failed" in node ? oneLine(node.failed.message) : "";
     return { name: "node_silent", message: `${id} is unreachable: ${reason}` };
   }
-  const { view } = seen;
+  const { view } = gathered;
   if (id === view.id && view.role === "LEADER") {
-    return { name: "node_leads", message: assessCluster(seen).message };
+    return { name: "node_leads", message: assessCluster(gathered).message };
   }
   const leads = view.role === "LEADER";
-  const { rating, advice } = assessMember(seen, node);
+  const { rating, advice } = assessMember(gathered, node);
   const unhealthy = { name: "node_unwell", message: `${id}: ${rating.message}` } as const;
   if (id === view.witness) {
     return advice.length > 0
       ? unhealthy
       : { name: "node_well", message: `${id} is a voting witness` };
   }
-  if (leads && rateReplication(seen, node).level === "bad") return unhealthy;
-  const { chances } = nextLeader(seen, leads ? [view.id] : []);
+  if (leads && rateReplication(gathered, node).level === "bad") return unhealthy;
+  const { chances } = nextLeader(gathered, leads ? [view.id] : []);
   const blocker = chances.find((chance) => chance.id === id)?.blocker ?? null;
   const role = leads ? `is a replica of ${view.id}` : "has no primary to replicate from";
   if (blocker !== null) {

@@ -152,12 +152,12 @@ function missingTransactions(
   { id, ok: status }: Answered,
   { voting, view }: Others,
 ): Blocker | null {
-  const candidate = gtidPositions.union(heldBy(status), position(status.errant));
+  const candidate = gtidPositions.union(votingPosition(status), position(status.errant));
   const refusals = voting.flatMap((voter) => {
     if (voter.id === id) return [];
     // A diverged voter first passes on the transactions that only it has, then transfers the leadership.
     if (voter.ok.unfit?.reasons[0]?.name === "diverged") return [];
-    const promised = heldBy(voter.ok);
+    const promised = votingPosition(voter.ok);
     const refused = dataRefusal({ positions: gtidPositions }, view.cluster ?? "", {
       candidate,
       promised,
@@ -174,7 +174,7 @@ function missingTransactions(
 }
 
 /** The set that voters compare: executed plus retrieved, without errant transactions. */
-export function heldBy({ mysql, errant }: NodeStatus): Position {
+export function votingPosition({ mysql, errant }: NodeStatus): Position {
   const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
   return gtidPositions.subtract(all, position(errant));
 }

@@ -98,15 +98,20 @@ export interface ZoneLoss extends Omit<Loss, "node"> {
 const unprotected = new Set(["semi_sync_loose", "outsider_acknowledges"]);
 
 /** Empty without zones, and if writes are down already. */
-export function zoneLosses(seen: ClusterView): readonly ZoneLoss[] {
-  if (!hasServingPrimary(seen)) return [];
-  const { view } = seen;
-  const voters = statusesOf(seen.nodes).filter(({ id, zone }) =>
+export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
+  if (!hasServingPrimary(gathered)) return [];
+  const { view } = gathered;
+  const voters = statusesOf(gathered.nodes).filter(({ id, zone }) =>
     view.voters.includes(id) && zone !== ""
   );
   return [...Map.groupBy(voters, ({ zone }) => zone)].map(([zone, members]) => {
     const nodes = members.map(({ id }) => id);
-    return { zone, nodes, ...effectOfLosing(seen, nodes), lossless: isLossless(seen, nodes) };
+    return {
+      zone,
+      nodes,
+      ...effectOfLosing(gathered, nodes),
+      lossless: isLossless(gathered, nodes),
+    };
   });
 }
 
@@ -136,10 +141,10 @@ export function lossImpacts({ view }: ClusterView) {
 }
 
 /** One line for each zone. */
-export function zoneLines(seen: ClusterView): readonly string[] {
-  return zoneLosses(seen).map(({ zone, then, successor, warning, lossless, ...loss }) => {
+export function zoneLines(gathered: ClusterView): readonly string[] {
+  return zoneLosses(gathered).map(({ zone, then, successor, warning, lossless, ...loss }) => {
     const writes = {
-      ...lossImpacts(seen),
+      ...lossImpacts(gathered),
       another_leads: `${successor} ${
         warning === undefined ? "takes over" : `may take over (${warning})`
       }`,
@@ -150,9 +155,9 @@ export function zoneLines(seen: ClusterView): readonly string[] {
 }
 
 /** A warning for a layout over several zones that protects less than it appears to. */
-export function zoneAdvice(seen: ClusterView): readonly Advice[] {
-  const { view } = seen;
-  const losses = zoneLosses(seen);
+export function zoneAdvice(gathered: ClusterView): readonly Advice[] {
+  const { view } = gathered;
+  const losses = zoneLosses(gathered);
   // A reduced failure tolerance has its own advice.
   if (view === null || losses.length < 2 || view.margin.reasons.length > 0) return [];
   return losses.filter(({ lossless }) => !lossless).map(({ zone }) => ({

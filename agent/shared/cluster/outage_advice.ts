@@ -8,10 +8,10 @@ import { type ClusterView, type Gathered, statusesOf } from "./gather.ts";
 import {
   cannotWriteState,
   canStand,
-  heldBy,
   isCrashing,
   isUncertain,
   nextLeader,
+  votingPosition,
 } from "./next_leader.ts";
 import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
@@ -27,8 +27,8 @@ export function outageAdvice(cluster: ClusterView, { name }: Verdict): readonly 
   }
   const statuses = statusesOf(nodes);
   const target = bestTarget(statuses);
-  const doubtful = statuses.some((status) => isUncertain(status) || isCrashing(status));
-  if (target === undefined || nextLeader(cluster).winner !== null && !doubtful) return [];
+  const unreliable = statuses.some((status) => isUncertain(status) || isCrashing(status));
+  if (target === undefined || nextLeader(cluster).winner !== null && !unreliable) return [];
   const forced = lastResorts(cluster, target, "forced_failover");
   if (hasFailedApplier(target)) return [...cancelJobs(cluster), ...forced];
   const noQuorum = name === "majority_silent";
@@ -89,8 +89,8 @@ function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
   const ranks = (status: NodeStatus) => [
     Number(!isCrashing(status) && !cannotWriteState(status)),
     status.mysql.state !== "ALIVE" ? 2 : canStand(status) ? 3 : Number(!hasFailedApplier(status)),
-    gtidPositions.markerTerm(heldBy(status), status.cluster ?? ""),
-    Number(count(parse(hasFailedApplier(status) ? status.mysql.executed : heldBy(status)))),
+    gtidPositions.markerTerm(votingPosition(status), status.cluster ?? ""),
+    Number(count(parse(hasFailedApplier(status) ? status.mysql.executed : votingPosition(status)))),
     Number(status.voters.includes(status.id)),
     status.priority,
   ];
@@ -108,7 +108,7 @@ function lastResorts({ nodes }: Gathered, target: NodeStatus, name: string): rea
   const discards = hasFailedApplier(target);
   const ahead = statusesOf(others).filter((status) =>
     target.role !== "LEADER" && !isFailing(status) && !canStand(status) &&
-    !gtidPositions.contains(heldBy(target), heldBy(status))
+    !gtidPositions.contains(votingPosition(target), votingPosition(status))
   ).map(({ id }) => id);
   if (evicted.length + ahead.length === 0 && !discards) return [];
   const lost = others.filter((node) => "failed" in node).map(({ id }) => id);

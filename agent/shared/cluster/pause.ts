@@ -43,40 +43,40 @@ const repeat = "check xenon cluster status, then repeat the command";
 /** Starts a pause, or replaces the current one. */
 export async function startPause(
   cluster: Cluster,
-  seen: ClusterView,
+  gathered: ClusterView,
   pause: Pause,
 ): Promise<PauseResult> {
-  if (!hasServingPrimary(seen)) {
+  if (!hasServingPrimary(gathered)) {
     throw new Refusal(
-      `Cannot pause failovers without a writable primary. ${assessCluster(seen).message}`,
+      `Cannot pause failovers without a writable primary. ${assessCluster(gathered).message}`,
       {
         next: "run xenon why, and pause them once there is a primary",
       },
     );
   }
   const { forMs, reason, date, dryRun } = pause;
-  const stored = await store(cluster, seen, pause);
+  const stored = await store(cluster, gathered, pause);
   const until = new Date(date + forMs).toISOString();
   const message =
     `Failovers ${dryRun ? "would be" : "are"} paused for ${formatDuration(forMs)}, until ${
       timeOf(until)
     }: ` +
-    `${seen.view.id} remains the primary, and no replica is promoted automatically`;
+    `${gathered.view.id} remains the primary, and no replica is promoted automatically`;
   return { paused: true, until, reason, message, ...stored };
 }
 
 /** Ends a pause or a cooldown. If there is no primary, an election follows. */
 export async function endPause(
   cluster: Cluster,
-  seen: ClusterView,
+  gathered: ClusterView,
   options: PauseOptions,
 ): Promise<PauseResult> {
-  await refuseDuringRelease(cluster, seen);
-  const stored = await store(cluster, seen, { ...options, forMs: 0, reason: "" });
+  await refuseDuringRelease(cluster, gathered);
+  const stored = await store(cluster, gathered, { ...options, forMs: 0, reason: "" });
   const ends = options.dryRun ? "would end" : "has ended";
-  const message = pauseOf(seen.nodes) !== null
+  const message = pauseOf(gathered.nodes) !== null
     ? `The pause ${ends}: automatic failover is on`
-    : seen.view?.cooldown
+    : gathered.view?.cooldown
     ? `The cooldown ${ends}: a slow primary is replaced as usual`
     : "Failovers were not paused";
   return { paused: false, until: null, reason: "", message, ...stored };
@@ -107,13 +107,13 @@ async function refuseDuringRelease(cluster: Cluster, { nodes }: ClusterView): Pr
 /** A quorum must store it, so that every election includes a voter that knows of it. */
 async function store(
   cluster: Cluster,
-  seen: ClusterView,
+  gathered: ClusterView,
   { forMs, reason, date, deadlineMs, dryRun }: Pause,
 ): Promise<Pick<PauseResult, "told" | "unreachable">> {
-  const { nodes, view } = seen;
+  const { nodes, view } = gathered;
   const cannot = `Cannot ${forMs === 0 ? "resume" : "pause"} failovers`;
   if (view === null) {
-    throw new Refusal(`${cannot}: ${assessCluster(seen).message}`, { next: repeat });
+    throw new Refusal(`${cannot}: ${assessCluster(gathered).message}`, { next: repeat });
   }
   const reachable = statusesOf(nodes);
   const old = reachable.filter(({ pause }) => pause === undefined).map(({ id }) => id);

@@ -41,7 +41,7 @@ export function applyAddresses(stored: Stored, addresses: Addresses): Stored {
   // Only a promotion can create the new replication accounts: on a resumed primary, that commit would
   // wait for the replicas that need them.
   const { term, resigned, member, lastLeader } = stored.durable;
-  const self = membership.members.find((one) => one.member === member)?.id;
+  const self = membership.members.find((entry) => entry.member === member)?.id;
   const ended = lastLeader?.term === term && lastLeader.id === self;
   return {
     ...renamed,

@@ -41,32 +41,36 @@ export async function planRestart(
     readonly ownJob?: number;
   },
 ): Promise<RestartPlan> {
-  const seen = await gatherCluster(cluster, restartCallMs);
-  if (seen.view === null || primaryServesClients(seen) !== null) {
-    const message = `Cannot restart the cluster without a primary. ${assessCluster(seen).message}`;
+  const gathered = await gatherCluster(cluster, restartCallMs);
+  if (gathered.view === null || primaryServesClients(gathered) !== null) {
+    const message = `Cannot restart the cluster without a primary. ${
+      assessCluster(gathered).message
+    }`;
     throw new Refusal(message, { next: "run xenon why, or xenon mysql restart for one server" });
   }
-  const { members, witness, id: primary } = seen.view;
+  const { members, witness, id: primary } = gathered.view;
   const unknown = request.skip.find((id) => !members.includes(id));
   if (unknown !== undefined) {
     throw new Refusal(`${unknown} is not a member`, { next: `name ${listed(members, "or")}` });
   }
-  refuseIf((await runningJobs(cluster, seen, ownJob)).map(describeJob));
+  refuseIf((await runningJobs(cluster, gathered, ownJob)).map(describeJob));
   const included = members.filter((id) => !request.skip.includes(id));
   const inspections = await inspect(cluster, included, request);
-  const down = statusesOf(seen.nodes).filter(isDown).map(({ id }) => id);
+  const down = statusesOf(gathered.nodes).filter(isDown).map(({ id }) => id);
   const needsRestart = (id: string) => down.includes(id) || !!inspections.get(id)?.pending.length;
   const alreadyRestarted = unfinishedRun([...inspections.values()], request, date)
     .filter((id) => included.includes(id) && !needsRestart(id));
   const selected = included.filter((id) =>
     id !== witness && !alreadyRestarted.includes(id) && (!request.pending || needsRestart(id))
   );
-  const ordered = restartOrder(seen, selected);
-  const warnings = ordered.flatMap(({ id }) => writeOutage(seen, id, selected) ?? []);
+  const ordered = restartOrder(gathered, selected);
+  const warnings = ordered.flatMap(({ id }) => writeOutage(gathered, id, selected) ?? []);
   refuseIf([
-    ...selected.flatMap((id) => inspections.get(id)?.problems.map((one) => `${id}: ${one}`) ?? []),
-    ...seen.nodes.filter(({ id }) => included.includes(id)).flatMap((node) =>
-      ("ok" in node ? operatorHold(node.ok) : unhealthy(node, seen.view)) ?? []
+    ...selected.flatMap((id) =>
+      inspections.get(id)?.problems.map((problem) => `${id}: ${problem}`) ?? []
+    ),
+    ...gathered.nodes.filter(({ id }) => included.includes(id)).flatMap((node) =>
+      ("ok" in node ? operatorHold(node.ok) : unhealthy(node, gathered.view)) ?? []
     ),
     ...request.force ? [] : warnings.map((warning) => `${warning}; --force accepts that`),
   ]);
@@ -142,17 +146,17 @@ export function restartOrder({ nodes, view }: Gathered, ids: readonly string[]):
 
 /** Why writes would stop without this server, or null. The `expected` ones count as running. */
 export function writeOutage(
-  seen: Gathered,
+  gathered: Gathered,
   id: string,
   expected: readonly string[] = [],
 ): string | null {
-  const { role, leader, quorum, voters } = seen.view;
-  const running = statusesOf(seen.nodes).filter((status) =>
+  const { role, leader, quorum, voters } = gathered.view;
+  const running = statusesOf(gathered.nodes).filter((status) =>
     voters.includes(status.id) && (receiverRuns(status) || expected.includes(status.id))
   );
   if (role !== "LEADER" || !running.some((status) => status.id === id)) return null;
   const outage = `Writes stop while MySQL on ${id} restarts, because`;
-  if (id === leader && !hasSuccessor(seen)) return `${outage} no replica can take over`;
+  if (id === leader && !hasSuccessor(gathered)) return `${outage} no replica can take over`;
   // One of the others is the primary.
   const replicas = running.length - 2;
   return replicas < quorum.k ? `${outage} too few replicas remain to acknowledge` : null;

@@ -42,16 +42,16 @@ const pollMs = 100;
 const candidatesMs = 10_000;
 
 /** Only the leader knows how far each replica is. */
-export async function askCandidates(cluster: Cluster, seen: ClusterView): Promise<Candidates> {
-  if (!hasServingPrimary(seen)) {
+export async function askCandidates(cluster: Cluster, gathered: ClusterView): Promise<Candidates> {
+  if (!hasServingPrimary(gathered)) {
     throw new Refusal(
-      `Cannot switch over without a writable primary. ${assessCluster(seen).message}`,
+      `Cannot switch over without a writable primary. ${assessCluster(gathered).message}`,
       {
         next: "run xenon why",
       },
     );
   }
-  const { id: leader, term } = seen.view;
+  const { id: leader, term } = gathered.view;
   const call = { method: "raft.successors", params: {}, deadlineMs: candidatesMs } as const;
   const answer = await callPeer(cluster, leader, call);
   if ("ok" in answer) return { leader, term, ...answer.ok };
@@ -65,18 +65,18 @@ export async function askCandidates(cluster: Cluster, seen: ClusterView): Promis
 /** Without a `target` the leader's first choice is used. Changes nothing. */
 export async function planSwitchover(
   cluster: Cluster,
-  seen: ClusterView,
+  gathered: ClusterView,
   target: string | undefined,
 ): Promise<SwitchoverPlan> {
-  const answer = await askCandidates(cluster, seen);
+  const answer = await askCandidates(cluster, gathered);
   const warnings = new Map<string, readonly SuccessorWarning[]>();
   const successors = await Promise.all(answer.successors.map(async (successor) => {
     const { id, refused } = successor;
     const onHost = refused === null && id === (target ?? id)
       ? await hostWarnings(cluster, successor)
       : [];
-    const advice = seen.nodes.filter((node) => node.id === id)
-      .flatMap((node) => assessMember(seen, node).advice);
+    const advice = gathered.nodes.filter((node) => node.id === id)
+      .flatMap((node) => assessMember(gathered, node).advice);
     const all = [
       ...advice,
       ...onHost.filter((own) => !advice.some(({ name }) => name === own.name)),
@@ -86,7 +86,7 @@ export async function planSwitchover(
     const blocker = switchoverBlocker(all) ??
       all.find(({ name }) => refused && name === "applier_blocked");
     // A heartbeat has only one of the member's reasons.
-    const { unfit } = statusesOf(seen.nodes).find((status) => status.id === id) ?? {};
+    const { unfit } = statusesOf(gathered.nodes).find((status) => status.id === id) ?? {};
     if (blocker === undefined) {
       if (!unfit || refused?.reasons[0]?.name !== "successor_unfit") return successor;
       const message = `${id} cannot become the primary: ${unfit.sentence}`;
@@ -106,7 +106,7 @@ export async function planSwitchover(
     ...candidates,
     to,
     warnings: warnings.get(to) ?? [],
-    ...seen.view?.readOnly && { readOnly: true },
+    ...gathered.view?.readOnly && { readOnly: true },
   };
 }
 
@@ -205,8 +205,8 @@ async function measuredDowntime(
   { now, sleep }: Timing,
 ): Promise<number | null> {
   return await pollUntil({ now, sleep }, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
-    const seen = await gatherCluster(cluster, roundDeadlineMs);
-    const { changes: [last] } = await askHistory(cluster, seen, roundDeadlineMs);
+    const gathered = await gatherCluster(cluster, roundDeadlineMs);
+    const { changes: [last] } = await askHistory(cluster, gathered, roundDeadlineMs);
     const downtime = last !== undefined && last.term > term ? last.downtime : null;
     return downtime?.atMost === false && downtime.ms;
   });

@@ -59,10 +59,11 @@ export async function collectTopology(
   const answers = new Map(await Promise.all(ids.map(async (id) => [id, await ask(id)] as const)));
   const first = topologyOf([...answers.values()]);
   const sources = first.servers.filter(({ id }) =>
-    id === first.primary || first.servers.some((one) => one.sources.some(({ node }) => node === id))
+    id === first.primary ||
+    first.servers.some((candidate) => candidate.sources.some(({ node }) => node === id))
   );
-  const depth = (one: Linked) =>
-    one.id === first.primary ? -1 : upstream(one, first.servers).length;
+  const depth = (candidate: Linked) =>
+    candidate.id === first.primary ? -1 : upstream(candidate, first.servers).length;
   for (const { id } of sources.toSorted((a, b) => depth(b) - depth(a))) {
     answers.set(id, await ask(id));
   }
@@ -86,17 +87,20 @@ export function topologyOf(answers: readonly NodeReplication[]): Topology {
       unmanaged: server.readers.filter(({ serverUuid }) => !uuids.has(serverUuid)),
     };
   });
-  const primaries = linked.filter((one) => isPrimary(one, linked));
+  const primaries = linked.filter((candidate) => isPrimary(candidate, linked));
   const primary = primaries.length === 1 ? primaries[0] : undefined;
   const isReplica = (id: string | null) =>
-    linked.some((one) => one.id === id && !primaries.includes(one) && one.sources.length > 0);
+    linked.some((candidate) =>
+      candidate.id === id && !primaries.includes(candidate) && candidate.sources.length > 0
+    );
   return {
-    servers: linked.map((one) => ({
-      ...one,
-      chained: !primaries.includes(one) && one.sources.some(({ node }) => isReplica(node)),
-      errant: primary === undefined && primaries.includes(one)
+    servers: linked.map((candidate) => ({
+      ...candidate,
+      chained: !primaries.includes(candidate) &&
+        candidate.sources.some(({ node }) => isReplica(node)),
+      errant: primary === undefined && primaries.includes(candidate)
         ? ""
-        : errantOf(one, linked, primary),
+        : errantOf(candidate, linked, primary),
     })),
     withoutServer: answers.filter(({ server }) => server === null),
     primaries: primaries.map(({ id }) => id),
@@ -127,8 +131,10 @@ function sourceOf(
 function isPrimary(node: Linked, all: readonly Linked[]): boolean {
   if (node.server.readOnly || node.empty) return false;
   if (node.sources.length === 0) return true;
-  const replicas = all.filter((one) => one.sources.some((source) => source.node === node.id));
-  const isRing = upstream(node, all).some((one) => replicas.includes(one));
+  const replicas = all.filter((candidate) =>
+    candidate.sources.some((source) => source.node === node.id)
+  );
+  const isRing = upstream(node, all).some((candidate) => replicas.includes(candidate));
   const readsFromNode = node.sources.some(({ channel, node }) =>
     node !== null && channel.receiver !== "stopped"
   );
@@ -140,7 +146,7 @@ function upstream(node: Linked, all: readonly Linked[]): readonly Linked[] {
   const chain = [node];
   while (true) {
     const id = chain.at(-1)?.sources.find((source) => source.node !== null)?.node;
-    const next = all.find((one) => one.id === id);
+    const next = all.find((candidate) => candidate.id === id);
     if (next === undefined || chain.includes(next)) return chain.slice(1);
     chain.push(next);
   }
@@ -152,6 +158,9 @@ function errantOf(node: Linked, all: readonly Linked[], primary: Linked | undefi
   const reference = primary ?? upstream(node, all).at(-1);
   if (reference !== undefined) return formatLine(subtract(executed, known(reference)));
   if (node.sources.length === 0) return "";
-  const elsewhere = all.filter((one) => one !== node).map(known).reduce(union, emptySet);
+  const elsewhere = all.filter((candidate) => candidate !== node).map(known).reduce(
+    union,
+    emptySet,
+  );
   return formatLine(subtract(ofSource(executed, node.server.serverUuid), elsewhere));
 }

@@ -20,8 +20,8 @@ export function topologyLines(topology: Topology): readonly string[] {
   const tree = (node: TopologyServer): readonly string[] => {
     if (shown.has(node.id)) return [];
     shown.add(node.id);
-    const replicas = servers.filter((one) =>
-      !primaries.includes(one.id) && one.sources.some((source) => source.node === node.id)
+    const replicas = servers.filter((replica) =>
+      !primaries.includes(replica.id) && replica.sources.some((source) => source.node === node.id)
     );
     const below = [...replicas.flatMap(tree), ...node.unmanaged.map(readerLine)];
     return [...serverLines(node, topology), ...below.map((line) => indent + line)];
@@ -78,7 +78,9 @@ function roleOf(node: TopologyServer, { primaries, servers }: Topology): string 
   if (primaries.includes(node.id)) return "primary";
   if (node.empty) return "empty";
   if (node.sources.length > 0) return node.chained ? "chained replica" : "replica";
-  const isSource = servers.some((one) => one.sources.some((source) => source.node === node.id));
+  const isSource = servers.some((replica) =>
+    replica.sources.some((source) => source.node === node.id)
+  );
   return isSource || node.unmanaged.length > 0 ? "source" : "standalone";
 }
 

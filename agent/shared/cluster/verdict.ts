@@ -40,13 +40,13 @@ export function verdictOf(gathered: Gathered): string {
   return assessCluster(gathered).message;
 }
 
-export function assessCluster(seen: ClusterView): Verdict {
-  const { name, message } = assessWrites(seen);
-  const cooldown = oneLine(seen.view?.cooldown?.sentence ?? "");
+export function assessCluster(gathered: ClusterView): Verdict {
+  const { name, message } = assessWrites(gathered);
+  const cooldown = oneLine(gathered.view?.cooldown?.sentence ?? "");
   const parts = [
-    describePause(seen.nodes),
+    describePause(gathered.nodes),
     message,
-    describeSchedule(seen.view),
+    describeSchedule(gathered.view),
     cooldown.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
   ];
   return { name, message: `${parts.filter((part) => part !== "").join(". ")}.` };
@@ -75,11 +75,11 @@ export function pauseOf(nodes: readonly StatusResult[]): NonNullable<NodeStatus[
   return last !== undefined && last.leftMs > 0 ? last : null;
 }
 
-function assessWrites(seen: ClusterView): Verdict {
-  const { view } = seen;
+function assessWrites(gathered: ClusterView): Verdict {
+  const { view } = gathered;
   if (view === null) {
     const message = "No agent is reachable, so the state of the primary is unknown. " +
-      `Check ${listed(seen.voters, "and")}`;
+      `Check ${listed(gathered.voters, "and")}`;
     return { name: "nobody_answers", message };
   }
   if (view.cluster === null) {
@@ -87,7 +87,7 @@ function assessWrites(seen: ClusterView): Verdict {
       `${view.id} is in no cluster: its agent only observes, and there is no failover`;
     return { name: "no_cluster", message };
   }
-  if (view.role !== "LEADER") return withoutLeader(seen);
+  if (view.role !== "LEADER") return withoutLeader(gathered);
   if (hasLostQuorum(view)) {
     const message = `No quorum: the primary ${view.id} cannot reach enough voters, ` +
       "and is fenced within seconds unless they return";
@@ -97,9 +97,11 @@ function assessWrites(seen: ClusterView): Verdict {
     const message = `${view.id} is the primary, but its MySQL is overloaded and writes may be slow`;
     return { name: "writes_wait", message };
   }
-  const waiting = primaryServesClients(seen);
+  const waiting = primaryServesClients(gathered);
   if (waiting !== null) {
-    const cause = lacksServers(seen) ? "; too few servers are reachable to acknowledge writes" : "";
+    const cause = lacksServers(gathered)
+      ? "; too few servers are reachable to acknowledge writes"
+      : "";
     return { name: "leader_opening", message: `Writes are not possible yet: ${waiting}${cause}` };
   }
   if (view.readOnlyPrimary) {

@@ -25,12 +25,12 @@ export function obstacleOf(node: StatusResult | undefined): string | null {
 }
 
 export function firstCheckpoint(
-  seen: ClusterView,
+  gathered: ClusterView,
   request: Pick<VerifyRequest, "tables" | "nodes" | "upstream">,
 ): Checkpoint {
-  const primary = primaryOf(seen);
+  const primary = primaryOf(gathered);
   if (primary === null) throw new Error('Cannot verify without a primary: run "xenon why"');
-  const members = seen.nodes.filter(({ id }) => id !== primary.witness).map((node): Member => {
+  const members = gathered.nodes.filter(({ id }) => id !== primary.witness).map((node): Member => {
     const { id } = node;
     const status = "ok" in node ? node.ok : null;
     return {
@@ -57,15 +57,15 @@ export function firstCheckpoint(
  * Whether the results so far still hold. A rebuilt member has other data. After a switchover, equal
  * members are still equal, but differences refer to the old primary.
  */
-export function canContinue({ report, current }: Checkpoint, seen: ClusterView): boolean {
+export function canContinue({ report, current }: Checkpoint, gathered: ClusterView): boolean {
   const compared = report.members.filter(isCompared);
   const rebuilt = compared.some(({ id, serverUuid }) =>
-    seen.nodes.some((node) =>
+    gathered.nodes.some((node) =>
       node.id === id && "ok" in node &&
       !["", serverUuid].includes(node.ok.mysql.serverUuid)
     )
   );
-  const primary = primaryOf(seen)?.id;
+  const primary = primaryOf(gathered)?.id;
   const allEqual = report.differences.length + (current?.differences.length ?? 0) === 0;
   return !rebuilt &&
     (primary === report.primary || (allEqual && compared.some(({ id }) => id === primary)));

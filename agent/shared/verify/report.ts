@@ -103,16 +103,16 @@ export function verdictOf(
   member: Member,
   finished: boolean,
 ): MemberResult["verdict"] {
-  const isEqual = (one: Member) =>
-    finished && selection.length === 0 && isCompared(one) &&
-    one.differingTables + one.uncomparedTables === 0;
+  const isEqual = (peer: Member) =>
+    finished && selection.length === 0 && isCompared(peer) &&
+    peer.differingTables + peer.uncomparedTables === 0;
   const trusted = members.every(isEqual) ||
-    members.some((one) => one.suspectSince === null && (one.id === primary || isEqual(one)));
+    members.some((peer) => peer.suspectSince === null && (peer.id === primary || isEqual(peer)));
   if (trusted) {
     return member.differingTables > 0 ? "differs" : isEqual(member) ? "verified" : "unknown";
   }
   const differs = member.id === primary
-    ? members.some((one) => one.differingTables > 0 && one.suspectSince === null)
+    ? members.some((peer) => peer.differingTables > 0 && peer.suspectSince === null)
     : member.differingTables > 0 && member.suspectSince !== null;
   return finished && differs ? "differs" : "unknown";
 }
@@ -121,10 +121,13 @@ export function summarize(
   { members, selection, tables, rows, upstream }: VerifyReport,
   { finished, ...job }: Pick<VerifySummary, "node" | "job" | "endedAt"> & { finished: boolean },
 ): VerifySummary {
-  const selected = members.filter((one) => one.selected);
-  const ids = (matches: (one: Member) => boolean) => selected.filter(matches).map(({ id }) => id);
-  const differing = ids((one) => one.differingTables > 0);
-  const uncompared = ids((one) => !finished || one.skipped !== null || one.uncomparedTables > 0);
+  const selected = members.filter((member) => member.selected);
+  const ids = (matches: (member: Member) => boolean) =>
+    selected.filter(matches).map(({ id }) => id);
+  const differing = ids((member) => member.differingTables > 0);
+  const uncompared = ids((member) =>
+    !finished || member.skipped !== null || member.uncomparedTables > 0
+  );
   const result = differing.length > 0
     ? "different"
     : uncompared.length > 0

@@ -83,7 +83,10 @@ class HttpServer implements Listener {
     this.#closing = true;
     const closed = new Promise((resolve) => this.#listener.close(resolve));
     for (const connection of this.#connections) if (!connection.busy) connection.destroy();
-    const timer = setTimeout(() => this.#connections.forEach((one) => one.destroy()), deadlineMs);
+    const timer = setTimeout(
+      () => this.#connections.forEach((connection) => connection.destroy()),
+      deadlineMs,
+    );
     await closed;
     clearTimeout(timer);
     clearInterval(this.#expiry);

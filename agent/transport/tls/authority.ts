@@ -77,7 +77,9 @@ async function openAuthority({ cert, key }: KeyPair) {
     );
   }
   const issuer = x509.PemConverter.decode(cert).map((der) => new x509.X509Certificate(der))
-    .find((one) => new X509Certificate(one.toString("pem")).checkPrivateKey(privateKey));
+    .find((certificate) =>
+      new X509Certificate(certificate.toString("pem")).checkPrivateKey(privateKey)
+    );
   if (issuer === undefined) throw new Error("the CA key does not belong to the CA certificate");
   if (issuer.notAfter.getTime() < Date.now()) throw new Error("the CA certificate has expired");
   const der = new Uint8Array(privateKey.export({ type: "pkcs8", format: "der" }));

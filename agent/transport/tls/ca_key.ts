@@ -12,8 +12,9 @@ export async function readOwnCa(tls: Config["tls"]): Promise<KeyPair | null> {
   try {
     const key = await Deno.readTextFile(keyPath(tls));
     const cert = pemCertificates(await Deno.readTextFile(tls.caFile)).find((pem) => {
-      const one = new X509Certificate(pem);
-      return one.subject.startsWith(CA_NAME) && one.checkPrivateKey(createPrivateKey(key));
+      const certificate = new X509Certificate(pem);
+      return certificate.subject.startsWith(CA_NAME) &&
+        certificate.checkPrivateKey(createPrivateKey(key));
     });
     return cert === undefined ? null : { cert, key };
   } catch {

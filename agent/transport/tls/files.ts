@@ -78,14 +78,15 @@ export async function checkTls(
   const problem = leafProblem(leaf, host) ?? chain.map(validityProblem).find(Boolean);
   if (problem) throw unusable("cert-file", config.certFile, `${problem}: ${reissue(host)}`);
   // The signature of a root certificate is never verified.
-  const unsupported = chain.filter((one) =>
-    one === leaf || !authorities.some((ca) => ca.subject === one.subject)
+  const unsupported = chain.filter((certificate) =>
+    certificate === leaf || !authorities.some((ca) => ca.subject === certificate.subject)
   )
     .map(unsupportedAlgorithm).find(Boolean);
   if (unsupported) throw unusable("cert-file", config.certFile, unsupported);
   const issuer = (await authoritiesOf(chain, authorities))
     .toSorted((a, b) => expiry(b) - expiry(a))[0];
-  const named = issuer ?? authorities.find((ca) => chain.some((one) => one.issuer === ca.subject));
+  const named = issuer ??
+    authorities.find((ca) => chain.some((certificate) => certificate.issuer === ca.subject));
   const unsupportedCa = named && unsupportedKey(named);
   if (unsupportedCa) throw unusable("ca-file", config.caFile, unsupportedCa);
   if (issuer === undefined) {
