@@ -143,11 +143,11 @@ export async function optionalConfig({ env, config }: CommandContext): Promise<C
 }
 
 export function readConfig(found: FoundConfig): Config {
-  return readWhole(found).config;
+  return readDetailedConfig(found).config;
 }
 
 /** Parses a config. The error lists each problem as `path:line:column key: message`. */
-export function readWhole({ path, text }: FoundConfig): DetailedConfig {
+export function readDetailedConfig({ path, text }: FoundConfig): DetailedConfig {
   const result = readConfigText(text);
   if (result.kind === "config") return result;
   const details = result.problems.map((problem) => describeConfigMessage(path, problem));

@@ -8,7 +8,7 @@ import { gatherAnywhere } from "./calls/gather.ts";
 import { command, type Declaration } from "./command.ts";
 import { exitCodes, type Outcome } from "./exit.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
-import { encodeRecord } from "../agent/base/schemas/history.ts";
+import { encodeLeadershipRecord } from "../agent/base/schemas/history.ts";
 
 type RunCommand = (args: readonly string[], context: CommandContext) => Promise<Outcome>;
 
@@ -107,7 +107,7 @@ async function memberFiles(
       if ("failed" in answer) return { path, missing: answer.failed.message };
       const { ok } = answer;
       const records = "parts" in ok && typeof ok.parts !== "string" ? ok.parts : null;
-      const value = records === null ? ok : { ...ok, parts: records.map(encodeRecord) };
+      const value = records === null ? ok : { ...ok, parts: records.map(encodeLeadershipRecord) };
       return { path, text: `${JSON.stringify(value, null, 2)}\n` };
     }),
   );

@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { ActionResult } from "../agent/shared/api/schemas.ts";
-import { ApiError, errorText, LoginContext, request } from "./api.ts";
+import { errorText, LoginContext, request, ResponseError } from "./api.ts";
 import { capitalize } from "./format.ts";
 import { Problem, State } from "./widgets.tsx";
 
@@ -105,7 +105,7 @@ function useAction({ path, fields, body }: Action) {
   const post = (dryRun: boolean): Promise<Outcome> =>
     request<ActionResult>(`/api/v1${path}`, { session, body: { ...body(values), dryRun } })
       .catch((error) => {
-        const uncertain = !dryRun && !(error instanceof ApiError);
+        const uncertain = !dryRun && !(error instanceof ResponseError);
         const advice = uncertain
           ? ["The action may have run. Check the state of the cluster."]
           : [];

@@ -10,7 +10,7 @@ export interface Login extends Pick<Whoami, "name" | "role"> {
 export const LoginContext = createContext<Login>({ session: "", name: "", role: "viewer" });
 
 /** The agent answered with an error status. */
-export class ApiError extends Error {
+export class ResponseError extends Error {
   constructor(readonly status: number, message: string) {
     super(message);
   }
@@ -35,7 +35,7 @@ export async function send(path: string, options: RequestOptions): Promise<Respo
   const { because = `HTTP status ${response.status}`, next, details = [] } = await response.json()
     .catch(() => ({}));
   const message = [next === undefined ? because : `${because}: ${next}`, ...details].join("\n");
-  throw new ApiError(response.status, message);
+  throw new ResponseError(response.status, message);
 }
 
 export async function request<Result>(path: string, options: RequestOptions): Promise<Result> {
@@ -43,7 +43,7 @@ export async function request<Result>(path: string, options: RequestOptions): Pr
 }
 
 export function errorText(error: unknown): string {
-  return error instanceof ApiError ? error.message : "The agent did not respond.";
+  return error instanceof ResponseError ? error.message : "The agent did not respond.";
 }
 
 export interface Resource<Result> {

@@ -10,7 +10,7 @@ import { type Live, useLive } from "./live.ts";
 import { NodePage } from "./node.tsx";
 import { OverviewPage } from "./overview.tsx";
 import { openMember } from "./session.ts";
-import { summarize } from "./summary.ts";
+import { bannerOf } from "./summary.ts";
 import { ThemeSelect } from "./theme.tsx";
 import { Banner } from "./widgets.tsx";
 import { clusterName, memberName } from "./names.ts";
@@ -26,7 +26,7 @@ export function App(
   const { cluster, state } = live;
   const stale = state !== "current";
   const subject = cluster && clusterName(cluster);
-  const title = [subject, cluster && !stale && summarize(cluster).title, "xenon"].filter(Boolean)
+  const title = [subject, cluster && !stale && bannerOf(cluster).title, "xenon"].filter(Boolean)
     .join(" · ");
   useEffect(() => void (document.title = title), [title]);
   return (
@@ -81,7 +81,7 @@ function StateBanner({ live: { cluster, state, receivedAt } }: { readonly live: 
   if (state === "unreachable") return <StaleBanner cluster={cluster} receivedAt={receivedAt} />;
   const { tone, title, lines } = state === "connecting" || cluster === null
     ? { tone: "neutral", title: "Connecting", lines: [] } as const
-    : summarize(cluster);
+    : bannerOf(cluster);
   return (
     <Banner tone={tone}>
       <h1 aria-live="polite">{title}</h1>

@@ -1,7 +1,7 @@
 /** Follows the agent's event stream, and reports when the last cluster document is no longer current. */
 import { useEffect, useState } from "preact/hooks";
 import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
-import { ApiError, send } from "./api.ts";
+import { ResponseError, send } from "./api.ts";
 import { rememberHostNames } from "./names.ts";
 
 export interface Live {
@@ -39,7 +39,7 @@ export function useLive(session: string, onLoginExpired: () => void): Live {
           reconnectAfter(staleMs);
         }
       } catch (error) {
-        if (error instanceof ApiError && error.status === 401) return onLoginExpired();
+        if (error instanceof ResponseError && error.status === 401) return onLoginExpired();
       }
       if (signal.aborted) return;
       setLive((last) => ({ ...last, state: "unreachable" }));

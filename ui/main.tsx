@@ -2,7 +2,7 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Whoami } from "../agent/shared/api/schemas.ts";
-import { ApiError, errorText, type Login, LoginContext, request } from "./api.ts";
+import { errorText, type Login, LoginContext, request, ResponseError } from "./api.ts";
 import { App } from "./app.tsx";
 import { initialSession, logIn, storeSession } from "./session.ts";
 import { applyStoredTheme } from "./theme.tsx";
@@ -19,7 +19,7 @@ function Root() {
       if (session === null) return setState({ problem: "" });
       setState({ login: { session, ...await request<Whoami>("/api/v1/whoami", { session }) } });
     } catch (error) {
-      const refused = session !== null && error instanceof ApiError && error.status === 401;
+      const refused = session !== null && error instanceof ResponseError && error.status === 401;
       if (refused) logOut(expired);
       else setState({ problem: errorText(error) });
     }

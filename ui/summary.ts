@@ -27,7 +27,7 @@ const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [To
 };
 
 /** The banner. It is green only if no member, link or warning below it needs attention. */
-export function summarize(
+export function bannerOf(
   cluster: ClusterDocument,
 ): { tone: Tone; title: string; lines: readonly string[] } {
   const { verdict: { name, message }, warnings, pause, upstream, tolerance } = cluster;

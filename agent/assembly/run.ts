@@ -11,7 +11,7 @@ import type { Log } from "../base/ports.ts";
 import { Node } from "./node.ts";
 import { createClock } from "../../lib/real_clock.ts";
 import { checkCommandSyntax } from "../features/hooks/syntax.ts";
-import { lockDirectory } from "../base/state/lock.ts";
+import { lockStateDirectory } from "../base/state/lock.ts";
 import { checkConfigMode, loadSecrets, secretWarnings } from "../base/credentials/secrets.ts";
 import { PasswordCache } from "../base/credentials/password_cache.ts";
 import { lockProgram, notLockedMessage } from "../base/host/memory_lock.ts";
@@ -54,7 +54,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
   if (commands.problems.length > 0) throw new Error(commands.problems.join("; "));
   const clock = createClock();
-  using _lock = await lockDirectory(config.raft.stateDirectory);
+  using _lock = await lockStateDirectory(config.raft.stateDirectory);
   let node: Node | null = null;
   const ring = await openRing(config);
   using logger = openLog(config, { node: () => node, ring });

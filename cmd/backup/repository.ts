@@ -153,13 +153,15 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   });
 }
 
-export function listOutput({ location, catalog, damage, status }: {
+interface Listing {
   readonly location: string;
   readonly catalog: Catalog;
   readonly damage: Damage;
   /** Null if no agent answered. */
   readonly status: RepositoryStatus | null;
-}): Output {
+}
+
+export function listOutput({ location, catalog, damage, status }: Listing): Output {
   const { backups, ranges, lastDrill } = contentsOf(catalog);
   const histories = catalog.histories.map((history) => {
     const { number, reason, createdAt } = history;

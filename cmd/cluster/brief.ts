@@ -16,7 +16,7 @@ import {
 } from "../../agent/shared/cluster/text.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
-import { verdictOf } from "../../agent/shared/cluster/verdict.ts";
+import { verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
 import { zoneLines } from "../../agent/shared/cluster/next_loss.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
@@ -46,7 +46,7 @@ export function statusBrief(gathered: Gathered, columns: number): string {
     (line) => wrap(line, columns),
   );
   return joinLines([
-    ...wrap(verdictOf(gathered), columns),
+    ...wrap(verdictMessage(gathered), columns),
     "",
     ...nodeLines(gathered, columns),
     ...below,

@@ -27,7 +27,7 @@ import { CommandError } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
-import { remedyFor, repair } from "./failover_remedies.ts";
+import { failoverRemedy, repair } from "./failover_remedies.ts";
 import { fetchMissing, startServers } from "./survivors.ts";
 
 /** Long, because the agent waits for unreachable members before it responds. */
@@ -101,7 +101,7 @@ export async function failOver(context: CommandContext, request: FailoverRequest
       `Nothing was changed: cannot force a failover to ${to}: ${
         oneLine(inventory.refused.sentence)
       }`,
-      { next: remedyFor(inventory, to, gathered) },
+      { next: failoverRemedy(inventory, to, gathered) },
     );
   }
   if (dryRun) return planned(inventory, to, env.columns);
@@ -209,7 +209,7 @@ function dataLossError(
   const back = silent.length === 0 ? "run xenon why" : "bring those members back";
   const next = refused === null
     ? `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`
-    : remedyFor(inventory, to, gathered);
+    : failoverRemedy(inventory, to, gathered);
   return new CommandError(message, { details, next });
 }
 

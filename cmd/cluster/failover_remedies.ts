@@ -27,7 +27,7 @@ export function repair(cluster: ClusterView, id: string, reason = ""): string {
   return `on ${id}, ${advice.join("; ") || fallback}`;
 }
 
-export function remedyFor(
+export function failoverRemedy(
   { refused, alternative }: FailoverInventory,
   to: string,
   cluster: ClusterView,

@@ -41,15 +41,15 @@ export const setCommand = command({
     const given = parseVariables(entries);
     const change = reset ? { set: {}, reset: Object.keys(given) } : { set: given, reset: [] };
     refuse(Object.entries(change.set).flatMap((entry) => variableRefusal(...entry) ?? []));
-    const current = await readVariables(context);
+    const current = await readClusterVariables(context);
     if (entries.length === 0) return show(current, Object.keys(current.list.variables));
     return await setVariables(context, current, { ...change, dryRun });
   },
 });
 
-type ClusterVariables = Awaited<ReturnType<typeof readVariables>>;
+type ClusterVariables = Awaited<ReturnType<typeof readClusterVariables>>;
 
-export async function readVariables(context: CommandContext) {
+export async function readClusterVariables(context: CommandContext) {
   const cluster = await openCluster(context);
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
   const answers = await callEach(cluster, statusesOf(nodes).map(({ id }) => id), {

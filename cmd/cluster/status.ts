@@ -13,7 +13,7 @@ import {
   standbyLines,
   statusMessage,
 } from "../../agent/shared/cluster/text.ts";
-import { pauseOf, verdictOf } from "../../agent/shared/cluster/verdict.ts";
+import { pauseOf, verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
@@ -168,7 +168,7 @@ function statusOutput(gathered: Gathered): Output {
   const zones = zoneLosses(gathered);
   return {
     ...tables(statusColumns, nodes),
-    above: isRestricted(gathered) ? `${verdictOf(gathered)}\n` : "",
+    above: isRestricted(gathered) ? `${verdictMessage(gathered)}\n` : "",
     below: summary(gathered),
     brief: (columns) => statusBrief(gathered, columns),
     exact: { status: nodes.map(statusJson) },
@@ -185,7 +185,7 @@ function statusOutput(gathered: Gathered): Output {
       ...gathered.view.repository && { repository: gathered.view.repository },
       ...gathered.view.upstream && { upstream: gathered.view.upstream },
       ...gathered.view.standbys && { standbys: gathered.view.standbys },
-      verdict: verdictOf(gathered),
+      verdict: verdictMessage(gathered),
     },
   };
 }
@@ -264,7 +264,7 @@ function summary(gathered: Gathered): string {
   return joinLines([
     ...(view.role === "LEADER" || view.cluster === null || isRestricted({ nodes, view })
       ? []
-      : [verdictOf({ nodes, view })]),
+      : [verdictMessage({ nodes, view })]),
     `n=${n} q=${q} k=${k}${attribution}${tolerance}`,
     ...standbyLines(view),
     ...zoneLines({ nodes, view }),

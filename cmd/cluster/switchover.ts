@@ -4,7 +4,7 @@ import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
 import {
   askCandidates,
   askTarget,
-  describePlan,
+  describeSwitchover,
   planSwitchover,
   runSwitchover,
   type SwitchoverPlan,
@@ -117,7 +117,7 @@ async function confirmPlan(
 
 function dryRunOutput(plan: SwitchoverPlan, columns: number | null): Output {
   const { leader, to, successors, warnings } = plan;
-  const { message, lines } = describePlan(plan);
+  const { message, lines } = describeSwitchover(plan);
   return {
     text: renderSections(message, [
       { title: "Candidates", lines },

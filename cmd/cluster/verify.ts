@@ -5,7 +5,11 @@ import { encodeSubmitParams } from "../../agent/base/schemas/jobs.ts";
 import { featureRefusal } from "../../agent/base/schemas/features.ts";
 import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
-import { describeSummary, differenceLabels, summarize } from "../../agent/shared/verify/report.ts";
+import {
+  describeSummary,
+  differenceLabels,
+  summarizeReport,
+} from "../../agent/shared/verify/report.ts";
 import type { Gathered } from "../../agent/shared/cluster/gather.ts";
 import { primaryOf } from "../../agent/shared/verify/members.ts";
 import {
@@ -103,7 +107,7 @@ async function verifyCluster(
     deadlineMs,
   });
   const finished = job.state === "done";
-  const summary = summarize(report, { node, job: number, endedAt: report.savedAt, finished });
+  const summary = summarizeReport(report, { node, job: number, endedAt: report.savedAt, finished });
   const { stdout } = render(reportOutput(report, summary), context);
   return finished ? success(stdout, codes[summary.result]) : { ...followed, stdout };
 }

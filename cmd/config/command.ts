@@ -16,7 +16,7 @@ import { gather } from "../calls/gather.ts";
 import { failuresIn, valuesIn } from "../calls/request.ts";
 import { command, group } from "../command.ts";
 import { CommandError, success, withFailure } from "../exit.ts";
-import { findConfig, invalidConfigError, readWhole } from "../lookup.ts";
+import { findConfig, invalidConfigError, readDetailedConfig } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
@@ -116,7 +116,7 @@ function withFile(line: CommandLine) {
 }
 
 function showConfig(found: FoundConfig): Output {
-  const settings = effectiveSettings(readWhole(found));
+  const settings = effectiveSettings(readDetailedConfig(found));
   const sections = new Set(settings.map(({ section }) => section));
   const value = Object.fromEntries([...sections].map((name) => [
     name,

@@ -1,8 +1,8 @@
 /** `config reload`: makes agents reread their files, and prints what changed. */
 import { countProblems, describeFinding } from "../../agent/base/config/findings.ts";
 import {
-  describeChange,
-  describeEffect,
+  describeSettingChange,
+  describeSettingEffect,
   describeWaiting,
 } from "../../agent/base/config/setting_changes.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
@@ -79,7 +79,7 @@ function outputOf(replies: readonly NodeReload[], named: boolean): Output {
         key,
         cell(from),
         cell(to),
-        describeEffect(effect),
+        describeSettingEffect(effect),
       ]),
     },
     value: {
@@ -99,7 +99,11 @@ function linesOf({ path, findings, changes }: Reloaded): readonly string[] {
   const found = findings.map((finding) => describeFinding(path, fromReleased(finding)));
   if (countProblems(findings) > 0) return found;
   if (changes.length === 0) return [...found, `${path} has no changes`];
-  return [...found, ...changes.map(describeChange), ...[describeWaiting(changes) ?? []].flat()];
+  return [
+    ...found,
+    ...changes.map(describeSettingChange),
+    ...[describeWaiting(changes) ?? []].flat(),
+  ];
 }
 
 function failureOf(replies: readonly NodeReload[]): CommandError | null {

@@ -2,7 +2,7 @@
  * `config set`: writes a shared setting into the configuration of each node. All agents validate it
  * first, so nothing is written if any of them would refuse it.
  */
-import { describeChange, describeWaiting } from "../../agent/base/config/setting_changes.ts";
+import { describeSettingChange, describeWaiting } from "../../agent/base/config/setting_changes.ts";
 import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
 import { formatValue } from "../../agent/base/config/config_key.ts";
 import { readWanted } from "../../agent/base/config/config_edit.ts";
@@ -79,7 +79,7 @@ export const setCommand = command({
 function lineOf(answer: SettingAnswer): string {
   return answer.from === answer.to
     ? `${displayName(answer.key)}: already ${formatValue(answer.to ?? "", findSetting(answer.key))}`
-    : describeChange(answer);
+    : describeSettingChange(answer);
 }
 
 /** Stops at the first failure. */

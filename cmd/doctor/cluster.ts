@@ -2,7 +2,7 @@
 import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
 import { type Diagnostics, type Finding, passed } from "../../agent/base/schemas/checks.ts";
 import { compareDiagnostics, isTiming, type Member } from "../../agent/shared/checks/members.ts";
-import { assess, assessMember } from "../../agent/shared/cluster/assessment.ts";
+import { assessMember, assessWithAdvice } from "../../agent/shared/cluster/assessment.ts";
 import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
 import {
   type ClusterView,
@@ -137,7 +137,7 @@ function assessed(gathered: ClusterView): readonly NodeFinding[] {
   const complete = reachable.length === gathered.nodes.length;
   return [
     ...outageOf(gathered).filter(({ name }) => complete || name === "leader_missing"),
-    ...assess(gathered).advice.filter(({ node }) => reachable.includes(node))
+    ...assessWithAdvice(gathered).advice.filter(({ node }) => reachable.includes(node))
       .map(({ node, name, message }): NodeFinding => {
         if (name === "transactions_uncertain") return { node, name, message, severity: "warning" };
         return { node, name, message, ...notes.includes(name) && { severity: "note" } };

@@ -26,7 +26,7 @@ import { CERTIFICATE_DAYS, writeCertificate } from "../tls/certificates.ts";
 import type { Host } from "./host.ts";
 import type { JoinRequest } from "./options.ts";
 import type { Progress } from "./progress.ts";
-import { readWhole } from "../lookup.ts";
+import { readDetailedConfig } from "../lookup.ts";
 
 interface Configuring extends CommandContext {
   /** Of the configuration file. */
@@ -43,7 +43,7 @@ const sameToken = "repeat xenon join with the same token";
 const clockDifferenceMsMax = 23 * 3_600_000;
 
 /** The configuration is written last, so a host that has one needs no token. */
-export async function configure(context: Configuring): Promise<void> {
+export async function configureHost(context: Configuring): Promise<void> {
   const { path, request, progress, services, env } = context;
   const token = await readToken(context);
   const host = parseEndpoint(token.node)?.host ?? "";
@@ -207,7 +207,7 @@ export async function useClusterLogin(host: Host, progress: Progress): Promise<v
     `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`,
     `ALTER USER ${account} IDENTIFIED BY ${quoteString(password)}`,
   ]);
-  const kept = new RunningConfig(readWhole(found)).given().filter(([key]) =>
+  const kept = new RunningConfig(readDetailedConfig(found)).given().filter(([key]) =>
     key !== "mysql.passwd"
   );
   const text = render({

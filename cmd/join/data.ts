@@ -20,7 +20,7 @@ export async function readServers(host: Host, ids: readonly string[]) {
   return valuesIn(await callEach(host.cluster, ids, call));
 }
 
-export function isEmpty(node: NodeReplication): boolean {
+export function isEmptyServer(node: NodeReplication): boolean {
   return topologyOf([node]).servers[0]?.empty === true;
 }
 
@@ -33,7 +33,7 @@ export function needsCopy(own: NodeReplication, source: NodeReplication, discard
       next: "check that this is the right host; to keep the data, omit --discard-data",
     });
   }
-  if (discard || isEmpty(own) && !isEmpty(source)) {
+  if (discard || isEmptyServer(own) && !isEmptyServer(source)) {
     if (source.server?.gtidMode === "ON") return true;
     throw new CommandError(
       `${source.id} does not use GTIDs, so a copy would miss its later writes`,
@@ -44,7 +44,7 @@ export function needsCopy(own: NodeReplication, source: NodeReplication, discard
       },
     );
   }
-  if (isEmpty(own)) return false;
+  if (isEmptyServer(own)) return false;
   // `cluster add` examines a server that takes part in replication.
   if (server.channels.length + server.readers.length > 0) return false;
   const known = contains(parse(source.server?.gtidExecuted ?? ""), parse(server.gtidExecuted));

@@ -9,7 +9,7 @@ import { applyChange, becomesAsynchronous, type ChangeVerb } from "../cluster/ch
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
-import { isEmpty, readServers } from "./data.ts";
+import { isEmptyServer, readServers } from "./data.ts";
 import { type Host, probeMs } from "./host.ts";
 import type { JoinRequest } from "./options.ts";
 import type { Progress } from "./progress.ts";
@@ -21,7 +21,7 @@ export interface Joining extends Host {
 }
 
 /** The cluster as its members see it. Before it has started, that is only the issuer. */
-export async function readMembers(joining: Joining): Promise<Gathered> {
+export async function gatherMembers(joining: Joining): Promise<Gathered> {
   const { cluster, progress } = joining;
   const known = [...progress.state.contacts ?? [], ...(await cluster.members?.())?.members ?? []];
   const [local = cluster.local, ...members] = new Set(known.filter((id) => id !== cluster.local));
@@ -116,7 +116,7 @@ export async function invitedHosts(joining: Joining, issuer: string): Promise<re
 }
 
 /** Bootstraps or adopts the hosts if all of them are ready. Otherwise returns those that are not. */
-export async function startCluster(
+export async function formCluster(
   joining: Joining,
   nodes: readonly string[],
 ): Promise<readonly string[]> {
@@ -124,10 +124,10 @@ export async function startCluster(
   const ping = { method: "node.ping", params: {}, deadlineMs: probeMs(joining) } as const;
   const running = (await callEach(cluster, nodes, ping)).filter((answer) => "ok" in answer);
   const servers = await readServers(joining, running.map(({ id }) => id));
-  const hasData = servers.some((node) => node.server !== null && !isEmpty(node));
+  const hasData = servers.some((node) => node.server !== null && !isEmptyServer(node));
   // An empty server beside one with data is still waiting for its copy.
   const ready = servers.filter((node) =>
-    node.witness || node.server && !(hasData && isEmpty(node))
+    node.witness || node.server && !(hasData && isEmptyServer(node))
   );
   const missing = nodes.filter((id) => !ready.some((node) => node.id === id));
   if (missing.length > 0) return missing;

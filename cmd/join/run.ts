@@ -8,11 +8,11 @@ import { waitUntil } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
-import { newConfigPath, readWhole } from "../lookup.ts";
+import { newConfigPath, readDetailedConfig } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
-import { configure, useClusterLogin } from "./configure.ts";
-import { copyData, isEmpty, needsCopy, readServers } from "./data.ts";
+import { configureHost, useClusterLogin } from "./configure.ts";
+import { copyData, isEmptyServer, needsCopy, readServers } from "./data.ts";
 import {
   agentResponds,
   enableAgent,
@@ -24,11 +24,11 @@ import {
 import { invite } from "./invite.ts";
 import {
   enterCluster,
+  formCluster,
+  gatherMembers,
   invitedHosts,
   type Joining,
   planReplacement,
-  readMembers,
-  startCluster,
   vacateAddress,
 } from "./membership.ts";
 import type { JoinRequest } from "./options.ts";
@@ -50,25 +50,25 @@ export async function startFirstHost(
 export async function join(context: CommandContext, request: JoinRequest): Promise<Output> {
   const joining = await open(context, request);
   const { progress, cluster: { local } } = joining;
-  let members = await readMembers(joining);
+  let members = await gatherMembers(joining);
   await planReplacement(joining, members);
   const isNew = await needsPreparation(joining, members);
   if (isNew) {
     await prepare(joining, members);
     // That may have removed a dead member with this host's address.
-    members = await readMembers(joining);
+    members = await gatherMembers(joining);
   }
   const changes = [isNew, await enableAgent(joining), await copy(joining, members)];
   // The cluster may have changed during those steps.
-  if (changes.includes(true)) members = await readMembers(joining);
+  if (changes.includes(true)) members = await gatherMembers(joining);
   await planReplacement(joining, members);
   if (members.view.cluster === null || members.view.term === 0) {
     const founders = await invitedHosts(joining, progress.state.contacts?.[0] ?? local);
     await progress.update({ founders: [...founders] });
-    const missing = await startCluster(joining, founders);
+    const missing = await formCluster(joining, founders);
     if (missing.length > 0) return result(local, changes, missing);
     changes.push(true);
-    members = await readMembers(joining);
+    members = await gatherMembers(joining);
   } else changes.push(await enterCluster(joining, members));
   changes.push(await finish(joining, members));
   const joined = [local, ...progress.state.founders ?? []];
@@ -86,7 +86,7 @@ async function open(context: CommandContext, request: JoinRequest): Promise<Join
   const configured = await context.env.readText(path) !== undefined;
   const progress = await Progress.open(path);
   if (!configured) {
-    await configure({ ...context, path, request, progress, setup });
+    await configureHost({ ...context, path, request, progress, setup });
   }
   const host = await openHost({ ...context, config: path });
   const isMember = (await host.cluster.members?.())?.members.includes(host.cluster.local);
@@ -104,8 +104,8 @@ async function needsPreparation(joining: Joining, { view }: Gathered): Promise<b
     return false;
   }
   if (joining.request.discardData) return true;
-  return isEmpty(await readNodeReplication(joining.settings)) &&
-    !(await readServers(joining, [view.id])).every(isEmpty);
+  return isEmptyServer(await readNodeReplication(joining.settings)) &&
+    !(await readServers(joining, [view.id])).every(isEmptyServer);
 }
 
 /** Everything that must be settled before the agent starts. */
@@ -127,7 +127,7 @@ async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<voi
     });
   }
   const copies = needsCopy(own, source, discardData);
-  const { values } = readWhole(found);
+  const { values } = readDetailedConfig(found);
   const commands = inheritedCommands.filter((key) =>
     !["", "nop"].includes(`${values.get(key) ?? ""}`)
   );
@@ -142,7 +142,7 @@ async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<voi
   }
   const takenIds = others.flatMap(({ server }) => server?.serverId ?? []);
   await prepareHost(joining, { discardData, takenIds });
-  if (copies || isEmpty(own)) await useClusterLogin(joining, progress);
+  if (copies || isEmptyServer(own)) await useClusterLogin(joining, progress);
   await vacateAddress(joining, { nodes, view });
   await progress.update({ prepared: true, copyAfter: copies ? env.date() : undefined });
 }

@@ -1,6 +1,6 @@
 /** The last step of `xenon join`: offers the primary's values of the variables that change results. */
 import { formatVariables, resultVariables } from "../../mysql/sql/cluster_variables.ts";
-import { readVariables, setVariables } from "../cluster/set.ts";
+import { readClusterVariables, setVariables } from "../cluster/set.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
@@ -12,7 +12,7 @@ export async function offerVariables(
 ): Promise<boolean> {
   let warning = "Cannot compare the MySQL variables with the primary's: run xenon doctor";
   try {
-    const current = await readVariables(context);
+    const current = await readClusterVariables(context);
     const differing = ([name, value]: [string, string]) =>
       current.members.filter(({ running }) => (running?.[name] ?? value) !== value);
     const offered = Object.entries(current.primary?.running ?? {}).filter((entry) =>

@@ -3,12 +3,12 @@ import { runProcess } from "../../agent/assembly/run.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, FoundConfig } from "../ports.ts";
-import { readWhole } from "../lookup.ts";
+import { readDetailedConfig } from "../lookup.ts";
 
 /** Runs the agent, which logs by itself, and returns the exit code. */
 export async function runAgent(found: FoundConfig, env: Environment): Promise<number> {
   try {
-    return await runProcess({ found, read: readWhole(found), version: env.version });
+    return await runProcess({ found, read: readDetailedConfig(found), version: env.version });
   } catch (error) {
     throw error instanceof InvariantError ? error : withNextStep(error);
   }

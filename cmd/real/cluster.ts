@@ -34,7 +34,7 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
   const { stateDirectory } = config.raft;
   return {
     ...createCluster(peers, config.server.id),
-    members: async () => await readMembers(stateDirectory) ?? namedBy(config),
+    members: async () => await readStoredMembers(stateDirectory) ?? namedBy(config),
     history: () => readHistory(stateDirectory),
   };
 }
@@ -82,7 +82,7 @@ const diskMsMax = 10_000;
 const stateSchema = v.object({ durable: v.object({ membership: membershipSchema }) });
 
 /** Safe while the agent runs, because it replaces the file atomically. */
-export async function readMembers(stateDirectory: string): Promise<KnownMembers | null> {
+export async function readStoredMembers(stateDirectory: string): Promise<KnownMembers | null> {
   const state = decodeState(await readOr(`${stateDirectory}/state.json`));
   if (state.kind !== "intact") return null;
   const read = v.safeParse(stateSchema, state.payload);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
 import { encodeState } from "../../agent/base/state/codec.ts";
 import { exitCodes, explain } from "../exit.ts";
-import { openCluster, readMembers } from "./cluster.ts";
+import { openCluster, readStoredMembers } from "./cluster.ts";
 import { readConfig } from "../lookup.ts";
 
 Deno.test("readConfig() lists every mistake with its line, below them one line that sums up", () => {
@@ -53,7 +53,7 @@ async function readFrom(text: string) {
   const directory = await Deno.makeTempDir({ prefix: "xenon-files-" });
   try {
     await Deno.writeTextFile(`${directory}/state.json`, text);
-    return await readMembers(directory);
+    return await readStoredMembers(directory);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
@@ -69,5 +69,5 @@ Deno.test("the members and voters are read from the agent's state file", async (
 Deno.test("a state file with a wrong checksum yields no members", async () => {
   assert.equal(await readFrom(state.replace("b:1", "x:1")), null);
   assert.equal(await readFrom("{"), null);
-  assert.equal(await readMembers("/nonexistent"), null);
+  assert.equal(await readStoredMembers("/nonexistent"), null);
 });

@@ -1,6 +1,6 @@
 /** Edits the state of a stopped agent, for `xenon cluster leave` and `readdress`. */
 import { applyAddresses } from "../../agent/shared/cluster/readdress.ts";
-import { lockDirectory } from "../../agent/base/state/lock.ts";
+import { lockStateDirectory } from "../../agent/base/state/lock.ts";
 import { read, writeDurably } from "../../agent/base/host/files.ts";
 import { Store } from "../../agent/base/state/store.ts";
 import { replaceInPlace } from "../../lib/files.ts";
@@ -12,7 +12,7 @@ import { readConfig } from "../lookup.ts";
 /** Locks the state directory until disposed of. Fails if the agent is running. */
 export async function openStoppedState(found: FoundConfig): Promise<StoppedAgentState> {
   const { stateDirectory } = readConfig(found).raft;
-  const lock = await lockDirectory(stateDirectory).catch((cause: unknown) => {
+  const lock = await lockStateDirectory(stateDirectory).catch((cause: unknown) => {
     throw new CommandError(
       `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
       {

@@ -5,7 +5,7 @@ import { isRecord, parseJson } from "../../lib/json.ts";
 import { restoreAutoStart } from "../../mysql/server/server_service.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { Environment } from "../ports.ts";
-import { readMembers } from "./cluster.ts";
+import { readStoredMembers } from "./cluster.ts";
 
 /** The scripts ignore any other exit code, so that a broken installation can be removed. */
 const refused = 10;
@@ -15,7 +15,7 @@ export async function prepareRemoval(env: Environment): Promise<number> {
   const read = text === undefined ? null : parseConfig(text);
   const config = read?.kind === "config" ? read.config : null;
   const directory = config?.raft.stateDirectory ?? "/var/lib/xenon";
-  const { members = [] } = await readMembers(directory) ?? {};
+  const { members = [] } = await readStoredMembers(directory) ?? {};
   const { kind } = decodeState(await env.readText(`${directory}/state.json`) ?? null);
   const release = parseJson(await env.readText(`${directory}/release.json`) ?? "null");
   const reasons = members.some((id) => config === null || id === config.server.id)

@@ -2,7 +2,7 @@
  * Checks `xenon why` against the outcome: one more host is lost, writes must do what status predicted,
  * and the advised command must restore them. The prediction and the advice are the product's own.
  */
-import { assess } from "../../agent/shared/cluster/assessment.ts";
+import { assessWithAdvice } from "../../agent/shared/cluster/assessment.ts";
 import { type Gathered, newestOf, type StatusResult } from "../../agent/shared/cluster/gather.ts";
 import { nextLosses } from "../../agent/shared/cluster/next_loss.ts";
 import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
@@ -72,7 +72,7 @@ export function followAdvice(cluster: SimCluster, fetchers = new Fetchers(cluste
     const seen = gather(cluster);
     // The remedy is a change of the configuration, which is not modeled.
     if (seen.view.reasons[0]?.name === "successor_awaited") return;
-    for (const { fix = "" } of assess(seen).advice) {
+    for (const { fix = "" } of assessWithAdvice(seen).advice) {
       const [, to, forced] = /^xenon cluster failover --to (\w+)( --allow-data-loss)?$/.exec(fix) ??
         [];
       if (to === undefined) continue;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type DetailedConfig, readConfigText } from "./config.ts";
-import { describeChange, describeWaiting } from "./setting_changes.ts";
+import { describeSettingChange, describeWaiting } from "./setting_changes.ts";
 import { RunningConfig } from "./running_config.ts";
 import { effectiveSettings } from "./effective_settings.ts";
 
@@ -16,7 +16,7 @@ Deno.test("RunningConfig applies only the changes that need no restart", () => {
   const text =
     '[raft]\nelection-timeout = 3000\n[log]\nlevel = "debug"\n[backup]\nkeep-count = 7\n';
   const changes = config.compare(read(text));
-  assert.deepEqual(changes.map(describeChange), [
+  assert.deepEqual(changes.map(describeSettingChange), [
     'raft.election-timeout: "1s" -> "3s", effective after an agent restart',
     "backup.keep-count: 0 -> 7, effective for the next job",
     'log.level: "INFO" -> "DEBUG", effective immediately',
@@ -50,7 +50,7 @@ Deno.test("a value that depends on a pending change also waits for the restart",
 Deno.test("a password change shows neither password", () => {
   const config = new RunningConfig(read('[mysql]\npasswd = "s3cret"\n'));
   const changes = config.compare(read('[mysql]\npasswd = "geheim"\n'));
-  assert.deepEqual(changes.map(describeChange), [
+  assert.deepEqual(changes.map(describeSettingChange), [
     "mysql.passwd: changed, effective when MySQL rejects the current password",
   ]);
   assert.doesNotMatch(JSON.stringify(changes), /s3cret|geheim/);

@@ -27,14 +27,14 @@ export function effectOf(path: string): Effect {
 }
 
 /** `log.level: "INFO" -> "DEBUG", effective immediately`. */
-export function describeChange({ key, from, to, effect }: SettingChange): string {
+export function describeSettingChange({ key, from, to, effect }: SettingChange): string {
   const shown = (value: Value | null) =>
     value === null ? "unset" : formatValue(value, findSetting(key));
   const what = from === null && to === null ? "changed" : `${shown(from)} -> ${shown(to)}`;
-  return `${displayName(key)}: ${what}, ${describeEffect(effect)}`;
+  return `${displayName(key)}: ${what}, ${describeSettingEffect(effect)}`;
 }
 
-export function describeEffect(effect: string): string {
+export function describeSettingEffect(effect: string): string {
   return new Map(Object.entries(effectTexts)).get(effect) ?? effect;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { read, writeDurably } from "./files.ts";
-import { lockDirectory } from "../state/lock.ts";
+import { lockStateDirectory } from "../state/lock.ts";
 import { FrozenTime } from "../../../tests/fakes/frozen_time.ts";
 
 Deno.test("read() returns null for a missing file and the text of a present one", async () => {
@@ -75,18 +75,18 @@ Deno.test("read() passes on every failure but a missing file", async () => {
   });
 });
 
-Deno.test("lockDirectory() keeps a second agent out and names the first", async () => {
+Deno.test("lockStateDirectory() keeps a second agent out and names the first", async () => {
   await withDirectory(async (directory) => {
     const meta = `${directory}/meta`;
     {
-      using _first = await lockDirectory(meta);
-      await assert.rejects(lockDirectory(meta), new RegExp(`pid ${Deno.pid}\\)`));
+      using _first = await lockStateDirectory(meta);
+      await assert.rejects(lockStateDirectory(meta), new RegExp(`pid ${Deno.pid}\\)`));
     }
-    using _again = await lockDirectory(meta);
+    using _again = await lockStateDirectory(meta);
   });
 });
 
-Deno.test("lockDirectory() is free again after its holder was killed", async () => {
+Deno.test("lockStateDirectory() is free again after its holder was killed", async () => {
   await withDirectory(async (directory) => {
     const source = `
       const { lockDirectory } = await import(${
@@ -103,11 +103,11 @@ Deno.test("lockDirectory() is free again after its holder was killed", async () 
     }).spawn();
     const reader = child.stdout.getReader();
     await reader.read();
-    await assert.rejects(lockDirectory(directory), new RegExp(`pid ${child.pid}\\)`));
+    await assert.rejects(lockStateDirectory(directory), new RegExp(`pid ${child.pid}\\)`));
     child.kill("SIGKILL");
     await child.status;
     await reader.cancel();
-    using _lock = await lockDirectory(directory);
+    using _lock = await lockStateDirectory(directory);
   });
 });
 

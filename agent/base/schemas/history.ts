@@ -133,7 +133,7 @@ function decodeRecord(part: v.InferOutput<typeof recordSchema>): LeadershipRecor
 }
 
 /** The form in the file and in replies, where the released key of `pendingRequest` is `wish`. */
-export function encodeRecord(part: LeadershipRecord): unknown {
+export function encodeLeadershipRecord(part: LeadershipRecord): unknown {
   if (part.kind === "won") return toReleased(part);
   const { pendingRequest, ...rest } = part;
   return { ...toReleased(rest), wish: pendingRequest };
@@ -158,7 +158,7 @@ export function mergeRecords(
   );
   let left = charactersMax;
   return newest.slice(0, partsMax).filter((part) => {
-    const { length } = JSON.stringify(encodeRecord(part));
+    const { length } = JSON.stringify(encodeLeadershipRecord(part));
     if (length > left) return false;
     left -= length;
     return true;

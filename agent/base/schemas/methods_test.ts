@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as v from "valibot";
 import { encodeAdmission } from "./cluster.ts";
-import { encodeRecord } from "./history.ts";
+import { encodeLeadershipRecord } from "./history.ts";
 import { encodeSubmitParams } from "./jobs.ts";
 import { methods } from "./methods.ts";
 
@@ -40,5 +40,5 @@ Deno.test("node.history keeps its released result", () => {
     downtimeMs: 7,
     pendingRequest: "leave",
   }]);
-  assert.deepEqual(parts.map(encodeRecord), released);
+  assert.deepEqual(parts.map(encodeLeadershipRecord), released);
 });

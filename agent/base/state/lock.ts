@@ -11,7 +11,7 @@ export interface DirectoryLock {
 }
 
 /** Creates the directory if needed and locks it. Rejects with the holder's pid if it is locked. */
-export async function lockDirectory(directory: string): Promise<DirectoryLock> {
+export async function lockStateDirectory(directory: string): Promise<DirectoryLock> {
   const path = `${directory}/agent.lock`;
   const file = await openLock(directory, path);
   if (!await file.tryLock(true)) {

@@ -6,7 +6,7 @@ import { endPause, pauseLines, startPause } from "../../shared/cluster/pause.ts"
 import { Refusal } from "../../shared/cluster/agents.ts";
 import {
   askTarget,
-  describePlan,
+  describeSwitchover,
   planSwitchover,
   runSwitchover,
 } from "../../shared/cluster/switchover.ts";
@@ -55,7 +55,7 @@ export const actions = {
       const warnings = plan.warnings.map(({ message }) => `Warning for ${plan.to}: ${message}`);
       if (dryRun) {
         await askTarget(cluster, plan);
-        const { message, lines } = describePlan(plan);
+        const { message, lines } = describeSwitchover(plan);
         return {
           messages: [
             message,

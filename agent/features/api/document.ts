@@ -5,8 +5,8 @@ import { pauseOf } from "../../shared/cluster/verdict.ts";
 import type { ClusterDocument, Job, Warning } from "../../shared/api/schemas.ts";
 import { describeSummary, lastVerification } from "../../shared/verify/report.ts";
 import {
-  assess,
   assessMember,
+  assessWithAdvice,
   rateReplication,
   rateUpstream,
 } from "../../shared/cluster/assessment.ts";
@@ -26,7 +26,7 @@ export function clusterDocument(
 ): ClusterDocument {
   const { view, nodes } = seen;
   const leader = view?.role === "LEADER" ? view : null;
-  const { verdict, advice } = assess(seen);
+  const { verdict, advice } = assessWithAdvice(seen);
   const pause = pauseOf(nodes);
   const last = lastVerification(nodes);
   const verification = last &&

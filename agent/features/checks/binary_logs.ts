@@ -9,7 +9,7 @@ import { successorsOf } from "../../../raft/transfer.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Context } from "../context.ts";
-import { rebuild } from "../../shared/checks/remedies.ts";
+import { rebuildRemedy } from "../../shared/checks/remedies.ts";
 
 export type BinaryLogCheckOptions = Pick<
   Context,
@@ -125,5 +125,5 @@ function findingOf({ kind, path }: DeletedLogs, leads: boolean): Finding {
     return { name, message, fix: `${leads ? "unless it switches over, " : ""}run ${sql}`, sql };
   }
   const command = "xenon cluster switchover";
-  return { name, message, ...leads ? { fix: `run "${command}"`, command } : rebuild() };
+  return { name, message, ...leads ? { fix: `run "${command}"`, command } : rebuildRemedy() };
 }

@@ -2,7 +2,7 @@
 import type { Config } from "../../base/config/config_shape.ts";
 import { isLoopback } from "../../base/config/endpoint.ts";
 import type { LoginFacts, OptionFiles } from "../../shared/checks/host_facts.ts";
-import { isSame } from "../../shared/checks/variables.ts";
+import { isSameValue } from "../../shared/checks/variables.ts";
 import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { explainRefusal } from "../../../mysql/client/login.ts";
@@ -48,7 +48,7 @@ export async function readServerSettings(
         ...seen,
         // Behind a forward the server may listen on loopback, and hosts may share an address.
         address: isLoopback(host) || mysql.advertise !== null ? null : host,
-        startsReadOnly: closed !== undefined && isSame(closed, "ON"),
+        startsReadOnly: closed !== undefined && isSameValue(closed, "ON"),
         knownByName: mysql.socket === null && seen.account.endsWith("@localhost"),
         followerSets: new Set(mysql.followerSysvars.settings.map(({ name }) => name)),
       },

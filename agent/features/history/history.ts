@@ -10,7 +10,7 @@ import type { Clock } from "../../base/ports.ts";
 import {
   type Disturbance,
   disturbancesSchema,
-  encodeRecord,
+  encodeLeadershipRecord,
   eventsSchema,
   type HistoryEvent,
   type LeadershipRecord,
@@ -111,7 +111,7 @@ export class History {
   /** The content of the file, and the result of `node.history`. */
   encode() {
     return {
-      parts: this.#parts.map(encodeRecord),
+      parts: this.#parts.map(encodeLeadershipRecord),
       disturbances: this.#disturbances,
       events: this.#events,
     };

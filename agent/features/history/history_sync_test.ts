@@ -3,7 +3,7 @@ import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { State } from "../../../raft/state.ts";
 import { HistorySync } from "./history_sync.ts";
 import {
-  encodeRecord,
+  encodeLeadershipRecord,
   type HistoryEvent,
   type LeadershipRecord,
 } from "../../base/schemas/history.ts";
@@ -41,7 +41,9 @@ Deno.test("the other members' history is fetched after each change, and then per
   const taken: (LeadershipRecord | HistoryEvent)[] = [];
   const event = { at: won.at, node: "b", kind: "read_only", message: "cutover" };
   const answers: Record<string, CallResult> = {
-    b: { ok: { parts: [encodeRecord(won), { kind: "of a later version" }], events: [event] } },
+    b: {
+      ok: { parts: [encodeLeadershipRecord(won), { kind: "of a later version" }], events: [event] },
+    },
     // An agent of an earlier version.
     old: { failed: { kind: "rpc", name: "refused", message: "Node old knows no method" } },
   };

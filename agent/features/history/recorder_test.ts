@@ -5,7 +5,7 @@ import type { Config } from "../../../raft/types.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { changesOf, lastChange } from "../../shared/cluster/changes.ts";
 import {
-  encodeRecord,
+  encodeLeadershipRecord,
   type LeadershipRecord,
   mergeRecords,
   readRecords,
@@ -178,7 +178,7 @@ Deno.test("the bound for a lost host includes an earlier stall, but not its late
   const late = resigned((at) => polled(at, Infinity));
   late.recorder.changed(state("follower", 5, { leader: { term: 5, writable: true } }), 100_000);
   for (const known of [parts(), mergeRecords(parts(), late.parts())]) {
-    const [change] = changesOf(readRecords(known.map(encodeRecord)), "c");
+    const [change] = changesOf(readRecords(known.map(encodeLeadershipRecord)), "c");
     assert.deepEqual(change?.downtime, { ms: 14_450, atMost: true });
   }
 });
@@ -225,7 +225,10 @@ Deno.test("only the first election after a forced failover is recorded as forced
     const { recorder, parts } = member("b");
     const membership = { cluster: "c", members: [], override: { term } };
     elects(recorder, { durable: { term: 5, lastLeader: a, membership } });
-    assert.equal(changesOf(readRecords(parts().map(encodeRecord)), "c")[0]?.cause.name, name);
+    assert.equal(
+      changesOf(readRecords(parts().map(encodeLeadershipRecord)), "c")[0]?.cause.name,
+      name,
+    );
   }
 });
 

@@ -6,7 +6,7 @@ import { sameSignature } from "../../base/credentials/hashes.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { seal, SEAL_NONCE_BYTES, type Sealing, unseal } from "../../transport/rpc/sealing.ts";
 import type { AgentContext } from "../context.ts";
-import { type RedeemRequest, signRequest } from "../../shared/join/exchange.ts";
+import { type RedeemRequest, signJoinRequest } from "../../shared/join/exchange.ts";
 
 export type InvitationOptions = Pick<AgentContext, "config" | "secrets" | "files" | "date">;
 
@@ -66,7 +66,7 @@ export class Invitations {
   ): Promise<{ readonly secret: string } | { readonly refused: string }> {
     const invitation = this.#byNode.get(node);
     const secret = invitation && unseal(invitation.sealed, this.#sealing());
-    if (!secret || !sameSignature(signature, signRequest(secret, publicKey))) {
+    if (!secret || !sameSignature(signature, signJoinRequest(secret, publicKey))) {
       return { refused: "the token is wrong, or a newer token or cluster secret has replaced it" };
     }
     if ((invitation.usedBy ?? publicKey) !== publicKey) {

@@ -15,7 +15,7 @@ import {
   readConfigText,
 } from "../../base/config/config.ts";
 import {
-  describeChange,
+  describeSettingChange,
   describeWaiting,
   effectOf,
   type SettingChange,
@@ -142,7 +142,7 @@ export class Reload {
     const { path, logger } = this.#parts;
     const what = changes.length === 0 ? "nothing changed" : "these settings changed";
     logger.write("info", `Read ${path} again: ${what}`, {});
-    for (const change of changes) logger.write("info", describeChange(change), {});
+    for (const change of changes) logger.write("info", describeSettingChange(change), {});
     const waiting = describeWaiting(changes);
     if (waiting !== null) logger.write("warning", waiting, {});
   }

@@ -27,7 +27,7 @@ import {
   describeJob,
   hasReason,
   hasSuccessor,
-  isDown,
+  isServerDown,
   operatorHold,
   planRestart,
   restartCallMs,
@@ -149,7 +149,7 @@ class ClusterRestart {
       return (job.kind === restartKinds.cluster ? fault : work)(describeJob(job));
     }
     const [next] = restartOrder(seen, remaining);
-    if (next !== undefined && isDown(next)) return { seen, next };
+    if (next !== undefined && isServerDown(next)) return { seen, next };
     const nodes = seen.nodes.filter(({ id }) =>
       id === seen.view.leader || (id !== next?.id && !this.#request.skip.includes(id))
     );

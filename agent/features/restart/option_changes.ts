@@ -2,7 +2,7 @@
 import type { ServerOptions } from "../../../mysql/server/option_files.ts";
 import { isReserved } from "../../../mysql/sql/sysvars.ts";
 import { sha256 } from "../../base/credentials/hashes.ts";
-import { isSame } from "../../shared/checks/variables.ts";
+import { isSameValue } from "../../shared/checks/variables.ts";
 
 /** A hash of each option's value, which may be a password. */
 export type OptionHashes = Readonly<Record<string, string>>;
@@ -43,7 +43,7 @@ export function isInEffect(name: string, written: ServerOptions, globals: Global
   if (value === undefined || running === undefined) return false;
   const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)([KMGT])?$/i.exec(value ?? "") ?? [];
   const factor = 1024 ** ["", "K", "M", "G", "T"].indexOf(unit.toUpperCase());
-  return isSame(value, running) || Number(digits) * factor === parseFloat(running);
+  return isSameValue(value, running) || Number(digits) * factor === parseFloat(running);
 }
 
 /** True if neither the files nor the server have the name, as after the removal of a misspelled option. */

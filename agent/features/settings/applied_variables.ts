@@ -6,7 +6,7 @@ import { lastingValue } from "../../../mysql/buffer_pool/temporary_variables.ts"
 import { messageOf } from "../../../lib/text.ts";
 import type { Variables } from "../../../mysql/sql/cluster_variables.ts";
 import type { AppliedVariable } from "../../base/schemas/settings.ts";
-import { isSame } from "../../shared/checks/variables.ts";
+import { isSameValue } from "../../shared/checks/variables.ts";
 import type { AgentContext } from "../context.ts";
 import type { Globals } from "../restart/option_changes.ts";
 import { ServerSession } from "../server/server_changes.ts";
@@ -83,7 +83,7 @@ export class AppliedVariables {
       const { temporaryVariables } = this.#context.store.current.memory;
       const running = lastingValue(temporaryVariables, name, globals.get(name) ?? "");
       if (value === null || state === "pending") continue;
-      if (isSame(running, after.running) || isSame(running, value)) continue;
+      if (isSameValue(running, after.running) || isSameValue(running, value)) continue;
       problems[name] = state === "withdrawn"
         ? `MySQL did not start with ${name}=${value}, so it still has ${running}`
         : `${name} is "${running}" instead of the cluster's "${value}"`;
@@ -135,7 +135,7 @@ export class AppliedVariables {
     if (managed && managed.state !== "active") before.running = managed.before.running;
     const target = value === null ? before : { running: value, stored: value };
     if (value !== null) await variable.check(value);
-    const differs = !isSame(now.running, target.running);
+    const differs = !isSameValue(now.running, target.running);
     const waits = differs && !await variable.isDynamic(target.running);
     const lastStarted = record?.state === "pending" ? record.lastStarted : now.stored;
     const next = {

@@ -15,7 +15,7 @@ import {
 } from "../../../mysql/sql/cluster_variables.ts";
 import { quoteVariable } from "../../../mysql/sql/sysvars.ts";
 import type { AppliedVariable } from "../../base/schemas/settings.ts";
-import { isSame } from "../../shared/checks/variables.ts";
+import { isSameValue } from "../../shared/checks/variables.ts";
 import type { AgentContext } from "../context.ts";
 import { readGlobals } from "../restart/pending.ts";
 import { readFiles, type ServerSession } from "../server/server_changes.ts";
@@ -129,7 +129,7 @@ export class ServerVariable {
     const help = await run([location.mysqld, ...args], { deadlineMs: helpMs });
     const parsed = readHelpVariables(help.stdoutTail).get(option);
     const isListed = new RegExp(`^${option.replaceAll("_", "-")} `, "m").test(help.stdoutTail);
-    if (succeeded(help) && isListed && (isValid || isSame(parsed ?? "", value))) return;
+    if (succeeded(help) && isListed && (isValid || isSameValue(parsed ?? "", value))) return;
     const instead = succeeded(help) && parsed !== undefined ? `, and would use ${parsed}` : "";
     throw new Error(`mysqld does not accept ${name}=${value} at startup${instead}`);
   }

@@ -22,7 +22,7 @@ import {
   describeSummary,
   differenceLabels,
   isCompared,
-  summarize,
+  summarizeReport,
   type TableChunk,
   verdictOf,
   withChunk,
@@ -292,7 +292,7 @@ export class VerifyJob {
   async #end(finished: boolean): Promise<VerifySummary> {
     const { cluster, date } = this.#options;
     const job = { node: cluster.local, job: this.#task.number, endedAt: date(), finished };
-    const summary = summarize(this.#checkpoint.report, job);
+    const summary = summarizeReport(this.#checkpoint.report, job);
     await this.#record(summary, finished);
     return summary;
   }

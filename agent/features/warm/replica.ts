@@ -4,7 +4,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { readPoolStatus } from "../../../mysql/buffer_pool/buffer_pool.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { Measurement, Progress } from "../../base/schemas/warm.ts";
-import { describeResult } from "../../shared/cluster/warm.ts";
+import { describeWarming } from "../../shared/cluster/warm.ts";
 import type { AgentContext } from "../context.ts";
 import type { LocalPool } from "./local_pool.ts";
 import { smallBytes, transferMs } from "./primary.ts";
@@ -129,7 +129,7 @@ export class ReplicaWarming {
       cancel();
       progress.running = false;
       this.#reads = null;
-      const message = describeResult(this.#context.self, progress);
+      const message = describeWarming(this.#context.self, progress);
       if (progress.loadedBytes > 0 || progress.reason !== null) log.write("info", message!, {});
     });
     this.#round = { mode, abort, progress, done, scope: this.#scope() };

@@ -11,7 +11,7 @@ import { hasReusedGtids, type Leader, type State } from "../../../raft/state.ts"
 import { type Config, EMPTY_POSITION, type Position } from "../../../raft/types.ts";
 import { position } from "../../base/schemas/positions.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import { rebuild } from "./remedies.ts";
+import { rebuildRemedy } from "./remedies.ts";
 import { truncate } from "../../../lib/text.ts";
 
 /** The leader checks its replicas, and a diverged node itself. `purged` is the local gtid_purged. */
@@ -66,7 +66,7 @@ function* checkReplicas(config: Config, state: Leader): Iterable<Finding> {
 export function purgedOnPrimary(replicas: string, set: Position, primary: string): Finding {
   const message = `${replicas} can never get ${shortened(set)} by replication, because it is in ` +
     `gtid_purged on ${primary}`;
-  return { name: "transactions_out_of_reach", message, ...rebuild("", primary) };
+  return { name: "transactions_out_of_reach", message, ...rebuildRemedy("", primary) };
 }
 
 function shortened(set: Position): string {

@@ -23,7 +23,7 @@ export const remedies = {
 } as const;
 
 /** `condition` precedes the advice. */
-export function rebuild(condition = "", donor?: string): Pick<Result, "fix" | "command"> {
+export function rebuildRemedy(condition = "", donor?: string): Pick<Result, "fix" | "command"> {
   const command = `xenon mysql rebuildme${donor ? ` --from=${donor}` : ""}`;
   return { fix: `${condition}rebuild the replica: run "${command}" on it`, command };
 }

@@ -11,7 +11,7 @@ import { formatEndpoint } from "../../base/config/endpoint.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { Durations } from "./durations.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import { rebuild, remedies } from "./remedies.ts";
+import { rebuildRemedy, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { quoteApplierError } from "../../../mysql/row_values.ts";
 import { truncate } from "../../../lib/text.ts";
@@ -90,7 +90,7 @@ export class ReplicationChecks {
     if (missing === EMPTY_POSITION || at - since(missing) < forgottenMs) return [];
     const message = `this server applied ${missing}, but a reset removed those GTIDs from ` +
       "gtid_executed, so it cannot be promoted";
-    return [{ name: "history_forgotten", message, ...rebuild() }];
+    return [{ name: "history_forgotten", message, ...rebuildRemedy() }];
   }
 }
 
@@ -129,7 +129,7 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
   }
   if (sendingFailed.has(number) && /purged/i.test(error)) {
     const what = "the primary has purged binary logs that this server needs";
-    return { ...found("transactions_out_of_reach", what), ...rebuild(unlessSource, primary) };
+    return { ...found("transactions_out_of_reach", what), ...rebuildRemedy(unlessSource, primary) };
   }
   if (/certificate verify failed|certificate validation/i.test(error)) {
     const fix = "check its expiry and host name, and replication.ssl-ca here";
@@ -140,7 +140,7 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
     const fix = noHandshake ? remedies.nameLookups(primary) : remedies.network(primary);
     return found("receiver_unconnected", `the receiver cannot reach ${source}`, fix);
   }
-  const fix = rebuild(sendingFailed.has(number) ? unlessSource : "fix that error, or ");
+  const fix = rebuildRemedy(sendingFailed.has(number) ? unlessSource : "fix that error, or ");
   return { ...found("receiver_failed", "the receiver stopped with an error"), ...fix };
 }
 
@@ -154,8 +154,8 @@ function applierFix(replication: ReplicationFacts, start: string) {
     };
   }
   return missingHere.has(replication.applierErrorNumber)
-    ? rebuild("the object was created on the primary with sql_log_bin=0, or deleted here; ")
-    : rebuild(`fix that error and run ${start}, or `);
+    ? rebuildRemedy("the object was created on the primary with sql_log_bin=0, or deleted here; ")
+    : rebuildRemedy(`fix that error and run ${start}, or `);
 }
 
 /** MySQL's error on one line, without the statement, which may contain secrets. */

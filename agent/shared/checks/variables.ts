@@ -147,7 +147,7 @@ function expect(
   current: string | number,
   impact: string,
 ): Recommendation {
-  const fine = isSame(String(current), variable.value);
+  const fine = isSameValue(String(current), variable.value);
   return { ...variable, problem: fine ? null : `${variable.name} is ${current}, so ${impact}` };
 }
 
@@ -169,10 +169,10 @@ export function remedyFor(
     return { fix: `${before}run in MySQL: ${sql}`, restart: !live, autoFix };
   }
   const present = written.get(name.replaceAll("_", "-"));
-  if (present !== undefined && isSame(present, value)) {
+  if (present !== undefined && isSameValue(present, value)) {
     return manual("the option file is already correct: restart MySQL");
   }
-  if (ownLines.some((line) => line.name === name && isSame(line.value, value))) {
+  if (ownLines.some((line) => line.name === name && isSameValue(line.value, value))) {
     return manual(`${ownFile} sets it, but a later option file overrides it: remove ${name} there`);
   }
   const fix = `${before}add "${name} = ${value}" to [mysqld] in ${ownFile ?? file}`;
@@ -185,7 +185,7 @@ export function remedyFor(
 const switches: Readonly<Record<string, string>> = { TRUE: "ON", 1: "ON", FALSE: "OFF", 0: "OFF" };
 
 /** Compares option values. Null is an option without a value, which means ON. */
-export function isSame(one: string | null, other: string): boolean {
+export function isSameValue(one: string | null, other: string): boolean {
   const plain = (value: string) => switches[value.toUpperCase()] ?? value.toUpperCase();
   return plain(one ?? "ON") === plain(other);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import { ownFile, placeWith, serverWith } from "../../../tests/fakes/host_facts.ts";
 import type { ServerSettingFacts } from "./host_facts.ts";
-import { isSame, recommendations, remedyFor } from "./variables.ts";
+import { isSameValue, recommendations, remedyFor } from "./variables.ts";
 import { ownFileText, readOwnLines } from "../../../mysql/server/option_files.ts";
 
 const { durability } = followerWith({});
@@ -119,10 +119,10 @@ Deno.test("skip_name_resolve is not set while accounts use host names", () => {
   assert.match(firstOf({ knownByName: true }), /^set \[mysql\] socket/);
 });
 
-Deno.test("isSame() accepts all spellings of a boolean", () => {
-  for (const on of ["ON", "on", "1", "true", null]) assert.ok(isSame(on, "ON"));
-  for (const off of ["OFF", "0", "FALSE"]) assert.ok(!isSame(off, "ON"));
-  assert.ok(isSame("logical_clock", "LOGICAL_CLOCK"));
+Deno.test("isSameValue() accepts all spellings of a boolean", () => {
+  for (const on of ["ON", "on", "1", "true", null]) assert.ok(isSameValue(on, "ON"));
+  for (const off of ["OFF", "0", "FALSE"]) assert.ok(!isSameValue(off, "ON"));
+  assert.ok(isSameValue("logical_clock", "LOGICAL_CLOCK"));
 });
 
 Deno.test("sync_relay_log = 1 gets a note, and only the operator may relax it", () => {

@@ -25,7 +25,9 @@ export interface Rating {
 const recommendedVoters = 3;
 
 /** The verdict, and everything that needs an operator's attention. */
-export function assess(gathered: ClusterView): { verdict: Verdict; advice: readonly Advice[] } {
+export function assessWithAdvice(
+  gathered: ClusterView,
+): { verdict: Verdict; advice: readonly Advice[] } {
   const verdict = assessCluster(gathered);
   const all = [
     ...gathered.nodes.flatMap((node) => assessMember(gathered, node).advice),

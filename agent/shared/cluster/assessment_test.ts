@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { explainCluster } from "./explain.ts";
-import { assess, assessMember, rateReplication, rateUpstream } from "./assessment.ts";
+import { assessMember, assessWithAdvice, rateReplication, rateUpstream } from "./assessment.ts";
 import { assessCluster } from "./verdict.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
@@ -79,7 +79,7 @@ Deno.test("failures on a standby are explained by their effect on replication", 
 
 function adviceWith(changes: Readonly<Record<string, Partial<NodeStatus>>>) {
   const nodes = guideNodes.map((id) => ({ id, ok: statusOf(id, changes[id]) }));
-  return assess({ nodes, view: statusOf(primary, changes[primary]) }).advice;
+  return assessWithAdvice({ nodes, view: statusOf(primary, changes[primary]) }).advice;
 }
 
 Deno.test("every state that would impair a failover has advice", () => {

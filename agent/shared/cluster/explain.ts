@@ -5,7 +5,7 @@
 import { plural } from "../../../lib/text.ts";
 import type { Change } from "./changes.ts";
 import type { Advice } from "./advice.ts";
-import { assess, assessMember, rateReplication } from "./assessment.ts";
+import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
 import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
 import {
@@ -30,7 +30,7 @@ export interface Explained<V = Verdict> {
 
 /** `last` is the most recent failover or switchover. */
 export function explainCluster(gathered: ClusterView, last: Change | null): Explained {
-  const { verdict, advice } = assess(gathered);
+  const { verdict, advice } = assessWithAdvice(gathered);
   const { nodes, view } = gathered;
   // While the primary is writable, only the nodes that need attention are listed.
   const shown = verdict.name === "writes_open" || verdict.name === "read_only"

@@ -56,7 +56,7 @@ export async function planRestart(
   refuseIf((await runningJobs(cluster, gathered, ownJob)).map(describeJob));
   const included = members.filter((id) => !request.skip.includes(id));
   const inspections = await inspect(cluster, included, request);
-  const down = statusesOf(gathered.nodes).filter(isDown).map(({ id }) => id);
+  const down = statusesOf(gathered.nodes).filter(isServerDown).map(({ id }) => id);
   const needsRestart = (id: string) => down.includes(id) || !!inspections.get(id)?.pending.length;
   const alreadyRestarted = unfinishedRun([...inspections.values()], request, date)
     .filter((id) => included.includes(id) && !needsRestart(id));
@@ -127,7 +127,7 @@ export function hasReason({ reasons, unfit }: NodeStatus, ...names: string[]): b
   return [...reasons, ...unfit?.reasons ?? []].some(({ name }) => names.includes(name));
 }
 
-export function isDown({ mysqld, role }: NodeStatus): boolean {
+export function isServerDown({ mysqld, role }: NodeStatus): boolean {
   return role !== "WITNESS" && mysqld.running === "NOTRUNNING";
 }
 
@@ -136,7 +136,7 @@ export function restartOrder({ nodes, view }: Gathered, ids: readonly string[]):
   const rank = (status: NodeStatus) => {
     const { id } = status;
     if (id === view.leader) return 4;
-    if (isDown(status)) return 0;
+    if (isServerDown(status)) return 0;
     if (unhealthy({ id, ok: status }, view) !== null || hasReason(status, "server_unfit")) return 1;
     return view.voters.includes(id) ? 3 : 2;
   };

@@ -150,7 +150,7 @@ function choose({ leader, successors, busy }: Candidates, to: string | undefined
 }
 
 /** The result of a dry run, with one line for each candidate. */
-export function describePlan(
+export function describeSwitchover(
   { leader, to, successors }: SwitchoverPlan,
 ): { readonly message: string; readonly lines: readonly Line[] } {
   const lines = successors.map(({ id, refused, unapplied, unappliedMs, ...policy }) => {

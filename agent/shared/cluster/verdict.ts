@@ -36,7 +36,7 @@ export interface Verdict {
   readonly message: string;
 }
 
-export function verdictOf(gathered: Gathered): string {
+export function verdictMessage(gathered: Gathered): string {
   return assessCluster(gathered).message;
 }
 

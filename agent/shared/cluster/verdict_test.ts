@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { Gathered } from "./gather.ts";
-import { verdictOf } from "./verdict.ts";
+import { verdictMessage } from "./verdict.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
@@ -27,72 +27,75 @@ function seen(
   };
 }
 
-Deno.test("verdictOf() names the primary, and whether it accepts writes", () => {
+Deno.test("verdictMessage() names the primary, and whether it accepts writes", () => {
   assert.match(
-    verdictOf(seen([])),
+    verdictMessage(seen([])),
     new RegExp(`^${leader} is the primary and writable. 3/3 voters healthy`),
   );
   const { mysql } = statusOf(leader);
   const alone = { ...mysql, semiSync: { ...mysql.semiSync, clients: 0 } };
   assert.match(
-    verdictOf(seen([], { mysql: alone })),
+    verdictMessage(seen([], { mysql: alone })),
     /primary, but WRITES ARE BLOCKED until more replicas/,
   );
   const warnings = [{ name: "disk_nearly_full", sentence: "free some space" }];
   assert.match(
-    verdictOf(seen([], { troubles: warnings })),
+    verdictMessage(seen([], { troubles: warnings })),
     /writable, but WRITES MAY FAIL because its disk/,
   );
   const mysqld = { ...statusOf(leader).mysqld, overloaded: true };
-  assert.match(verdictOf(seen([], { mysqld })), /is the primary, but its MySQL is overloaded/);
+  assert.match(verdictMessage(seen([], { mysqld })), /is the primary, but its MySQL is overloaded/);
   const closed = { ...mysql, option: "READONLY" } as const;
   assert.match(
-    verdictOf(seen([], { mysql: closed })),
+    verdictMessage(seen([], { mysql: closed })),
     /^Writes are not possible yet: .* not writable/,
   );
   const reasons = [{ name: "successor_awaited" }];
-  const interim = verdictOf(seen([], { mysql: closed, reasons }));
+  const interim = verdictMessage(seen([], { mysql: closed, reasons }));
   assert.match(interim, /never to be writable, and keeps the data until another node/);
   assert.match(
-    verdictOf(seen([], { cluster: null })),
+    verdictMessage(seen([], { cluster: null })),
     /is in no cluster: its agent only observes/,
   );
 });
 
-Deno.test("verdictOf() reports a scheduled switchover, and why it failed", () => {
+Deno.test("verdictMessage() reports a scheduled switchover, and why it failed", () => {
   const order = { at: "2026-07-31T02:00:00.000Z", to: first, refused: null };
   const hands = new RegExp(
     `. A switchover to ${first} is scheduled for 2026-07-31 02:00:00Z.$`,
   );
-  assert.match(verdictOf(seen([], { switchover: order })), hands);
+  assert.match(verdictMessage(seen([], { switchover: order })), hands);
   const refused = { ...order, to: null, refused: "month end runs" };
   assert.match(
-    verdictOf(seen([], { switchover: refused })),
+    verdictMessage(seen([], { switchover: refused })),
     /\. The switchover scheduled for 2026-07-31 02:00:00Z failed: month end runs\.$/,
   );
 });
 
-Deno.test("verdictOf() does not report an outage while other members reach the leader", () => {
+Deno.test("verdictMessage() does not report an outage while other members reach the leader", () => {
   const followed = seen([leader], { leader });
   assert.match(
-    verdictOf(followed),
+    verdictMessage(followed),
     new RegExp(`^Other members report ${leader} as the primary, but it is unreachable`),
   );
 });
 
-Deno.test("verdictOf() names only as many nodes to bring back as the quorum needs", () => {
+Deno.test("verdictMessage() names only as many nodes to bring back as the quorum needs", () => {
   assert.match(
-    verdictOf(seen([leader, second])),
+    verdictMessage(seen([leader, second])),
     new RegExp(`1/3 voters reachable; bring back ${second} or ${leader}.$`),
   );
   const five = [...guideNodes, "d:1", "e:1"];
   const four = seen([second, leader, "d:1", "e:1"], {}, five);
-  assert.match(verdictOf(four), new RegExp(`bring back 2 of ${second}, ${leader}, d:1 and e:1.$`));
+  assert.match(
+    verdictMessage(four),
+    new RegExp(`bring back 2 of ${second}, ${leader}, d:1 and e:1.$`),
+  );
   const two = seen([leader], {}, [first, leader]);
-  assert.match(verdictOf(two), new RegExp(`1/2 voters reachable; bring back ${leader}.$`));
+  assert.match(verdictMessage(two), new RegExp(`1/2 voters reachable; bring back ${leader}.$`));
 });
 
-Deno.test("verdictOf() reports that writes are down only if that is certain", () => {
+Deno.test("verdictMessage() reports that writes are down only if that is certain", () => {
   const closed = { ...statusOf(first).mysql, receiverRunning: false };
   const lost = (kind: "refused" | "timeout", mysql = closed): Gathered => {
     const { view } = seen([leader, second]);
@@ -103,17 +106,20 @@ Deno.test("verdictOf() reports that writes are down only if that is certain", ()
     );
     return { nodes, view };
   };
-  assert.match(verdictOf(lost("refused")), /^No quorum: writes are down\. 1\/3/);
+  assert.match(verdictMessage(lost("refused")), /^No quorum: writes are down\. 1\/3/);
   // They may have a quorum and a primary on the other side of a partition.
-  assert.match(verdictOf(lost("timeout")), /^No quorum: writes are down as seen from here\. 1\/3/);
+  assert.match(
+    verdictMessage(lost("timeout")),
+    /^No quorum: writes are down as seen from here\. 1\/3/,
+  );
   const receiving = { ...closed, receiverRunning: true };
   assert.match(
-    verdictOf(lost("refused", receiving)),
+    verdictMessage(lost("refused", receiving)),
     /^No quorum: the last primary may still accept writes/,
   );
 });
 
-Deno.test("verdictOf() predicts the next primary if there is a quorum, or names what blocks it", () => {
+Deno.test("verdictMessage() predicts the next primary if there is a quorum, or names what blocks it", () => {
   const stopped = (id: string, changes: Partial<NodeStatus> = {}): NodeStatus => {
     const { mysql } = statusOf(id);
     return statusOf(id, { leader: "", mysql: { ...mysql, receiverRunning: false }, ...changes });
@@ -127,14 +133,14 @@ Deno.test("verdictOf() predicts the next primary if there is a quorum, or names 
     view: stopped(first),
   });
   assert.equal(
-    verdictOf(asked({})),
+    verdictMessage(asked({})),
     `No primary: writes are down. 2/3 voters reachable; ${first} should be promoted within seconds.`,
   );
   const ineligible = { sentence: "it is uncertain", reasons: [{ name: "transactions_uncertain" }] };
   assert.equal(
-    verdictOf(asked({ unfit: ineligible })),
+    verdictMessage(asked({ unfit: ineligible })),
     `No primary: writes are down. 2/3 voters reachable; none of them can be promoted: ${first}: it is uncertain.`,
   );
   const mysql = { ...stopped(first).mysql, state: "DEAD" } as const;
-  assert.match(verdictOf(asked({ mysql })), /none of them can vote, because voting needs/);
+  assert.match(verdictMessage(asked({ mysql })), /none of them can vote, because voting needs/);
 });

@@ -25,7 +25,7 @@ export async function warmTarget(
     signal?.throwIfAborted();
     const { running, measurement, loadedBytes, reason } = progress;
     if (!running) {
-      const message = describeResult(to, progress);
+      const message = describeWarming(to, progress);
       if (message !== null) report(message);
       return polls > 0 || reason !== null;
     }
@@ -62,7 +62,7 @@ async function ask(
 }
 
 /** Null if nothing was needed. */
-export function describeResult(id: string, progress: Progress): string | null {
+export function describeWarming(id: string, progress: Progress): string | null {
   const { measurement, loadedBytes, reason } = progress;
   const [pool, loaded] = [`buffer pool of ${id}`, megabytes(loadedBytes)];
   if (reason !== null) return `Stopped warming the ${pool} after ${loaded}: ${oneLine(reason)}`;

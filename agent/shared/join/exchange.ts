@@ -63,7 +63,7 @@ export function newPrivateKey(): string {
   return keys.getPrivateKey("hex").padStart(64, "0");
 }
 
-export function signRequest(secret: string, publicKey: string): string {
+export function signJoinRequest(secret: string, publicKey: string): string {
   return hmacSha256(secret, `join request ${publicKey}`);
 }
 
@@ -88,7 +88,7 @@ export async function redeemToken(token: JoinToken, privateKey: string): Promise
   const keys = createECDH(curve);
   keys.setPrivateKey(Buffer.from(privateKey, "hex"));
   const publicKey = keys.getPublicKey("hex");
-  const request = { node, publicKey, signature: signRequest(secret, publicKey) };
+  const request = { node, publicKey, signature: signJoinRequest(secret, publicKey) };
   const reply = parseJson(await send(`http://${issuer}${joinPaths.redeem}`, ca, request));
   if (v.is(refusalSchema, reply)) throw new TokenRefused(reply.because);
   const text = v.is(replySchema, reply) &&

@@ -117,7 +117,7 @@ export function verdictOf(
   return finished && differs ? "differs" : "unknown";
 }
 
-export function summarize(
+export function summarizeReport(
   { members, selection, tables, rows, upstream }: VerifyReport,
   { finished, ...job }: Pick<VerifySummary, "node" | "job" | "endedAt"> & { finished: boolean },
 ): VerifySummary {

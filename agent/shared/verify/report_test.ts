@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Member, summarize, type TableChunk, verdictOf, withChunk } from "./report.ts";
+import { type Member, summarizeReport, type TableChunk, verdictOf, withChunk } from "./report.ts";
 import type { Checkpoint, VerifyReport } from "../../base/schemas/verify.ts";
 
 /** The first member is the primary. */
@@ -32,7 +32,7 @@ Deno.test("a member is cleared or blamed only against a primary that can be trus
 
 Deno.test("the result is equal only if everything that was selected was compared", () => {
   const result = (report: VerifyReport, finished = true) =>
-    summarize(report, { node: "a", job: 1, endedAt: 0, finished }).result;
+    summarizeReport(report, { node: "a", job: 1, endedAt: 0, finished }).result;
   assert.equal(result(reportOf({}, {}, { ...away, selected: false })), "equal");
   assert.equal(result(reportOf({}, {}), false), "incomplete");
   assert.equal(result(reportOf({}, {}, away)), "incomplete");

@@ -10,12 +10,12 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { IDLE_MS_MAX, PIPELINED_BYTES_MAX, READ_MS_MAX } from "./limits.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { TurnScheduler } from "./scheduler.ts";
 
 export interface ConnectionOptions {
   readonly socket: Socket;
   readonly remote: string;
-  readonly scheduler: Scheduler;
+  readonly scheduler: TurnScheduler;
   readonly onLimit: (limit: string) => void;
   /** Performs the server's TLS handshake. Returns null if TLS is off. */
   readonly startTls: (socket: Socket) => Promise<Secured> | null;
@@ -37,7 +37,7 @@ const tlsHandshakeByte = 0x16;
 const endOfHeaders = Buffer.from("\r\n\r\n");
 const empty = Buffer.alloc(0);
 
-export class Connection extends Duplex {
+export class AcceptedConnection extends Duplex {
   readonly remote: string;
   readonly openedAt = performance.now();
   trust: "anonymous" | "client" | "member" = "anonymous";

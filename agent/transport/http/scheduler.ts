@@ -14,7 +14,7 @@ const pauseMsMax = 100;
 /** A turn can accept hundreds of connections, so with a backlog it also runs more tasks. */
 const backlogPerTask = 32;
 
-export class Scheduler {
+export class TurnScheduler {
   /** In the order of their next turn. No queue is empty. */
   readonly #queues = new Map<string, Set<() => void>>();
   #backlog = 0;

@@ -7,11 +7,11 @@ import * as http from "node:http";
 import * as net from "node:net";
 import { type Endpoint, formatEndpoint, unmapped } from "../../base/config/endpoint.ts";
 import { headerReader } from "./body.ts";
-import { Connection } from "./connection.ts";
+import { AcceptedConnection } from "./connection.ts";
 import { AnonymousConnections } from "./eviction.ts";
 import { CLIENT_CONNECTIONS_MAX, HEADER_BYTES_MAX, type OnLimit } from "./limits.ts";
 import { BODY_BYTES_MAX, type Handler, type HttpReply } from "./route.ts";
-import { Scheduler } from "./scheduler.ts";
+import { TurnScheduler } from "./scheduler.ts";
 import { createRequest } from "./request.ts";
 import { type ServerCredentials, tlsAcceptor } from "./handshake.ts";
 import { after } from "../../../lib/real_clock.ts";
@@ -48,11 +48,11 @@ class HttpServer implements Listener {
   readonly #options: HttpOptions;
   readonly #listener: net.Server;
   readonly #http: http.Server;
-  readonly #scheduler = new Scheduler();
+  readonly #scheduler = new TurnScheduler();
   readonly #startTls: ReturnType<typeof tlsAcceptor>;
-  readonly #connections = new Set<Connection>();
-  readonly #anonymous = new AnonymousConnections<Connection>();
-  readonly #clients = new Set<Connection>();
+  readonly #connections = new Set<AcceptedConnection>();
+  readonly #anonymous = new AnonymousConnections<AcceptedConnection>();
+  readonly #clients = new Set<AcceptedConnection>();
   readonly #expiry: ReturnType<typeof setInterval>;
   #closing = false;
 
@@ -71,7 +71,10 @@ class HttpServer implements Listener {
     });
     // Deno ends keep-alive on a server that does not listen itself.
     Object.defineProperty(this.#http, "listening", { get: () => !this.#closing });
-    this.#http.on("clientError", (error, stream) => this.#refuse(stream as Connection, error));
+    this.#http.on(
+      "clientError",
+      (error, stream) => this.#refuse(stream as AcceptedConnection, error),
+    );
     listener.on("connection", (socket) => this.#accept(socket)).on("error", options.onFault);
     this.#expiry = setInterval(() => {
       const now = performance.now();
@@ -97,7 +100,7 @@ class HttpServer implements Listener {
     // A socket that was reset before it was accepted has no address.
     if (socket.remoteAddress === undefined) return void socket.destroy();
     const remote = unmapped(socket.remoteAddress);
-    const connection = new Connection({
+    const connection = new AcceptedConnection({
       socket,
       remote,
       scheduler: this.#scheduler,
@@ -117,7 +120,7 @@ class HttpServer implements Listener {
     }
   }
 
-  #refuse(connection: Connection, { code }: Error & { readonly code?: string }): void {
+  #refuse(connection: AcceptedConnection, { code }: Error & { readonly code?: string }): void {
     if (code === "HPE_HEADER_OVERFLOW") {
       this.#options.onLimit?.(connection.remote, `the headers exceed ${HEADER_BYTES_MAX} bytes`);
       connection.refuse("431 Request Header Fields Too Large");
@@ -125,7 +128,7 @@ class HttpServer implements Listener {
     else connection.destroy();
   }
 
-  #trust(connection: Connection, trust: "client" | "member"): void {
+  #trust(connection: AcceptedConnection, trust: "client" | "member"): void {
     if (connection.trust === "member" || connection.destroyed) return;
     if (trust === "client") {
       if (this.#clients.size >= CLIENT_CONNECTIONS_MAX) return;
@@ -136,7 +139,7 @@ class HttpServer implements Listener {
   }
 
   async #serve(incoming: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    const connection = incoming.socket as unknown as Connection;
+    const connection = incoming.socket as unknown as AcceptedConnection;
     const { remote, secured } = connection;
     connection.begin(incoming, response);
     this.#anonymous.markUsed(connection);

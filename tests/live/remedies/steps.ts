@@ -1,7 +1,7 @@
 /** Runs steps that each cause a fault, and follow the advice that `xenon why` prints for it. */
 import assert from "node:assert/strict";
 import type { Advice } from "../../../agent/shared/cluster/advice.ts";
-import { assess } from "../../../agent/shared/cluster/assessment.ts";
+import { assessWithAdvice } from "../../../agent/shared/cluster/assessment.ts";
 import { newestOf, type StatusResult } from "../../../agent/shared/cluster/gather.ts";
 import type { Cluster, Roles } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -71,7 +71,7 @@ async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
       ? { id, ok }
       : { id, failed: { kind: node.agentAlive ? "timeout" : "refused", message: "" } };
   }));
-  return assess({ nodes, view: newestOf(nodes) }).advice;
+  return assessWithAdvice({ nodes, view: newestOf(nodes) }).advice;
 }
 
 export function advised(cluster: Cluster, node: ClusterNode, name: string): Promise<Advice> {
