@@ -18,7 +18,7 @@ import {
 import { clusterDocument, fingerprintOf } from "./document.ts";
 import type { ClusterDocument, Job } from "../../shared/api/schemas.ts";
 import type { Context } from "../context.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
+import { callOrNull } from "../peer_calls.ts";
 
 export interface FeedOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
@@ -187,15 +187,15 @@ async function readMember({ cluster, vip }: FeedOptions, answer: StatusResult): 
   if ("failed" in answer) return { answer, jobs: [], holdsVip: false };
   const { id: node } = answer;
   const call = { params: {}, deadlineMs };
-  const [jobs, held] = await Promise.all([
-    callPeer(cluster, node, { ...call, method: "jobs.list" }),
-    vip === "" ? null : callPeer(cluster, node, { ...call, method: "node.vip" }),
+  const [listed, address] = await Promise.all([
+    callOrNull(cluster, node, { ...call, method: "jobs.list" }),
+    vip === "" ? null : callOrNull(cluster, node, { ...call, method: "node.vip" }),
   ]);
-  const running = "ok" in jobs ? jobs.ok.jobs.filter(({ state }) => state === "running") : [];
+  const running = listed?.jobs.filter(({ state }) => state === "running") ?? [];
   return {
     answer,
     jobs: running.map((job) => ({ node, ...job })),
-    holdsVip: held !== null && "ok" in held && held.ok.held,
+    holdsVip: address?.held ?? false,
   };
 }
 

@@ -3,12 +3,7 @@ import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import type { Cluster } from "../../shared/cluster/agents.ts";
 import { askAudit, askHistory } from "../../shared/cluster/history.ts";
 import { explainCluster, explainNode } from "../../shared/cluster/explain.ts";
-import {
-  askStatus,
-  type ClusterView,
-  statusesOf,
-  type StatusResult,
-} from "../../shared/cluster/gather.ts";
+import { statusesOf } from "../../shared/cluster/gather.ts";
 import { type Change, lastChange } from "../../shared/cluster/changes.ts";
 import { HttpError } from "../../transport/http/route.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
@@ -16,7 +11,15 @@ import { type ApiContext, type Handlers, requireMember, resultOf } from "./conte
 import { memberOf } from "./document.ts";
 import type { RouteParams } from "../../shared/api/routes.ts";
 import type { History, NodeDetails } from "../../shared/api/schemas.ts";
-import { callPeer, type CallResult, isError, isUnreachable } from "../../base/schemas/calls.ts";
+import {
+  callEach,
+  callPeer,
+  type CallResult,
+  isError,
+  isUnreachable,
+  type NodeResult,
+} from "../../base/schemas/calls.ts";
+import { callOrNull, statusOrNull } from "../peer_calls.ts";
 
 const deadlineMs = 3_000;
 const allTime = { since: "0000-01-01T00:00:00.000Z", until: "9999-12-31T00:00:00.000Z" };
@@ -44,7 +47,10 @@ export const reads = {
   async history({ feed, cluster }) {
     const { seen } = await feed.current();
     const { changes, unreachable } = await askHistory(cluster, seen, deadlineMs);
-    return { changes: changes.map(changeOf), unreachable: [...missingIn(seen), ...unreachable] };
+    return {
+      changes: changes.map(changeOf),
+      unreachable: [...failedIds(seen.nodes), ...unreachable],
+    };
   },
 
   async samples({ feed, cluster }) {
@@ -52,7 +58,7 @@ export const reads = {
     const call = { method: "node.samples", params: {}, deadlineMs } as const;
     const replies = await Promise.all(
       statusesOf(seen.nodes).map(async ({ id: node }) => {
-        const result = valueOf(await callPeer(cluster, node, call));
+        const result = await callOrNull(cluster, node, call);
         return result === null ? [] : [{ node, ...result }];
       }),
     );
@@ -65,22 +71,13 @@ export const reads = {
 
   async jobs({ feed, cluster }) {
     const { seen } = await feed.current();
-    const replies = await Promise.all(
-      statusesOf(seen.nodes).map(async ({ id: node }) => {
-        const answer = await callPeer(cluster, node, {
-          method: "jobs.list",
-          params: {},
-          deadlineMs,
-        });
-        return { node, jobs: "ok" in answer ? answer.ok.jobs : null };
-      }),
-    );
+    const call = { method: "jobs.list", params: {}, deadlineMs } as const;
+    const replies = await callEach(cluster, statusesOf(seen.nodes).map(({ id }) => id), call);
     return {
-      jobs: replies.flatMap(({ node, jobs }) => jobs?.map((job) => ({ node, ...job })) ?? []),
-      unreachable: [
-        ...missingIn(seen),
-        ...replies.flatMap(({ node, jobs }) => jobs === null ? node : []),
-      ],
+      jobs: replies.flatMap((reply) =>
+        "ok" in reply ? reply.ok.jobs.map((job) => ({ node: reply.id, ...job })) : []
+      ),
+      unreachable: failedIds([...seen.nodes, ...replies]),
     };
   },
 
@@ -116,7 +113,7 @@ export const reads = {
   },
 } satisfies Partial<Handlers>;
 
-function missingIn({ nodes }: ClusterView): readonly string[] {
+function failedIds(nodes: readonly NodeResult<unknown>[]): readonly string[] {
   return nodes.filter((node) => "failed" in node).map(({ id }) => id);
 }
 
@@ -200,13 +197,9 @@ async function compareGtids(
   primary: string | null,
 ): Promise<NodeDetails["gtids"]> {
   if (id === primary) return { executed, retrieved, missing: "", extra: "" };
-  const answer: StatusResult | null = primary === null
-    ? null
-    : await askStatus(cluster, primary, deadlineMs);
-  if (answer === null || "failed" in answer || answer.ok.mysql.state !== "ALIVE") {
-    return { executed, retrieved, missing: null, extra: null };
-  }
-  const [own, theirs] = [parse(executed), parse(answer.ok.mysql.executed)];
+  const status = primary === null ? null : await statusOrNull(cluster, primary, deadlineMs);
+  if (status?.mysql.state !== "ALIVE") return { executed, retrieved, missing: null, extra: null };
+  const [own, theirs] = [parse(executed), parse(status.mysql.executed)];
   // The two sets are from different polls, so a replica can seem ahead by what it has just retrieved.
   const replicated = subtract(parse(retrieved), parse(errant));
   const extra = formatLine(subtract(subtract(own, theirs), replicated));

@@ -1,13 +1,14 @@
 /** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
 import { formatVersion } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import { callPeer, isError } from "../../base/schemas/calls.ts";
+import { callEach, isError } from "../../base/schemas/calls.ts";
 import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
 import { Scheduler } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import type { RepositoryStatus } from "../../base/schemas/backup.ts";
 import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 import type { DonorCandidate } from "../../../backup/donor.ts";
+import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
 interface LeadershipStart {
   /** From `leadershipKey`. */
@@ -60,21 +61,12 @@ export class Leadership {
       }),
       members,
       jobsOf: async (node) => {
-        const answer = await callPeer(peers, node, {
-          method: "jobs.list",
-          params: {},
-          deadlineMs: callMs,
-        });
-        return "ok" in answer ? answer.ok.jobs : null;
+        const call = { method: "jobs.list", params: {}, deadlineMs: callMs } as const;
+        return (await callOrNull(peers, node, call))?.jobs ?? null;
       },
       submit: async (node, kind, request) => {
-        const answer = await callPeer(peers, node, {
-          method: "jobs.submit",
-          params: encodeSubmitParams(kind, request),
-          deadlineMs: 2 * callMs,
-        });
-        if ("ok" in answer) return answer.ok.number;
-        throw new Error(answer.failed.message);
+        const call = { params: encodeSubmitParams(kind, request), deadlineMs: 2 * callMs };
+        return (await callOrThrow(peers, node, { method: "jobs.submit", ...call })).number;
       },
       ended: () => {
         this.archive.changed();
@@ -106,16 +98,13 @@ export class Leadership {
     const { clock, peers } = this.#options;
     this.#unconfigured.nextAt = clock.now() + checkMembersEveryMs;
     const servers = members.filter(({ status }) => status?.role !== "WITNESS");
-    const states = await Promise.all(servers.map(async ({ id }) => {
-      const answer = await callPeer(peers, id, {
-        method: "backup.status",
-        params: {},
-        deadlineMs: callMs,
-      });
-      return "ok" in answer
+    const call = { method: "backup.status", params: {}, deadlineMs: callMs } as const;
+    const answers = await callEach(peers, servers.map(({ id }) => id), call);
+    const states = answers.map(({ id, ...answer }) =>
+      "ok" in answer
         ? { id, format: answer.ok.format ?? 1, unconfigured: answer.ok.repository === null }
-        : { id, format: 1, unconfigured: isError(answer.failed, "methodNotFound") };
-    }));
+        : { id, format: 1, unconfigured: isError(answer.failed, "methodNotFound") }
+    );
     if (states.length > 0 && states.every(({ format }) => format >= formatVersion)) {
       this.archive.allowUpgrade();
     }

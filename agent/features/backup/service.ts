@@ -8,7 +8,6 @@ import { describeLocation, type RepositorySettings } from "../../../backup/repos
 import { messageOf } from "../../../lib/text.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { read, writeDurably } from "../../base/host/files.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { checkAccess } from "./access_check.ts";
@@ -23,6 +22,7 @@ import type {
   RepositorySummary,
   Started,
 } from "../../base/schemas/backup.ts";
+import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
 const soonMs = 500;
 const startMs = 15_000;
@@ -128,12 +128,8 @@ export class BackupService implements AsyncDisposable {
     const { leader, peers, config } = this.#options;
     if (leader() === config.server.id) return this.status();
     if (leader() === "") return null;
-    const answer = await callPeer(peers, leader(), {
-      method: "backup.status",
-      params: {},
-      deadlineMs: callMs,
-    });
-    return "ok" in answer ? answer.ok : null;
+    const call = { method: "backup.status", params: {}, deadlineMs: callMs } as const;
+    return await callOrNull(peers, leader(), call);
   }
 
   methods(): RpcMethods {
@@ -149,13 +145,8 @@ export class BackupService implements AsyncDisposable {
     const { config, leader, peers } = this.#options;
     if (repositorySettings(config) === null) throw new Error(notConfigured);
     if (leader() !== "" && leader() !== config.server.id) {
-      const answer = await callPeer(peers, leader(), {
-        method: "backup.start",
-        params: { kind },
-        deadlineMs: startMs,
-      });
-      if ("ok" in answer) return answer.ok;
-      throw new Error(answer.failed.message);
+      const call = { method: "backup.start", params: { kind }, deadlineMs: startMs } as const;
+      return await callOrThrow(peers, leader(), call);
     }
     const { archive, scheduler } = this.#leadership ?? {};
     if (archive?.error) throw new Error(archive.error);

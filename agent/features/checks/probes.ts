@@ -8,7 +8,6 @@ import type { Context } from "../context.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import { memberOf, quorum, replicaOf } from "../../../raft/quorum.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import {
   checkLogins,
@@ -35,6 +34,7 @@ import {
 } from "../../../mysql/facts/locks.ts";
 import { applyingMsOf } from "../../../raft/priority.ts";
 import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
+import { statusOrNull } from "../peer_calls.ts";
 
 type Options =
   & LoginProbesOptions
@@ -166,13 +166,9 @@ export class LoginProbes {
     if (kind === "agent") return await logins.agent();
     let source = null;
     if (kind === "member") {
-      const answer = await callPeer(peers, id, {
-        method: "node.status",
-        params: {},
-        deadlineMs: 2_000,
-      });
-      if ("failed" in answer || answer.ok.mysql.state !== "ALIVE") return null;
-      source = parseEndpoint(answer.ok.mysql.endpoint);
+      const status = await statusOrNull(peers, id, 2_000);
+      if (status?.mysql.state !== "ALIVE") return null;
+      source = parseEndpoint(status.mysql.endpoint);
       if (source === null) return null;
     }
     const replica = replicaOf(memberOf(state().durable.membership, protocol.id) ?? protocol);

@@ -8,11 +8,11 @@ import {
   type HttpRequest,
   jsonReply,
 } from "../../transport/http/route.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import { type ShownNode, whyNoPrimary, whyNoReplica } from "../status/endpoints.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import type { Traffic } from "./traffic.ts";
 import type { Context } from "../context.ts";
+import { statusOrNull } from "../peer_calls.ts";
 
 export interface HealthCheckOptions extends Pick<Context, "clock" | "peers"> {
   readonly node: ShownNode;
@@ -126,12 +126,11 @@ export class HealthChecks {
   async #askReplicas(): Promise<void> {
     const { peers, clock } = this.#options;
     const { id, members } = this.#ownStatus();
-    const call = { method: "node.status", params: {}, deadlineMs: replicasMs } as const;
-    const answers = await Promise.all(
-      members.filter((member) => member !== id).map((member) => callPeer(peers, member, call)),
+    const others = members.filter((member) => member !== id);
+    const statuses = await Promise.all(
+      others.map((other) => statusOrNull(peers, other, replicasMs)),
     );
-    const statuses = answers.flatMap((answer) => "ok" in answer ? [answer.ok] : []);
-    this.#replicas = { at: clock.now(), statuses };
+    this.#replicas = { at: clock.now(), statuses: statuses.filter((status) => status !== null) };
   }
 }
 

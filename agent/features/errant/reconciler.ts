@@ -15,9 +15,9 @@ import { batchOf, ErrantCalls } from "./calls.ts";
 import { lookUp } from "./lookup.ts";
 import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
 import { atMost } from "../../../lib/clock.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import type { Context } from "../context.ts";
 import * as record from "../../base/schemas/errant_record.ts";
+import { callOrThrow } from "../peer_calls.ts";
 
 export interface ErrantReconcilerOptions
   extends TrackerOptions, Pick<Context, "config" | "clock" | "peers"> {
@@ -183,16 +183,11 @@ export class ErrantReconciler {
     return record.intersection(record.plus(own, skipped), record.intersection(errant, executed));
   }
 
-  async #askPrimary({ id }: KnownLeader, gtids: string) {
+  #askPrimary({ id }: KnownLeader, gtids: string) {
     const { peers, protocol } = this.#options;
     const params = { gtids, node: protocol.id, automatic: true };
-    const answer = await callPeer(peers, id, {
-      method: "errant.commit",
-      params,
-      deadlineMs: callMs,
-    });
-    if ("failed" in answer) throw new Error(`${id}: ${answer.failed.message}`);
-    return answer.ok;
+    const call = { method: "errant.commit", params, deadlineMs: callMs } as const;
+    return callOrThrow(peers, id, { ...call, errorPrefix: `${id}: ` });
   }
 
   /** A former primary may log a FLUSH or an emptied MEMORY table before its first poll. That needs no rebuild. */

@@ -5,8 +5,9 @@
 import type { State } from "../../../raft/state.ts";
 import type { Membership } from "../../../raft/types.ts";
 import type { Clock } from "../../base/ports.ts";
-import { callPeer, type Peers } from "../../base/schemas/calls.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import type { HistoryEvent, LeadershipRecord } from "../../base/schemas/history.ts";
+import { callOrNull } from "../peer_calls.ts";
 
 /**
  * The first round comes before the new primary can count as hung, so that its cooldown is known. By
@@ -67,15 +68,12 @@ export class HistorySync {
     const { peers, add, addEvents, self } = this.#options;
     const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];
 
+    const call = { method: "node.history", params: {}, deadlineMs: answerMs } as const;
     await Promise.all(others.map(async ({ id }) => {
-      const answer = await callPeer(peers, id, {
-        method: "node.history",
-        params: {},
-        deadlineMs: answerMs,
-      });
-      if ("failed" in answer) return;
-      add(answer.ok.parts);
-      addEvents(answer.ok.events);
+      const history = await callOrNull(peers, id, call);
+      if (history === null) return;
+      add(history.parts);
+      addEvents(history.events);
     }));
   }
 }

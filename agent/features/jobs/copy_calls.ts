@@ -14,13 +14,12 @@ import {
 import { fixedQuery, type FixedSettings, readFixed } from "../../../backup/fixed_settings.ts";
 import { type Inventory, readInventory } from "../../../backup/inventory.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
-import { messageOf } from "../../../lib/text.ts";
 import { integer, type Query, text } from "../../../mysql/sql/rows.ts";
 import { readVersion } from "../../../mysql/version.ts";
 import { noLeaderError, RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { callPeer, isError, type Peers, reasonsOf } from "../../base/schemas/calls.ts";
 import type { Secret } from "../../base/config/secret.ts";
-import { serve } from "../../transport/rpc/serve.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Input } from "../../base/schemas/methods.ts";
 import { ownedOf } from "../../../mysql/facts/poll.ts";
 import type { CopyControl } from "../../../backup/copy_method.ts";
@@ -28,6 +27,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { SlowRead } from "../../../lib/slow_read.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
 import { CLONE_USER } from "../../base/schemas/jobs.ts";
+import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
 /** The local server as a donor. */
 export interface DonorServer {
@@ -66,7 +66,7 @@ export interface CopyCalls {
 
 const positionSql = "SELECT @@GLOBAL.gtid_executed AS executed, @@GLOBAL.gtid_owned AS owned";
 
-const callMs = 25_000;
+const deadlineMs = 25_000;
 const queryMs = 20_000;
 /** The reason in the error of a scan that continues, so that the call should be repeated. */
 const stillRunning = "The query over all tables is still running";
@@ -95,15 +95,12 @@ export interface CopyCallMethodsOptions {
  */
 export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const { server, account, self, leader, calls, clock } = options;
-  const refuse = (error: unknown) => {
-    throw new RpcError("refused", messageOf(error));
-  };
   const ask = (sql: string) => server.ask(sql, queryMs);
   const scan = <T>(read: (query: Query) => Promise<T>) => {
     const slow = new SlowRead<T>(clock, queryMs);
     return async () => {
-      const result = await slow.poll(() => read((sql) => server.ask(sql, dictionaryScanMs))).catch(
-        refuse,
+      const result = await refusing(() =>
+        slow.poll(() => read((sql) => server.ask(sql, dictionaryScanMs)))
       );
       if (result !== undefined) return result;
       throw new RpcError("busy", stillRunning, { reasons: [stillRunning] });
@@ -112,24 +109,21 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const [size, inventory] = [scan(dataBytesOf), scan(readInventory)];
   return serve({
     "copy.size": async () => ({ bytes: await size() }),
-    "copy.settings": async () => readFixed(await ask(fixedQuery).catch(refuse)),
+    "copy.settings": async () => readFixed(await refusing(() => ask(fixedQuery))),
     "copy.inventory": async () => ({
       ...await inventory(),
-      waiting: await server.awaitsReplica().catch(refuse),
-      blocked: await server.commitsAreBlocked().catch(refuse),
+      waiting: await refusing(() => server.awaitsReplica()),
+      blocked: await refusing(() => server.commitsAreBlocked()),
     }),
     "copy.position": async () => {
-      const [row = {}] = await server.ask(positionSql).catch(refuse) ?? [];
+      const [row = {}] = await refusing(() => server.ask(positionSql));
       return { executed: text(row, "executed"), owned: ownedOf(text(row, "owned")) };
     },
-    "copy.offer": async () => {
-      await server.loadPlugin().catch(refuse);
-      return await offerOf(ask).catch(refuse);
-    },
+    "copy.offer": () => refusing(() => server.loadPlugin().then(() => offerOf(ask))),
     "copy.admit": async () => {
       const leading = leader();
-      if (leading === "") refuse(new Error(noLeaderError(true)));
-      await (leading === self ? server.admit(account) : calls.admit(leading)).catch(refuse);
+      if (leading === "") throw new RpcError("refused", noLeaderError(true));
+      await refusing(() => leading === self ? server.admit(account) : calls.admit(leading));
       return {};
     },
   });
@@ -137,17 +131,9 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
 
 /** The client side of those methods. */
 export function createCopyCalls(peers: Peers): CopyCalls {
-  const call = async <M extends "copy.position" | "copy.offer" | "copy.admit">(
-    id: string,
-    method: M,
-  ) => {
-    const answer = await callPeer(peers, id, {
-      method,
-      params: {} as Input<M>,
-      deadlineMs: callMs,
-    });
-    if ("ok" in answer) return answer.ok;
-    throw new Error(`${id} refused the clone request: ${answer.failed.message}`);
+  const call = <M extends "copy.position" | "copy.offer" | "copy.admit">(id: string, method: M) => {
+    const errorPrefix = `${id} refused the clone request: `;
+    return callOrThrow(peers, id, { method, params: {} as Input<M>, deadlineMs, errorPrefix });
   };
   const scan = async <M extends "copy.size" | "copy.inventory">(
     id: string,
@@ -155,12 +141,8 @@ export function createCopyCalls(peers: Peers): CopyCalls {
     { signal, report }: CopyControl,
   ) => {
     for (let calls = 1;; calls++) {
-      const answer = await callPeer(peers, id, {
-        method,
-        params: {} as Input<M>,
-        deadlineMs: callMs,
-        signal,
-      });
+      const call = { method, params: {} as Input<M>, deadlineMs, signal };
+      const answer = await callPeer(peers, id, call);
       signal.throwIfAborted();
       if ("ok" in answer || !reasonsOf(answer.failed).includes(stillRunning)) return answer;
       const work = method === "copy.size" ? "measuring its data" : "listing its tables";
@@ -169,11 +151,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
   };
   return {
     checked: async (member, damaged) => {
-      await callPeer(peers, member, {
-        method: "copy.checked",
-        params: { damaged },
-        deadlineMs: callMs,
-      });
+      await callPeer(peers, member, { method: "copy.checked", params: { damaged }, deadlineMs });
     },
     size: async (donor, control) => {
       const answer = await scan(donor, "copy.size", control);
@@ -181,14 +159,8 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       control.report(`Cannot measure the data of ${donor}: ${answer.failed.message}`);
       return null;
     },
-    settings: async (donor) => {
-      const answer = await callPeer(peers, donor, {
-        method: "copy.settings",
-        params: {},
-        deadlineMs: callMs,
-      });
-      return "ok" in answer ? answer.ok : null;
-    },
+    settings: (donor) =>
+      callOrNull(peers, donor, { method: "copy.settings", params: {}, deadlineMs }),
     inventory: async (donor, control) => {
       const answer = await scan(donor, "copy.inventory", control);
       if ("ok" in answer) return answer.ok;

@@ -2,10 +2,11 @@
 import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import type { CopyCalls } from "./copy_calls.ts";
-import { callPeer, type Peers } from "../../base/schemas/calls.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type CopyControl, DamagedPages } from "../../../backup/copy_method.ts";
 import { candidateOf } from "../../shared/cluster/donor_candidate.ts";
+import { statusOrNull } from "../peer_calls.ts";
 
 /** Operations on the local server and its files. */
 export type RebuildTools = Pick<
@@ -93,10 +94,10 @@ async function readCluster(
   from: string | null,
 ): Promise<ClusterState> {
   const own = options.status();
-  const first = await listOf(options, own, from);
+  const first = await listOf(peers, own, from);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
   const answers = await Promise.all([...ids].map(async (id) => {
-    const status = id === own.id ? own : await ask(options, id);
+    const status = id === own.id ? own : await statusOrNull(peers, id, statusMs);
     const adopting = id === from && id !== own.id && own.cluster === null;
     return [id, adopting && status !== null ? asPrimary(status) : status] as const;
   }));
@@ -125,23 +126,16 @@ function asPrimary(status: NodeStatus): NodeStatus {
 
 /** The available status with the newest member list. */
 async function listOf(
-  options: RebuildHostOptions,
+  peers: Peers,
   own: NodeStatus,
   from: string | null,
 ): Promise<NodeStatus | null> {
-  if (own.leader !== "" && own.leader !== own.id) return await ask(options, own.leader) ?? own;
+  if (own.leader !== "" && own.leader !== own.id) {
+    return await statusOrNull(peers, own.leader, statusMs) ?? own;
+  }
   if (own.members.length > 0) return own;
-  const donor = from === null ? null : await ask(options, from);
+  const donor = from === null ? null : await statusOrNull(peers, from, statusMs);
   // The donor's leader knows which members are healthy.
   if (donor === null || donor.leader === "" || donor.leader === donor.id) return donor;
-  return await ask(options, donor.leader) ?? donor;
-}
-
-async function ask({ peers }: RebuildHostOptions, id: string): Promise<NodeStatus | null> {
-  const answer = await callPeer(peers, id, {
-    method: "node.status",
-    params: {},
-    deadlineMs: statusMs,
-  });
-  return "ok" in answer ? answer.ok : null;
+  return await statusOrNull(peers, donor.leader, statusMs) ?? donor;
 }

@@ -19,6 +19,7 @@ import { callPeer, type CallResult, type Peers } from "../../base/schemas/calls.
 import type { Destination, Sent } from "../../base/schemas/sender.ts";
 import type { Result } from "../../base/schemas/methods.ts";
 import { waitUnless } from "../../../lib/clock.ts";
+import { callOrThrow } from "../peer_calls.ts";
 
 /** The host operations that the recipient uses. */
 export interface ReceiverTools {
@@ -117,14 +118,13 @@ async function copy(
   await tools.makeTarget(request);
   const { parallel, iopsMax: throttle } = limits;
   const params = { id, destination, target, parallel, throttle };
-  const begun = await callPeer(peers, donor.id, {
+  const errorPrefix = `Donor ${donor.id} did not start the transfer: `;
+  await callOrThrow(peers, donor.id, {
     method: "backup.send",
     params,
     deadlineMs: callMs,
+    errorPrefix,
   });
-  if ("failed" in begun) {
-    throw new Error(`Donor ${donor.id} did not start the transfer: ${begun.failed.message}`);
-  }
   control.report(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
   try {
     await follow(options, { id, request, control });

@@ -10,13 +10,13 @@ import {
 } from "../../../mysql/binary_log/extract.ts";
 import { formatLine, parse, subtract, union } from "../../../mysql/gtid.ts";
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
-import { callPeer, type CallResult } from "../../base/schemas/calls.ts";
 import type { Params, Result } from "../../base/schemas/methods.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { seal, SEAL_NONCE_BYTES, unseal } from "../../transport/rpc/sealing.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Context } from "../context.ts";
 import { rewindFiles } from "../rewind/stopped_server.ts";
+import { callOrThrow } from "../peer_calls.ts";
 
 export type TransferOptions = Pick<
   Context,
@@ -64,9 +64,7 @@ export class LogTransfer {
     const { peers, newUuid } = this.#options;
     const params = { transfer: newUuid(), have };
     for (;; check()) {
-      const found = valueOf(
-        await callPeer(peers, node, { method: "logs.find", params, deadlineMs }),
-      );
+      const found = await callOrThrow(peers, node, { method: "logs.find", params, deadlineMs });
       if (found !== null) return { ...found, node, transfer: params.transfer };
     }
   }
@@ -80,7 +78,7 @@ export class LogTransfer {
     using file = await Deno.open(path, { write: true, createNew: true, mode: 0o600 });
     for (let offset = 0; offset < bytes; check()) {
       const params = { transfer, offset };
-      const { sealed } = valueOf(await callPeer(peers, node, { method, params, deadlineMs }));
+      const { sealed } = await callOrThrow(peers, node, { method, params, deadlineMs });
       const text = [this.#secret, ...otherRpcSecrets].values()
         .map((secret) => unseal(sealed, { secret, method })).find((opened) => opened !== null);
       if (!text) throw new Error("rpc.secret-file differs");
@@ -141,9 +139,4 @@ export class LogTransfer {
     const { rpcSecret, replicationPassword } = this.#options.secrets;
     return rpcSecret ?? replicationPassword;
   }
-}
-
-function valueOf<T>(result: CallResult<T>): T {
-  if ("ok" in result) return result.ok;
-  throw new Error(result.failed.message);
 }

@@ -6,7 +6,7 @@ import { descendsFrom, extraTransactions, positionOfServer } from "./choose_prim
 import { readTopology, runStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "../../shared/cluster/topology_text.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
+import { callEach } from "../../base/schemas/calls.ts";
 
 /** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
 export async function readJoiners(
@@ -17,15 +17,10 @@ export async function readJoiners(
   const ids = newNodes.filter((node) => node.cluster === null && node.priority !== undefined)
     .map(({ id }) => id);
   if (ids.length === 0) return { joiners: [], report: [] };
-  const present = await Promise.all(leader.members.map(async (id) => {
-    const answer = await callPeer(options.peers, id, {
-      method: "node.ping",
-      params: {},
-      deadlineMs: options.deadlineMs,
-    });
-    return "ok" in answer ? [id] : [];
-  }));
-  const topology = await readTopology(options, [...new Set([...present.flat(), ...ids])]);
+  const ping = { method: "node.ping", params: {}, deadlineMs: options.deadlineMs } as const;
+  const answers = await callEach(options.peers, leader.members, ping);
+  const present = answers.filter((answer) => "ok" in answer).map(({ id }) => id);
+  const topology = await readTopology(options, [...new Set([...present, ...ids])]);
   const primary = topology.servers.find(({ id }) => id === leader.id);
   const joiners = primary === undefined
     ? []

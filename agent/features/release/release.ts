@@ -23,7 +23,7 @@ import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../../base/state/store.ts";
 import { probeServer, runStep } from "./steps.ts";
 import { serve } from "../../transport/rpc/serve.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
+import { callEach } from "../../base/schemas/calls.ts";
 import type { AgentContext, Context, RunningNode } from "../context.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 
@@ -173,13 +173,12 @@ export class Release {
   async #requireNoQuorum(record: ReleaseRecord): Promise<void> {
     const { protocol, peers } = this.#parts;
     const call = { method: "release.inspect", params: {}, deadlineMs: inspectMs } as const;
-    const others = await Promise.all(
-      record.plan.members.filter((id) => id !== protocol.id).map(async (id) => {
-        const answer = await callPeer(peers, id, call);
-        return "ok" in answer && answer.ok.member?.cluster !== record.plan.cluster ? [id] : [];
-      }),
+    const { members, cluster } = record.plan;
+    const answers = await callEach(peers, members.filter((id) => id !== protocol.id), call);
+    const detached = answers.filter((reply) =>
+      "ok" in reply && reply.ok.member?.cluster !== cluster
     );
-    const refusal = quorumRefusal(record, [protocol.id, ...others.flat()]);
+    const refusal = quorumRefusal(record, [protocol.id, ...detached.map(({ id }) => id)]);
     if (refusal !== null) throw new RpcError("refused", refusal);
   }
 

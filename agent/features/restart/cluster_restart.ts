@@ -39,6 +39,7 @@ import { oneLine } from "../../shared/cluster/text.ts";
 import { assessCluster } from "../../shared/cluster/verdict.ts";
 import { warmTarget } from "../../shared/cluster/warm.ts";
 import type { Context } from "../context.ts";
+import { callOrThrow } from "../peer_calls.ts";
 
 /** The restart of the local server, as a job of its own or within a cluster restart. */
 export interface ServerRestartTask extends Pick<JobTask, "number" | "signal" | "report"> {
@@ -224,9 +225,8 @@ class ClusterRestart {
   async #submit(node: string): Promise<number> {
     const params = encodeSubmitParams(restartKinds.server, this.#serverRequest);
     const call = { method: "jobs.submit", params, deadlineMs: restartCallMs } as const;
-    const answer = await callPeer(this.#options.cluster, node, call);
-    if ("failed" in answer) throw new Error(`${node}: ${answer.failed.message}`);
-    return answer.ok.number;
+    return (await callOrThrow(this.#options.cluster, node, { ...call, errorPrefix: `${node}: ` }))
+      .number;
   }
 
   async #finishCurrent(): Promise<void> {

@@ -3,13 +3,14 @@ import { messageOf } from "../../../lib/text.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import type { Query } from "../../../mysql/sql/rows.ts";
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/config/endpoint.ts";
-import { callEach, callPeer, type Peers } from "../../base/schemas/calls.ts";
+import { callEach, type Peers } from "../../base/schemas/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../base/schemas/methods.ts";
 import type { SiteAccess, SourceRequest } from "../../base/schemas/sites.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { ApiError } from "../../shared/api/client.ts";
 import { siteClient } from "./site_peers.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
+import { callOrThrow } from "../peer_calls.ts";
 
 export interface SourceServer {
   readonly address: Endpoint;
@@ -89,14 +90,12 @@ export async function findLeader(peers: Peers, ids: readonly string[]): Promise<
 }
 
 /** Rejects with the node's error. */
-export async function call<M extends MethodName>(
+export function call<M extends MethodName>(
   peers: Peers,
   id: string,
   request: MethodCall<M> & { readonly deadlineMs?: number },
 ): Promise<Result<M>> {
-  const answer = await callPeer(peers, id, { deadlineMs: changeMs, ...request });
-  if ("ok" in answer) return answer.ok;
-  throw new Error(`${id}: ${answer.failed.message}`);
+  return callOrThrow(peers, id, { deadlineMs: changeMs, ...request, errorPrefix: `${id}: ` });
 }
 
 /** Rejects unless every member responds. A witness has no `serverId`. */

@@ -1,12 +1,14 @@
 /** Describes how `raft disable` on this node affects the cluster. */
-import { ackers, counted, memberOf, quorum } from "../../../raft/quorum.ts";
+import { ackers, memberOf, quorum } from "../../../raft/quorum.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
 import type { State } from "../../../raft/state.ts";
-import type { Config, NodeId } from "../../../raft/types.ts";
+import type { Config } from "../../../raft/types.ts";
 import type { Clock } from "../../base/ports.ts";
-import { callPeer, type Peers } from "../../base/schemas/calls.ts";
+import type { Peers } from "../../base/schemas/calls.ts";
 import { leaderOf } from "./snapshot.ts";
 import { wait } from "../../../lib/clock.ts";
+import { statusOrNull } from "../peer_calls.ts";
+import { plural } from "../../../lib/text.ts";
 
 export interface DisabledOptions {
   readonly protocol: Config;
@@ -49,21 +51,11 @@ async function acknowledging({ protocol, state, peers }: DisabledOptions): Promi
   if (membership === null) return 0;
   const leader = leaderOf(protocol, state);
   const others = ackers(membership).filter(({ id }) => id !== protocol.id && id !== leader);
-  const answers = await Promise.all(others.map(({ id }) => acknowledges(peers, id)));
-  return answers.filter((yes) => yes).length;
-}
-
-/** An unreachable node does not count. */
-async function acknowledges(peers: Peers, id: NodeId): Promise<boolean> {
-  const answer = await callPeer(peers, id, {
-    method: "node.status",
-    params: {},
-    deadlineMs: statusMs,
-  });
-  if ("failed" in answer) return false;
-  const { role, mysql } = answer.ok;
-  return role === "FOLLOWER" && mysql.state === "ALIVE" && mysql.receiverRunning &&
-    mysql.semiSync.replica;
+  const statuses = await Promise.all(others.map(({ id }) => statusOrNull(peers, id, statusMs)));
+  return statuses.filter((status) => status !== null).filter(({ role, mysql }) =>
+    role === "FOLLOWER" && mysql.state === "ALIVE" && mysql.receiverRunning &&
+    mysql.semiSync.replica
+  ).length;
 }
 
 /**
@@ -76,7 +68,7 @@ function consequences(protocol: Config, state: State, left: number): readonly st
   const { n, q, k } = quorum(membership);
   const stays = `The cluster still has ${n} voters: an election needs ${q} of the others`;
   if (k <= left || memberOf(membership, protocol.id)?.kind !== "voter") return [stays];
-  const needed = counted(k, "acknowledgement");
-  const others = `${counted(left, "other replica")} can acknowledge now`;
+  const needed = plural(k, "acknowledgement");
+  const others = `${plural(left, "other replica")} can acknowledge now`;
   return [stays, `Writes are blocked: commits need ${needed}, and ${others}`];
 }

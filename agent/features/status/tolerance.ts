@@ -3,19 +3,13 @@ import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { acknowledges, isNeverPrimary, unreplicableSet } from "../../../raft/peer_status.ts";
 import { answering } from "../../../raft/describe.ts";
 import { gapToOthers } from "../../../raft/followable.ts";
-import {
-  ackers,
-  counted,
-  quorum,
-  toleratedFailures,
-  voters,
-  votesNeeded,
-} from "../../../raft/quorum.ts";
+import { ackers, quorum, toleratedFailures, voters, votesNeeded } from "../../../raft/quorum.ts";
 import type { Leader, State } from "../../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Member, type NodeId } from "../../../raft/types.ts";
 import { type Finding, lastChoices } from "../../base/schemas/checks.ts";
 import { looseSemiSync } from "./notes.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import { plural } from "../../../lib/text.ts";
 
 type Tolerance = NodeStatus["margin"];
 
@@ -71,8 +65,8 @@ export function failureTolerance({ config, state, facts, warnings }: ToleranceCo
   const extra = extraVotes(state, present);
   const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
   if (acknowledging < k) {
-    const description = `${health}; commits need ${counted(k, "acknowledgement")}, ` +
-      `and ${counted(acknowledging, "replica")} can acknowledge now`;
+    const description = `${health}; commits need ${plural(k, "acknowledgement")}, ` +
+      `and ${plural(acknowledging, "replica")} can acknowledge now`;
     return { losses: 0, sentence: description, reasons: [...unsettled, ...unable] };
   }
   const left = toleratedFailures(membership, n - unable.length) - extra;
@@ -132,10 +126,10 @@ function none(message: string, reason?: string): Tolerance {
 function describeTolerance(left: number, spareServers: number): string {
   if (left < 0) return "no lossless failover is possible now";
   if (left > 0 && spareServers < left) {
-    const down = counted(Math.max(0, spareServers) + 1, "server is", "servers are");
-    return `no data is lost in ${counted(left, "failure")}, but writes wait while ${down} down`;
+    const down = plural(Math.max(0, spareServers) + 1, "server is", "servers are");
+    return `no data is lost in ${plural(left, "failure")}, but writes wait while ${down} down`;
   }
-  return `tolerates ${left === 0 ? "no further failure" : counted(left, "failure")}`;
+  return `tolerates ${left === 0 ? "no further failure" : plural(left, "failure")}`;
 }
 
 /** Why this voter could not take over within seconds, by its last reply. A witness only needs to respond. */

@@ -32,6 +32,7 @@ import type { Checkpoint, VerifySummary } from "../../base/schemas/verify.ts";
 import type { Context } from "../context.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { ComparedServer } from "../../../mysql/verify/compared_server.ts";
+import { statusOrNull } from "../peer_calls.ts";
 
 export interface VerifyOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
@@ -233,10 +234,14 @@ export class VerifyJob {
   /** A lock on a former primary blocks no writes, so what it showed proves nothing. */
   async #confirmPrimary(): Promise<void> {
     if (await this.#upstream?.isCurrent() === false) throw new Error("the upstream has changed");
-    const call = { method: "node.status", params: {}, deadlineMs: callMs } as const;
-    const answer = await callPeer(this.#options.cluster, this.#checkpoint.report.primary, call);
-    const { role, term } = "ok" in answer ? answer.ok : { role: "", term: 0 };
-    if (role !== "LEADER" || term !== this.#term) throw new Error("the primary has changed");
+    const status = await statusOrNull(
+      this.#options.cluster,
+      this.#checkpoint.report.primary,
+      callMs,
+    );
+    if (status?.role !== "LEADER" || status.term !== this.#term) {
+      throw new Error("the primary has changed");
+    }
   }
 
   #onLag(id: string, waitedMs: number): void {

@@ -2,13 +2,13 @@
 import { atMost } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { readPoolStatus } from "../../../mysql/buffer_pool/buffer_pool.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import type { Measurement, Progress } from "../../base/schemas/warm.ts";
 import { describeWarming } from "../../shared/cluster/warm.ts";
 import type { AgentContext } from "../context.ts";
 import type { LocalPool } from "./local_pool.ts";
 import { smallBytes, transferMs } from "./primary.ts";
 import { type Mode, needsLoad, type ReadCount, runRound, servesReads } from "./round.ts";
+import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
 const lagSecondsMax = 2;
 const replyMs = 1_000;
@@ -78,9 +78,10 @@ export class ReplicaWarming {
     const reads = this.#reads = { ...await readPoolStatus(query), scope, at: clock.now() };
     if (before === null) return;
     const call = { method: "raft.successors", params: {}, deadlineMs: replyMs } as const;
-    const answer = await callPeer(peers, status.leader, call);
-    const isUnlikely = "ok" in answer &&
-      answer.ok.successors.some(({ refused, priority }) => !refused && priority > status.priority);
+    const answer = await callOrNull(peers, status.leader, call);
+    const isUnlikely = answer?.successors.some(({ refused, priority }) =>
+      !refused && priority > status.priority
+    );
     if (isUnlikely || this.running) return;
     this.#start(servesReads(before, reads) ? "measure" : "background", roundMs, intervalMs);
   }
@@ -142,28 +143,27 @@ export class ReplicaWarming {
     const [row] = await query("SELECT @@innodb_buffer_pool_size AS bytes");
     const request = { poolBytes: Number(row?.["bytes"]), ageMsMax: round.ageMsMax };
     if (request.poolBytes <= smallBytes) return;
-    const read = async (from: number) => {
-      const call = { params: { ...request, from }, deadlineMs: transferMs, signal };
-      const answer = await callPeer(peers, leader, { ...call, method: "warm.pages" });
-      if ("ok" in answer) return answer.ok;
-      throw new Error(`${leader} sent no page list: ${answer.failed.message}`);
-    };
+    const call = { deadlineMs: transferMs, signal };
+    const read = (from: number) =>
+      callOrThrow(peers, leader, {
+        ...call,
+        method: "warm.pages",
+        params: { ...request, from },
+        errorPrefix: `${leader} sent no page list: `,
+      });
     let reply = await read(0);
     if (reply.segments.length === 0) return;
     const segments = (async function* () {
       for (; reply.next !== null; reply = await read(reply.next)) yield* reply.segments;
       yield* reply.segments;
     })();
-    const ranges = async (name: string, from: string) => {
-      const call = {
+    const ranges = (name: string, from: string) =>
+      callOrThrow(peers, leader, {
+        ...call,
+        method: "warm.ranges",
         params: { poolBytes: request.poolBytes, name, from },
-        deadlineMs: transferMs,
-        signal,
-      };
-      const answer = await callPeer(peers, leader, { ...call, method: "warm.ranges" });
-      if ("ok" in answer) return answer.ok;
-      throw new Error(`${leader} sent no key ranges: ${answer.failed.message}`);
-    };
+        errorPrefix: `${leader} sent no key ranges: `,
+      });
     const isLagging = () => !(parseInt(node()!.status().mysql.secondsBehind) <= lagSecondsMax);
     const options = { ...this.#context, ...round, primary: { segments, ranges }, isLagging };
     await this.pool.use((pool) => runRound({ ...options, pool }), signal);

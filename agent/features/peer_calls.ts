@@ -1,0 +1,28 @@
+/** Calls to another agent, for callers that do not need to know the kind of a failure. */
+import { type AgentCall, callPeer, type Peers } from "../base/schemas/calls.ts";
+import type { MethodName, Result } from "../base/schemas/methods.ts";
+
+/** Null after any failure. */
+export async function callOrNull<M extends MethodName>(
+  peers: Peers,
+  id: string,
+  call: AgentCall<M>,
+): Promise<Result<M> | null> {
+  const answer = await callPeer(peers, id, call);
+  return "ok" in answer ? answer.ok : null;
+}
+
+/** Rejects with the message of the failure, after `errorPrefix`. */
+export async function callOrThrow<M extends MethodName>(
+  peers: Peers,
+  id: string,
+  call: AgentCall<M> & { readonly errorPrefix?: string },
+): Promise<Result<M>> {
+  const answer = await callPeer(peers, id, call);
+  if ("ok" in answer) return answer.ok;
+  throw new Error(`${call.errorPrefix ?? ""}${answer.failed.message}`);
+}
+
+export function statusOrNull(peers: Peers, id: string, deadlineMs: number) {
+  return callOrNull(peers, id, { method: "node.status", params: {}, deadlineMs });
+}
