@@ -5,6 +5,7 @@ import type { ServiceManager, StopPlan } from "../base/host/service_manager.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Logger } from "../features/log/logger.ts";
 import type { Reload } from "../features/reload/reload.ts";
+import { within } from "../../lib/real_clock.ts";
 
 /** How long a stopping leader waits for its successor. */
 const leaveMsMax = 15_000;
@@ -34,7 +35,10 @@ export async function runUntilSignal(
     reports.stopping();
     if (signal !== null) {
       logger.write("info", `Received ${signal}: stopping`, {});
-      await leave(node, { plan: await stopPlan(), logger });
+      const leaving = node.leave(await stopPlan()).catch(String);
+      const timeout = () => new Error("the switchover timed out");
+      const refused = await within(leaveMsMax, leaving, timeout).catch(messageOf);
+      if (refused !== null) logger.write("warning", `Stopping: ${refused}`, {});
     }
     node.stop();
     await running;
@@ -43,15 +47,4 @@ export async function runUntilSignal(
     for (const [signal, listener] of listeners) Deno.removeSignalListener(signal, listener);
     Deno.removeSignalListener("SIGHUP", hangUp);
   }
-}
-
-async function leave(
-  node: Node,
-  { plan, logger }: { readonly plan: StopPlan; readonly logger: Logger },
-): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<string>();
-  const timer = setTimeout(() => resolve("the switchover timed out"), leaveMsMax);
-  const refused = await Promise.race([node.leave(plan).catch(String), promise]);
-  clearTimeout(timer);
-  if (refused !== null) logger.write("warning", `Stopping: ${refused}`, {});
 }

@@ -1,4 +1,4 @@
-/** One node's steps of `cluster add`, before it is in a cluster. `adopt.ts` decides their order. */
+/** One node's steps of `cluster add`, before it is in a cluster. `adopt_cluster.ts` decides their order. */
 import type { AdoptingPrimary, AdoptingReplica } from "../../../mysql/operations/adopt.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
@@ -23,6 +23,7 @@ import { serve } from "../../transport/rpc/serve.ts";
 import type { Returned } from "../../base/schemas/methods.ts";
 import type { Context } from "../context.ts";
 import { pollUntil } from "../../../lib/clock.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
 
 export interface AdoptingServer {
   readonly primary: Pick<AdoptingPrimary, keyof AdoptingPrimary>;
@@ -48,7 +49,7 @@ const pollMs = 5;
 /** Runs one step at a time. */
 export class AdoptionSteps {
   readonly #options: StepsOptions;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queued = serialQueue();
   #steppedAt = -Infinity;
   #restoring = false;
 
@@ -90,9 +91,7 @@ export class AdoptionSteps {
   #enqueue(step: AdoptionStep): Promise<Returned<"adoption.step">> {
     const touch = () => this.#steppedAt = this.#options.clock.now();
     touch();
-    const done = this.#queue.then(() => this.#run(step)).finally(touch);
-    this.#queue = done.catch(() => {});
-    return done;
+    return this.#queued(() => this.#run(step).finally(touch));
   }
 
   async #run(step: AdoptionStep): Promise<Returned<"adoption.step">> {

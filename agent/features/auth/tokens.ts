@@ -22,6 +22,7 @@ import {
 } from "./token_records.ts";
 import { hashToken, type TokenRecord, tokensMax } from "../../base/schemas/auth.ts";
 import type { Context } from "../context.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
 
 export interface TokenMembership {
   readonly cluster: string;
@@ -63,7 +64,7 @@ export class Tokens implements Disposable {
   /** Why the file must not be used or overwritten. */
   #unusable: string | null = null;
   #refreshed = { at: -Infinity, members: "", quorum: Promise.resolve(false) };
-  #changing: Promise<unknown> = Promise.resolve();
+  readonly #queued = serialQueue();
 
   private constructor(options: TokensOptions) {
     this.#options = options;
@@ -161,9 +162,7 @@ export class Tokens implements Disposable {
   }
 
   #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const done = this.#changing.then(() => refusing(change));
-    this.#changing = done.catch(() => {});
-    return done;
+    return this.#queued(() => refusing(change));
   }
 
   #requireMembership(): TokenMembership {

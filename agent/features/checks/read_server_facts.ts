@@ -17,6 +17,7 @@ import { chooseRunning } from "../server/server.ts";
 import type { ServerLocation } from "../../base/ports.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { connectAsAgent } from "../server/database.ts";
+import { ownName } from "../server/server_changes.ts";
 
 const queryMs = 5_000;
 
@@ -71,11 +72,6 @@ const unreachableKinds: ReadonlySet<string> = new Set([
   "timeout",
   "lost",
 ]);
-
-/**
- * MySQL reads option files in name order, so this one overrides those of packages and operators.
- */
-const ownName = "zz-xenon.cnf";
 
 function startOf(config: Config, { mysqld, defaultsFile }: ServerLocation): StartedBy {
   const running = chooseRunning(config.mysql);

@@ -13,6 +13,8 @@ import * as wire from "../../base/schemas/errant.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import type { Context } from "../context.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
+import { atMost } from "../../../lib/clock.ts";
 
 export interface ErrantCallsOptions extends Pick<Context, "config" | "state" | "log" | "clock"> {
   readonly administration: { readonly errant: ErrantServer };
@@ -42,7 +44,8 @@ export function batchOf(gtids: string): string {
 
 export class ErrantCalls {
   readonly #options: ErrantCallsOptions;
-  #committing: Promise<unknown> = Promise.resolve();
+  /** Two sessions must not wait for the same GTID. */
+  readonly #oneCommit = serialQueue();
   #checksum: { readonly id: string; readonly result: Promise<Checksum> } | null = null;
 
   constructor(options: ErrantCallsOptions) {
@@ -53,12 +56,7 @@ export class ErrantCalls {
     const server = () => this.#options.administration.errant;
     return serve({
       "errant.report": (params) => refusing(() => this.#report(params)),
-      "errant.commit": (params) => {
-        // Serialized, because two sessions must not wait for the same GTID.
-        const done = this.#committing.then(() => this.#commit(params));
-        this.#committing = done.catch(() => {});
-        return refusing(() => done);
-      },
+      "errant.commit": (params) => refusing(() => this.#oneCommit(() => this.#commit(params))),
       "errant.clear": (params) => refusing(() => this.#clear(params)),
       "errant.tables": ({ names, all }) => refusing(() => server().checksums.tables(names, all)),
       "errant.checksum": (params) => refusing(() => this.#checksumOf(params)),
@@ -131,9 +129,8 @@ export class ErrantCalls {
     if (this.#checksum?.id !== id) {
       this.#checksum = { id, result: administration.errant.checksums.checksum(request) };
     }
-    const late = Promise.withResolvers<null>();
-    const cancel = clock.after(waitMs, () => late.resolve(null));
-    return await Promise.race([this.#checksum.result, late.promise]).finally(cancel);
+    const { result } = this.#checksum;
+    return await Promise.race([result, atMost(waitMs, clock, result).then(() => null)]);
   }
 }
 

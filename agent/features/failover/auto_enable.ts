@@ -1,6 +1,7 @@
 /** Re-enables a node when `raft disable --for` expires, even after an agent restart. */
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import type { Context } from "../context.ts";
+import { Periodic } from "../../../lib/periodic.ts";
 
 export interface AutoEnableOptions extends Pick<Context, "clock" | "date" | "log" | "store"> {
   readonly enable: () => Promise<OperatorAnswer>;
@@ -12,8 +13,10 @@ export class AutoEnable {
   readonly #options: AutoEnableOptions;
 
   constructor(options: AutoEnableOptions) {
-    this.#options = options;
-    this.#schedule();
+    const { clock, log } = this.#options = options;
+    const onError = (error: unknown) =>
+      log.write("error", `Cannot re-enable this node: ${error}`, {});
+    new Periodic({ clock, run: () => this.#check(), onError, intervalMs: checkEveryMs }).start();
   }
 
   /**
@@ -24,14 +27,6 @@ export class AutoEnable {
     const disabledUntil = forMs === null ? null : date() + forMs;
     if (store.current.memory.disabledUntil === disabledUntil) return;
     await store.remember({ disabledUntil });
-  }
-
-  #schedule(): void {
-    this.#options.clock.after(checkEveryMs, () => {
-      this.#check().catch((error) => {
-        this.#options.log.write("error", `Cannot re-enable this node: ${error}`, {});
-      }).finally(() => this.#schedule());
-    });
   }
 
   async #check(): Promise<void> {

@@ -3,6 +3,7 @@ import { formatEndpoint } from "../../base/config/endpoint.ts";
 import type { Config } from "../../../raft/types.ts";
 import type { Hooks, Log } from "../../base/ports.ts";
 import { messageOf } from "../../../lib/text.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
 
 /** The environment variables of every hook command. */
 export function hookEnvironment(
@@ -33,8 +34,7 @@ export interface LeaderHooksOptions {
  */
 export class LeaderHooks {
   readonly #options: LeaderHooksOptions;
-  /** Resolves when the last queued command has ended. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   /** Number of the current leadership. Number 0 makes the stop command run at agent startup too. */
   #leadership = 0;
   /** The leadership whose stop command is running or has succeeded. */
@@ -84,13 +84,4 @@ export class LeaderHooks {
       log.write("warning", `The leader-stop-command failed: ${messageOf(error)}`, {});
     });
   }
-
-  #enqueue(work: () => Promise<void>): Promise<void> {
-    const done = this.#last.then(work);
-    this.#last = done.catch(ignore);
-    return done;
-  }
 }
-
-/** The caller receives the error, and the next command runs regardless. */
-function ignore(): void {}

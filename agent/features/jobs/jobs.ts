@@ -19,7 +19,7 @@ import {
   type JobSummary,
 } from "../../base/schemas/jobs.ts";
 import { isRestart } from "../../base/schemas/restart.ts";
-import { messageOf } from "../../../lib/text.ts";
+import { messageOf, truncate } from "../../../lib/text.ts";
 import type { JobTask } from "../../../backup/ports.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
@@ -74,13 +74,13 @@ export class Jobs {
 
   /** The running job, or one that an earlier agent process left unfinished; otherwise null. */
   get current(): JobSummary | null {
-    const record = this.#records.findLast(({ state }) => state === "running");
+    const record = this.#unfinished;
     return record === undefined ? null : this.#summary(record);
   }
 
   /** How the jobs affect the node. */
   get view(): JobView {
-    const running = this.#records.findLast(({ state }) => state === "running");
+    const running = this.#unfinished;
     // Status shows this error in the Backup column, so only backups, restores and rebuilds count.
     const ended = this.#records.findLast((one) =>
       one.state !== "running" && !isDryRun(one) && !["verify", "follow"].includes(one.kind) &&
@@ -93,6 +93,10 @@ export class Jobs {
       lockReason: holdOf(running ?? this.#stuck),
       lastBackup: this.#lastBackup(),
     };
+  }
+
+  get #unfinished(): JobRecord | undefined {
+    return this.#records.findLast(({ state }) => state === "running");
   }
 
   /** A failed job that could not roll back, and so still controls the server. */
@@ -117,7 +121,7 @@ export class Jobs {
    * who restarted the agent may have fixed the cause.
    */
   resume(): void {
-    const record = this.#records.findLast(({ state }) => state === "running") ?? this.#stuck;
+    const record = this.#unfinished ?? this.#stuck;
     if (record === undefined || this.#running !== null) return;
     const again: JobRecord = { ...record, state: "running", endedAt: null };
     this.#replace(again);
@@ -181,7 +185,10 @@ export class Jobs {
 
   /** Asks the running job to stop and roll back. It ends asynchronously. */
   cancel(number: number | null): number {
-    const record = number === null ? this.#runningRecord() : this.#find(number);
+    const record = number === null ? this.#unfinished : this.#find(number);
+    if (record === undefined) {
+      throw new Error("Cannot cancel: no job is running on this node: see xenon jobs");
+    }
     if (record.state !== "running") {
       throw new Error(`Cannot cancel job ${record.number} because it is already ${record.state}`);
     }
@@ -285,7 +292,7 @@ export class Jobs {
 
   #addLine(number: number, text: string): void {
     const record = this.#find(number);
-    const line = text.length <= jobLineLengthMax ? text : `${text.slice(0, jobLineLengthMax)}...`;
+    const line = truncate(text, jobLineLengthMax);
     const lines = [...record.lines, line];
     const dropped = Math.max(0, lines.length - jobLinesMax);
     this.#replace({
@@ -312,12 +319,6 @@ export class Jobs {
     this.#records = this.#records.map((one) => one.number === record.number ? record : one);
   }
 
-  #runningRecord(): JobRecord {
-    const record = this.#records.findLast(({ state }) => state === "running");
-    if (record !== undefined) return record;
-    throw new Error("Cannot cancel: no job is running on this node: see xenon jobs");
-  }
-
   #find(number: number | null): JobRecord {
     const record = number === null
       ? this.#records.at(-1)
@@ -329,7 +330,7 @@ export class Jobs {
 
   #summary(record: JobRecord): JobSummary {
     const { number, kind, state, step, backupState, startedAt, endedAt, message } = record;
-    const moving = state === "running" && this.#meter !== null;
+    const meter = state === "running" ? this.#meter : null;
     return {
       number,
       kind,
@@ -339,7 +340,7 @@ export class Jobs {
       startedAt,
       endedAt,
       sentence: message,
-      progress: moving && this.#meter !== null ? shown(this.#meter, this.#bytesDone) : null,
+      progress: meter && shown(meter, this.#bytesDone),
     };
   }
 }

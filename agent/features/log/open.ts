@@ -38,5 +38,5 @@ export function openLog(
   });
 }
 
-/** Time limit for writing the log before the process ends. */
+/** Time limit for writing the log before the process ends or the file changes. */
 export const flushMs = 500;

@@ -1,6 +1,5 @@
 /** "xenon mysql hold" and "xenon mysql release" on the agent of a replica. */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { messageOf } from "../../../lib/text.ts";
 import { describeDelay, describeHolds } from "../../../mysql/replication/operator_holds.ts";
 import type { Statement } from "../../../mysql/plans/plan.ts";
 import { clearDelay, resumeApplier } from "../../../mysql/plans/plan_hold.ts";
@@ -9,7 +8,7 @@ import { formatDuration } from "../../../raft/reason_messages.ts";
 import type { Administration, Database } from "../../base/ports.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Watch } from "../watch/watch.ts";
-import { serve } from "../../transport/rpc/serve.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { threadStatement } from "../../../mysql/plans/statements.ts";
 import type { Context } from "../context.ts";
@@ -105,11 +104,7 @@ async function change(
   { administration, watch }: HoldOptions,
   plan: (facts: ServerFacts) => readonly Statement[],
 ): Promise<void> {
-  try {
-    await administration.changeReplication(plan);
-  } catch (error) {
-    throw refusal(messageOf(error));
-  }
+  await refusing(() => administration.changeReplication(plan));
   watch.pollNow();
 }
 

@@ -10,12 +10,11 @@ import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { killReason } from "../../../mysql/server/kill_decision.ts";
 import type { FenceOutcome, Fencer } from "../failover/fencer.ts";
 import { Periodic } from "../../../lib/periodic.ts";
-import { messageOf } from "../../../lib/text.ts";
 import { restartingNote } from "../status/notes.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import type { Report } from "../../base/schemas/methods.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import { serve } from "../../transport/rpc/serve.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Context, RestartSteps, StopOptions } from "../context.ts";
 import { pollUntil } from "../../../lib/clock.ts";
 import { ServerWork, type WorkPage } from "./long_operation.ts";
@@ -319,15 +318,12 @@ export class ServerCommands {
   async #setGlobal(statement: string): Promise<Report> {
     this.#needServer();
 
-    try {
+    return await refusing(async () => {
       const plan = planSetGlobal(statement, { leads: this.#options.leadership.leads() });
       if (plan.kind === "refuse") throw new Error(plan.reason);
       await this.#options.administration.setGlobals(plan.statement);
       return { sentences: [`${plan.names.join(", ")} set until mysqld restarts`] };
-    } catch (error) {
-      const reason = messageOf(error);
-      throw new RpcError("refused", reason, { cause: error });
-    }
+    });
   }
 
   /** Waits for a condition, calling `onProgress` every five seconds. False on a timeout. */

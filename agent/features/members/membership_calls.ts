@@ -18,7 +18,7 @@ import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_node.ts";
 import { messageOf } from "../../../lib/text.ts";
-import { wait } from "../../../lib/clock.ts";
+import { pollUntil, wait } from "../../../lib/clock.ts";
 import type { Params, Report, Returned } from "../../base/schemas/methods.ts";
 import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -258,19 +258,25 @@ export class MembershipCalls {
   /** Runs on the leader, or on a node that has just stepped down. */
   async #changeHere(change: KnownChange): Promise<{ readonly sentences: readonly string[] }> {
     const { clock, deadlineMs } = this.#options;
-    const giveUpAt = clock.now() + deadlineMs;
-    let impact = this.#options.describeImpact(change);
-    let answer = await this.#options.change(change);
+    let refusal: RpcError | undefined;
     // Only one change can be in progress, so this one waits instead of being refused.
-    while (answer.refused !== null && answer.temporary && clock.now() < giveUpAt) {
-      await wait(clock, retryMs);
-      impact = this.#options.describeImpact(change);
-      answer = await this.#options.change(change);
-    }
-    if (answer.refused !== null) {
-      throw new RpcError(leaderLost.has(answer.name ?? "") ? "busy" : "refused", answer.refused);
-    }
-    return { sentences: [...this.#options.describePropagation(), ...impact] };
+    const sentences = await pollUntil(
+      clock,
+      { everyMs: retryMs, limitMs: deadlineMs },
+      async () => {
+        const impact = this.#options.describeImpact(change);
+        const answer = await this.#options.change(change);
+        if (answer.refused === null) return [...this.#options.describePropagation(), ...impact];
+        refusal = new RpcError(
+          leaderLost.has(answer.name ?? "") ? "busy" : "refused",
+          answer.refused,
+        );
+        if (answer.temporary) return null;
+        throw refusal;
+      },
+    );
+    if (sentences === null) throw refusal;
+    return { sentences };
   }
 }
 

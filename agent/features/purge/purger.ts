@@ -18,7 +18,6 @@ import {
   type MemberPosition,
   planPurge,
   planRetention,
-  type PurgePlan,
   type Retention,
   type SpaceForecast,
 } from "../../../mysql/plans/plan_purge.ts";
@@ -30,6 +29,7 @@ import type { Context } from "../context.ts";
 import { recentStandbys } from "../../base/schemas/standby.ts";
 import type { State } from "../../../raft/state.ts";
 import { keptForMember, notPurged } from "./space_warnings.ts";
+import { Periodic } from "../../../lib/periodic.ts";
 
 type PurgeContext = Pick<
   Context,
@@ -88,12 +88,18 @@ export class BinlogPurger {
   #purgedEarlyAt = -Infinity;
   /** When each closed file was first seen, which bounds the age of one whose time cannot be read. */
   #closedAt: ReadonlyMap<string, number> = new Map();
-  #cancel: () => void = () => {};
-  #cancelRecheck: () => void = () => {};
+  /** The time until the next round, unless the disk fills quickly. */
+  #roundInMs = 0;
+  readonly #tasks: readonly Periodic[];
   #stopped = false;
 
   constructor(options: PurgeOptions) {
-    this.#options = options;
+    const { clock } = this.#options = options;
+    const intervalMs = () => Math.min(this.#roundInMs, diskCheckMs);
+    this.#tasks = [
+      new Periodic({ clock, run: () => this.#roundIfDue(), intervalMs }),
+      new Periodic({ clock, run: () => this.pollAgain(), intervalMs: recheckMs }),
+    ];
   }
 
   /** What blocks the purge of otherwise removable files, or null. */
@@ -110,29 +116,19 @@ export class BinlogPurger {
   }
 
   start(): void {
-    this.#startRounds();
-    this.#startRechecks();
+    this.#roundInMs = this.#options.config.raft.purgeBinlogIntervalMs;
+    for (const task of this.#tasks) task.start();
   }
 
-  #startRechecks(): void {
-    this.#cancelRecheck = this.#options.clock.after(recheckMs, () => {
-      this.pollAgain().finally(() => {
-        if (!this.#stopped) this.#startRechecks();
-      });
-    });
-  }
-
-  #startRounds(leftMs = this.#options.config.raft.purgeBinlogIntervalMs): void {
-    const { clock, log } = this.#options;
-    this.#cancel = clock.after(Math.min(leftMs, diskCheckMs), async () => {
-      const isDue = await this.#isFilling() || leftMs <= diskCheckMs;
-      if (isDue && !this.#stopped) {
-        await this.round().catch((error) =>
-          log.write("warning", `Cannot remove binary logs: ${messageOf(error)}`, {})
-        );
-      }
-      if (!this.#stopped) this.#startRounds(isDue ? undefined : leftMs - diskCheckMs);
-    });
+  async #roundIfDue(): Promise<void> {
+    const { config, log } = this.#options;
+    const isDue = await this.#isFilling() || this.#roundInMs <= diskCheckMs;
+    if (isDue && !this.#stopped) {
+      await this.round().catch((error) =>
+        log.write("warning", `Cannot remove binary logs: ${messageOf(error)}`, {})
+      );
+    }
+    this.#roundInMs = isDue ? config.raft.purgeBinlogIntervalMs : this.#roundInMs - diskCheckMs;
   }
 
   /** Stays true for one interval, because a purge hides the growth. */
@@ -149,8 +145,7 @@ export class BinlogPurger {
 
   stop(): void {
     this.#stopped = true;
-    this.#cancel();
-    this.#cancelRecheck();
+    for (const task of this.#tasks) task.stop();
   }
 
   /**
@@ -207,7 +202,7 @@ export class BinlogPurger {
       errant: store.current.memory.errant,
       members: givesUp ? reports.filter((member) => !member.absent) : reports,
     });
-    if (plan.kind !== "purge") return this.#keep(heldBy(plan));
+    if (plan.kind !== "purge") return this.#keep(plan.kind === "held" ? plan.reason : null);
     if (copied && !givesUp) {
       return this.#keep("a server was recently rebuilt or backed up, and may still need them");
     }
@@ -345,8 +340,4 @@ export class BinlogPurger {
 
 function hasLeader(state: State): boolean {
   return state.role === "leader" || (state.role === "follower" && state.leader !== null);
-}
-
-function heldBy(plan: Exclude<PurgePlan, { readonly kind: "purge" }>): string | null {
-  return plan.kind === "held" ? plan.reason : null;
 }

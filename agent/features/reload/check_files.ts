@@ -23,6 +23,7 @@ import { keyOf } from "../webhooks/signature.ts";
 import { loadTls } from "../../transport/tls/files.ts";
 import { readPreferredUser, serverAddress, transportOf } from "../server/database.ts";
 import { readCaFile } from "../../../lib/trust_store.ts";
+import { mayExist } from "../../../lib/files.ts";
 
 /** Problems and warnings for the files of a valid configuration. */
 export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindings> {
@@ -79,8 +80,7 @@ async function serverFiles(config: Config): Promise<readonly string[]> {
   if (config.mysql.service === null) named.push(["mysql.mysqld", mysqld]);
   const warnings: string[] = [];
   for (const [key = "", path = ""] of named) {
-    const absent = await Deno.stat(path).then(() => false, isNotFound);
-    if (absent) {
+    if (!await mayExist(path)) {
       warnings.push(`${key}: ${JSON.stringify(path)} does not exist; set this key to where it is`);
     }
   }
@@ -95,10 +95,6 @@ async function webhookFiles({ webhooks }: Config): Promise<readonly string[]> {
     caFile && readCaFile(caFile, "webhooks.ca-file"),
   ]);
   return results.flatMap((result) => result.status === "rejected" ? messagesOf(result.reason) : []);
-}
-
-function isNotFound(error: unknown): boolean {
-  return error instanceof Deno.errors.NotFound;
 }
 
 function messagesOf(error: unknown): readonly string[] {

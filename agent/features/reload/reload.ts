@@ -33,6 +33,7 @@ import { checkFiles } from "./check_files.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { serialQueue } from "../../../lib/serial_queue.ts";
 import { toReleased } from "../../base/schemas/released_keys.ts";
+import { flushMs } from "../log/open.ts";
 
 export interface ReloadParts {
   readonly path: string;
@@ -155,8 +156,6 @@ interface ValidConfig {
   readonly applySecurity: (() => void) | undefined;
 }
 
-/** Time allowed for flushing earlier lines to the old log file. */
-const flushMs = 500;
 const noFindings: FileFindings = { problems: [], warnings: [] };
 
 function secretChange(section: "mysql" | "replication" | "rpc", name: string): SettingChange {

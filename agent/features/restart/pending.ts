@@ -19,6 +19,7 @@ import {
   isUnknown,
 } from "./option_changes.ts";
 import { optionLines } from "../../../mysql/sql/cluster_variables.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
 
 type Cause = "options" | "variables" | "binary";
 
@@ -41,7 +42,7 @@ export class PendingRestart {
   #start: StartRecord | null = null;
   #written: { readonly fingerprint: string; readonly files: ReadFiles } | null = null;
   #found = { incarnation: "", causes: [] as readonly Cause[] };
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queued = serialQueue();
 
   constructor(context: AgentContext) {
     this.#context = context;
@@ -54,9 +55,7 @@ export class PendingRestart {
   }
 
   async refresh(): Promise<readonly Cause[]> {
-    const checked = this.#queue.then(() => this.#check());
-    this.#queue = checked.catch(() => {});
-    await checked;
+    await this.#queued(() => this.#check());
     return this.causes;
   }
 

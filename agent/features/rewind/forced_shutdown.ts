@@ -68,7 +68,7 @@ async function readLastRun(
 ): Promise<{ readonly text: string; readonly log: string } | { readonly reason: string }> {
   const { errorLog, output, pid } = run;
   if (errorLog !== null) {
-    const text = await wholeRun(errorLog).catch(messageOfFailure);
+    const text = await wholeRun(errorLog).catch((error) => ({ reason: messageOf(error) }));
     return typeof text === "string" ? { text: lastRunOf(text), log: errorLog } : text;
   }
   // The output file may come from a different start, so its pid is checked.
@@ -78,10 +78,6 @@ async function readLastRun(
   const journal = await run.journal();
   if (readyLine.test(journal)) return { text: lastRunOf(journal), log: "the journal" };
   return { reason: "log_error names no file; add log_error = error.log to my.cnf" };
-}
-
-function messageOfFailure(error: unknown): { readonly reason: string } {
-  return { reason: messageOf(error) };
 }
 
 /**

@@ -1,7 +1,6 @@
 /** Reads a server's startup settings, and applies a plan's changes over one connection. */
 import type { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
-import { messageOf } from "../../../lib/text.ts";
 import type {
   ServerChange,
   StartupFacts,
@@ -19,15 +18,18 @@ import { has } from "../../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../../mysql/version.ts";
 import type { ChangeReport } from "../../base/schemas/release.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { RpcError } from "../../base/schemas/rpc.ts";
 import { chooseRunning, readServerLocation } from "./server.ts";
 import { connectAsAgent } from "./database.ts";
 import { unlessMissingSync, writeAtomically } from "../../../lib/files.ts";
 import { guardRelayLog } from "../../../mysql/replication/relay_log_guard.ts";
+import { refusing } from "../../transport/rpc/serve.ts";
 
 const statementMs = 20_000;
-/** The file that `xenon doctor --fix` writes. */
-const ownName = "zz-xenon.cnf";
+/**
+ * The file that `xenon doctor --fix` writes. MySQL reads option files in name order, so it overrides
+ * those of packages and operators.
+ */
+export const ownName = "zz-xenon.cnf";
 /** MySQL reads it as its own user, and ignores a file that others may write. */
 const optionMode = 0o644;
 
@@ -42,15 +44,11 @@ export class ServerSession {
   }
 
   /** Every failure becomes a refusal, so that the caller sees its reason. */
-  static async use<T>(config: Config, work: (session: ServerSession) => Promise<T>): Promise<T> {
-    try {
+  static use<T>(config: Config, work: (session: ServerSession) => Promise<T>): Promise<T> {
+    return refusing(async () => {
       await using connection = await connectAsAgent(config, {});
       return await work(new ServerSession(config, connection));
-    } catch (cause) {
-      throw cause instanceof RpcError
-        ? cause
-        : new RpcError("refused", messageOf(cause), { cause });
-    }
+    });
   }
 
   readonly query = (sql: string) => this.#connection.query(sql, { deadlineMs: statementMs });

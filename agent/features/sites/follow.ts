@@ -5,7 +5,7 @@
 import type { JobTask } from "../../../backup/ports.ts";
 import { checkRebuild } from "../../../backup/rebuild/checks.ts";
 import { rebuildServer } from "../../../backup/rebuild/rebuild.ts";
-import { waitUnless } from "../../../lib/clock.ts";
+import { pollUntil, waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import {
   contains,
@@ -382,7 +382,8 @@ export class FollowJob {
   }
 
   async #waitFor(condition: () => boolean | Promise<boolean>): Promise<void> {
-    while (!await condition()) await waitUnless(this.#task.signal, this.#context.clock, pollMs);
+    const polling = { everyMs: pollMs, limitMs: Infinity, signal: this.#task.signal };
+    await pollUntil(this.#context.clock, polling, condition);
   }
 }
 

@@ -27,7 +27,7 @@ export interface ClientResetOptions extends Pick<Context, "clock" | "log"> {
 }
 
 /** nft(8) normally takes a few milliseconds. */
-const commandMs = 500;
+const limits = { deadlineMs: 500, termMs: 0 } as const;
 /** An older reject rule is renewed, or it would expire too soon after the address is removed. */
 const freshMs = 1_000;
 /** The poll interval while waiting for connections to close. */
@@ -114,7 +114,7 @@ export class ClientReset {
   }
 
   async #list(command: Command): Promise<string> {
-    const result = await this.#options.runCommand(command, { deadlineMs: commandMs, termMs: 0 });
+    const result = await this.#options.runCommand(command, limits);
     return result.stdoutTail.trim();
   }
 
@@ -123,10 +123,7 @@ export class ClientReset {
     this.#how = "reject";
     this.#leftOver = false;
     await this.#refused;
-    const result = await this.#options.runCommand(admitCommand(this.#target), {
-      deadlineMs: commandMs,
-      termMs: 0,
-    });
+    const result = await this.#options.runCommand(admitCommand(this.#target), limits);
     // A rule that was added meanwhile must stay.
     this.#leftOver = result.ended.how === "timeout" && this.#until === -Infinity;
     return result;
@@ -135,7 +132,7 @@ export class ClientReset {
   async #refuse(): Promise<void> {
     const { runCommand } = this.#options;
     const { command, stdin = "" } = refuseCommand(this.#target, this.#how);
-    const result = await runCommand(command, { stdin, deadlineMs: commandMs, termMs: 0 });
+    const result = await runCommand(command, { stdin, ...limits });
     if (!succeeded(result)) this.#warnOnce(result);
   }
 

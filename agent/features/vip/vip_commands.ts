@@ -34,14 +34,12 @@ export function withPrefix<T extends { readonly address: string; readonly prefix
 
 /** Adds the address or renews its lease. Idempotent. */
 export function addCommand(vip: VipConfig): Instruction {
-  const [first = [], ...more] = addWords(vip);
+  const commands = addWords(vip);
+  const [first = [], ...more] = commands;
   const ip = ["ip", family(vip.address)];
   if (more.length === 0) return { command: [...ip, ...first] };
-  return { command: [...ip, "-batch", "-"], stdin: `${addLines(vip).join("\n")}\n` };
-}
-
-function addLines(vip: VipConfig): readonly string[] {
-  return addWords(vip).map((words) => words.join(" "));
+  const stdin = commands.map((words) => `${words.join(" ")}\n`).join("");
+  return { command: [...ip, "-batch", "-"], stdin };
 }
 
 function addWords(vip: VipConfig): readonly Command[] {

@@ -2,12 +2,12 @@
  * Posts events to each configured URL independently. Only deliveries are recorded; pending events
  * are derived from the history, so none is lost in an agent restart and no queue can grow.
  */
-import { createHash } from "node:crypto";
 import type { LeadershipRecord } from "../../base/schemas/history.ts";
 import { missingMs, type Outage, plannedEvents, type WebhookEvent } from "./webhook_event.ts";
 import type { Context } from "../context.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { DeliveredEvents } from "./deliveries.ts";
+import { sha256 } from "../../base/credentials/hashes.ts";
 
 /** Returns null on success, otherwise the reason, which contains no secret. */
 export type Post = (
@@ -41,7 +41,7 @@ function shownUrl(url: string): string {
 
 /** Identifies a URL in a file without revealing it. */
 function keyOf(url: string): string {
-  return createHash("sha256").update(url).digest("hex").slice(0, 16);
+  return sha256(url).slice(0, 16);
 }
 
 export class Webhooks {
