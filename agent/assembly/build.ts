@@ -13,7 +13,7 @@ import { createSender } from "../features/jobs/job_kinds.ts";
 import { type DatabaseOptions, databaseSettings } from "../features/server/database.ts";
 import { openHistory } from "./history.ts";
 import { donorMethods, openJobs } from "../features/jobs/service.ts";
-import { openRepository } from "../features/backup/local_log.ts";
+import { openRepository } from "../features/backup/service.ts";
 import { openVerification } from "../features/verify/service.ts";
 import type { AgentContext } from "../features/context.ts";
 import type { ConfigFingerprint } from "../base/schemas/cluster.ts";

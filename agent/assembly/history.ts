@@ -1,15 +1,14 @@
 /**
  * Builds the leadership history: its recorder, its exchange with other members, and its webhooks.
  */
-import { type Change, changesOf } from "../shared/cluster/changes.ts";
+import { changesOf } from "../shared/cluster/changes.ts";
 import { DisturbanceRecorder } from "../features/history/disturbances.ts";
-import { guardHistory, Recorder } from "../features/history/recorder.ts";
+import { Recorder } from "../features/history/recorder.ts";
+import { guardHistory } from "../features/history/guard.ts";
 import { History } from "../features/history/history.ts";
 import { HistorySync, writableLeader } from "../features/history/history_sync.ts";
 import { type LeadershipRecord, truncateMessage } from "../base/schemas/history.ts";
-import type { HistoryRecorder } from "../base/ports.ts";
 import { DisturbanceLengths } from "../features/metrics/change_metrics.ts";
-import type { RpcMethods } from "../base/schemas/rpc.ts";
 import { serve } from "../transport/rpc/serve.ts";
 import { createWebhookPost } from "../features/webhooks/post.ts";
 import { Webhooks } from "../features/webhooks/webhooks.ts";
@@ -17,21 +16,10 @@ import type { Outage } from "../features/webhooks/webhook_event.ts";
 import { createCluster } from "../shared/cluster/agents.ts";
 import { gatherCluster, roundDeadlineMs, statusesOf } from "../shared/cluster/gather.ts";
 import { assessCluster } from "../shared/cluster/verdict.ts";
-import type { AgentContext, Context } from "../features/context.ts";
-
-export interface OpenHistory {
-  readonly historyRecorder: HistoryRecorder;
-  readonly recordEvent: Context["recordEvent"];
-  readonly methods: RpcMethods;
-  readonly parts: () => readonly LeadershipRecord[];
-  readonly disturbanceLengths: DisturbanceLengths;
-  /** The known changes, newest first. */
-  changes(cluster: string): readonly Change[];
-  close(): Promise<void>;
-}
+import type { AgentContext } from "../features/context.ts";
 
 /** Reads the history file. Never rejects. */
-export async function openHistory(context: AgentContext): Promise<OpenHistory> {
+export async function openHistory(context: AgentContext) {
   const { config, protocol, self, log } = context;
   const path = `${config.raft.stateDirectory}/history.json`;
   const history = await History.open({ ...context, path });
@@ -74,7 +62,8 @@ export async function openHistory(context: AgentContext): Promise<OpenHistory> {
     parts,
     disturbanceLengths,
     recordEvent,
-    changes: (cluster) => changesOf(history.parts, cluster),
+    /** The known changes, newest first. */
+    changes: (cluster: string) => changesOf(history.parts, cluster),
     async close() {
       sync.stop();
       webhooks.stop();

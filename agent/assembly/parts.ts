@@ -20,7 +20,8 @@ import {
 import { localNodeInfo } from "../features/status/node_info.ts";
 import type { NodeInfo } from "../base/schemas/cluster.ts";
 import { Operations } from "../features/maintenance/service.ts";
-import { mandateOf, Publisher, publishVariables } from "../features/publish/publisher.ts";
+import { Publisher } from "../features/publish/publisher.ts";
+import { mandateOf, publishVariables } from "../features/publish/mandate.ts";
 import { Rewind } from "../features/rewind/rewind.ts";
 import { Exchanges } from "../features/failover/exchanges.ts";
 import { Counters } from "../features/status/counters.ts";

@@ -125,3 +125,9 @@ export interface StopOptions {
 export type RestartSteps = (
   server: Readonly<Record<"stop" | "start", () => Promise<unknown>>>,
 ) => Promise<void>;
+
+export function nodeOf({ node }: AgentContext): RunningNode {
+  const built = node();
+  if (built === null) throw new Error("Cannot run a job before the node is built");
+  return built;
+}

@@ -2,7 +2,7 @@
 import type { Advice } from "../../shared/cluster/advice.ts";
 import type { ClusterView, StatusResult } from "../../shared/cluster/gather.ts";
 import { pauseOf } from "../../shared/cluster/verdict.ts";
-import type { ClusterDocument, Job, Warning } from "../../shared/api/schemas.ts";
+import type { ClusterDocument, Warning } from "../../shared/api/schemas.ts";
 import { describeSummary, lastVerification } from "../../shared/verify/report.ts";
 import {
   assessMember,
@@ -11,18 +11,9 @@ import {
   rateUpstream,
 } from "../../shared/cluster/assessment.ts";
 
-/** What the document needs besides the status records. */
-export interface DocumentFacts {
-  readonly at: string;
-  readonly node: string;
-  readonly tls: boolean;
-  readonly vip: ClusterDocument["vip"];
-  readonly jobs: readonly Job[];
-}
-
 export function clusterDocument(
   seen: ClusterView,
-  { at, node, tls, vip, jobs }: DocumentFacts,
+  { at, node, tls, vip, jobs }: Pick<ClusterDocument, "at" | "node" | "tls" | "vip" | "jobs">,
 ): ClusterDocument {
   const { view, nodes } = seen;
   const leader = view?.role === "LEADER" ? view : null;

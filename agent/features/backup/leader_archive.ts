@@ -2,16 +2,15 @@
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
 import { type Damage, noDamage } from "../../../backup/repository/catalog.ts";
 import { leaseMsMin } from "../../../backup/repository/ownership.ts";
-import type { RetentionPolicy } from "../../../backup/repository/retention.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { contains, formatLine, intersect, isEmpty, parse, union } from "../../../mysql/gtid.ts";
-import type { Log } from "../../base/ports.ts";
 import type { Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
 import { runInWorker, WorkerProcess } from "./worker_process.ts";
 import { committedPosition } from "../../../raft/committed.ts";
 import type { State } from "../../../raft/state.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
+import type { Context } from "../context.ts";
 
 /** What the leader has committed. */
 export interface LeaderPosition {
@@ -21,16 +20,14 @@ export interface LeaderPosition {
   readonly committed: string;
 }
 
-export interface LeaderArchiveOptions {
+export interface LeaderArchiveOptions extends Pick<Context, "config" | "log"> {
   readonly settings: RepositorySettings;
-  readonly log: Log;
   readonly localLog: () => Promise<LocalLog>;
   /** False once this host has seen a repository at the location. */
   readonly mayCreate: () => Promise<boolean>;
-  readonly intervalMs: () => number;
-  readonly policy: () => RetentionPolicy;
+
   /** The state that the previous leader reported. */
-  readonly inherited: { readonly overview: Overview | null; readonly lagSeconds: number };
+  readonly inherited: Pick<RepositoryStatus, "overview" | "lagSeconds">;
 }
 
 const restartHint =
@@ -67,7 +64,7 @@ export class LeaderArchive implements AsyncDisposable {
   constructor(options: LeaderArchiveOptions) {
     this.#options = options;
     this.overview = options.inherited.overview;
-    this.#caughtUpAt = performance.now() - 1_000 * options.inherited.lagSeconds;
+    this.#caughtUpAt = performance.now() - 1_000 * (options.inherited.lagSeconds ?? 0);
   }
 
   /** Null while the overview may be outdated. */
@@ -123,7 +120,7 @@ export class LeaderArchive implements AsyncDisposable {
       const round = {
         ...position,
         log,
-        leaseMs: Math.max(leaseMsMin, 3 * this.#options.intervalMs()),
+        leaseMs: Math.max(leaseMsMin, 3 * this.#options.config.repository.archiveIntervalMs),
         damage: this.#damage,
         refresh,
         create: await this.#options.mayCreate(),
@@ -166,13 +163,13 @@ export class LeaderArchive implements AsyncDisposable {
   /** Listing and deleting can take minutes, so they run in parallel with the archiver. */
   #maintainIfDue({ id, history }: Overview): void {
     if (this.#maintaining !== null || performance.now() < this.#maintainAt) return;
-    const { settings, policy, log } = this.#options;
+    const { settings, config, log } = this.#options;
     const { signal } = this.#abort;
     this.#maintainAt = performance.now() + maintainEveryMs;
     const params = {
       repository: id,
       history: history.number,
-      policy: policy(),
+      policy: config.repository,
       keepFormat: this.#keepFormat,
     };
     this.#maintaining = runInWorker(settings, { task: "maintain", params }, {

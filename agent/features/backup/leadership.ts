@@ -2,21 +2,17 @@
 import { formatVersion } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { callEach, isError } from "../../base/schemas/calls.ts";
-import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
+import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
 import { Scheduler } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
-import type { RepositoryStatus } from "../../base/schemas/backup.ts";
 import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 import type { DonorCandidate } from "../../../backup/donor.ts";
 import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
-interface LeadershipStart {
+interface LeadershipStart
+  extends Pick<LeaderArchiveOptions, "settings" | "inherited" | "mayCreate"> {
   /** From `leadershipKey`. */
   readonly key: string;
-  readonly settings: RepositorySettings;
-  /** The last status of the previous leader. */
-  readonly inherited: RepositoryStatus;
-  readonly mayCreate: () => Promise<boolean>;
   readonly onJobEnded: () => void;
 }
 
@@ -37,21 +33,10 @@ export class Leadership {
   readonly #options: ServiceOptions;
   #unconfigured = { nextAt: 0, error: null as string | null };
 
-  constructor(
-    options: ServiceOptions,
-    { key, settings, inherited, mayCreate, onJobEnded }: LeadershipStart,
-  ) {
-    const { config, log, localLog, members, peers } = this.#options = options;
+  constructor(options: ServiceOptions, { key, onJobEnded, ...start }: LeadershipStart) {
+    const { config, members, peers } = this.#options = options;
     this.key = key;
-    this.archive = new LeaderArchive({
-      settings,
-      log,
-      localLog,
-      mayCreate,
-      intervalMs: () => config.repository.archiveIntervalMs,
-      policy: () => config.repository,
-      inherited: { overview: inherited.overview, lagSeconds: inherited.lagSeconds ?? 0 },
-    });
+    this.archive = new LeaderArchive({ ...options, ...start });
     const schedule = (cron: string) => ({ cron, timeZone: config.repository.timeZone });
     this.scheduler = new Scheduler({
       date: Date.now,

@@ -1,48 +1,16 @@
-/** Connects point-in-time recovery to the node, its server and its jobs. */
+/** Reads what the archiver needs from the local server: its binary log files and its settings. */
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
 import { type ObservedSettings, observeSettings } from "../../../backup/server_settings.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { messageOf } from "../../../lib/text.ts";
-import { leaderPosition } from "./leader_archive.ts";
-import { repositoryJobs } from "./repository_jobs.ts";
-import { BackupService } from "./service.ts";
-import { backupOptions } from "../jobs/job_kinds.ts";
 import type { AgentContext } from "../context.ts";
-import { rebuildOptions } from "../jobs/service.ts";
 
 const queryMs = 5_000;
 /** A poll reads the GTID set some time before it completes. */
 const pollMarginMs = 2_000;
 
-export function openRepository(context: AgentContext) {
-  const ports = () => rebuildOptions(context);
-  const { config, clock, node, location } = context;
-  const service = new BackupService({
-    ...context,
-    leader: () => node()?.status().leader ?? "",
-    position: () => {
-      const state = node()?.state;
-      return state === undefined ? null : leaderPosition(state);
-    },
-    degraded: () => (node()?.status().margin.reasons.length ?? 0) > 0,
-    localLog: localLogReader(context),
-    members: async () => (await ports().host.cluster(null)).members,
-    report: (findings) => node()?.reportFindings("repository", findings),
-  });
-  const kinds = repositoryJobs({
-    config,
-    clock,
-    mysqld: location.mysqld,
-    backupOptions: () => backupOptions(config, location, ports()),
-    connect: () => connect(context),
-    executed: () => ports().host.executed(),
-    leaderStatus: () => service.leaderStatus(),
-  });
-  return { service, kinds };
-}
-
-function connect({ endpoint }: AgentContext): Promise<Connection> {
+export function connect({ endpoint }: AgentContext): Promise<Connection> {
   return Connection.connect({ ...endpoint, connectMs: queryMs, programName: "xenon-job" });
 }
 
@@ -69,7 +37,7 @@ function settingsReader(context: AgentContext) {
 }
 
 /** Uses the node's last poll and the index file, so that archiving continues when MySQL has no free connection. */
-function localLogReader(context: AgentContext): () => Promise<LocalLog> {
+export function localLogReader(context: AgentContext): () => Promise<LocalLog> {
   const readSettings = settingsReader(context);
   let known:
     | { readonly incarnation: string; readonly base: string; readonly index: string }

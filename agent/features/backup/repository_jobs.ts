@@ -5,14 +5,12 @@ import { realDirectories } from "../../../backup/files/real_directories.ts";
 import { readInventory } from "../../../backup/inventory.ts";
 import { uncopiedTables } from "../../../backup/copy_losses.ts";
 import { backupsIn } from "../../../backup/local/directory.ts";
-import type { BackupOptions } from "../../../backup/local/request.ts";
 import { watchTables } from "../../../backup/local/idle_tables.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { reservedBytes } from "../../../backup/recovery/replay.ts";
 import { guardUndoSpace } from "../../../backup/recovery/undo_guard.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import { observeSettings } from "../../../backup/server_settings.ts";
-import type { Connection } from "../../../mysql/client/client.ts";
 import { recordChecksums, type ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
 import { stallTimer, waitUnless } from "../../../lib/clock.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
@@ -33,18 +31,18 @@ import {
   jobParamsSchema,
 } from "../../base/schemas/backup.ts";
 import { type CallOptions, runInWorker } from "./worker_process.ts";
-import type { Context } from "../context.ts";
+import type { AgentContext } from "../context.ts";
 import { missingFrom } from "../../../backup/started_copy.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
 import { readManifestHead } from "../../../backup/local/backup_files.ts";
+import { rebuildOptions } from "../jobs/service.ts";
+import { backupOptions } from "../jobs/job_kinds.ts";
+import { connect } from "./local_log.ts";
 
-export interface RepositoryJobOptions extends Pick<Context, "clock" | "config"> {
-  readonly mysqld: string;
-  readonly backupOptions: () => BackupOptions;
-  /** A new connection to the local server. */
-  readonly connect: () => Promise<Connection>;
-  readonly executed: () => Promise<string>;
+interface JobContext extends AgentContext {
   readonly leaderStatus: () => Promise<BackupStatus | null>;
+  readonly task: JobTask;
+  readonly params: JobParams;
 }
 
 const pollMs = 250;
@@ -53,43 +51,42 @@ const leaderWaitMs = 600_000;
 const silenceMs = 6 * 3_600_000;
 const probeMs = 300_000;
 
-export function repositoryJobs(options: RepositoryJobOptions): Readonly<Record<string, JobKind>> {
+export function repositoryJobs(
+  context: Omit<JobContext, "task" | "params">,
+): Readonly<Record<string, JobKind>> {
   const kind = (run: typeof backUp): JobKind => ({
     accept: (params) => {
-      settingsIn(options.config);
+      settingsIn(context.config);
       return v.parse(jobParamsSchema, params);
     },
-    run: (task) => run(options, task, v.parse(jobParamsSchema, task.request)),
+    run: (task) => run({ ...context, task, params: v.parse(jobParamsSchema, task.request) }),
   });
   return { [jobNames.backup]: kind(backUp), [jobNames.drill]: kind(drill) };
 }
 
-async function backUp(
-  options: RepositoryJobOptions,
-  task: JobTask,
-  params: JobParams,
-): Promise<string> {
-  const settings = settingsIn(options.config);
-  const staging = `${await workDirectory(options.config)}/.xenon-backup`;
+async function backUp(context: JobContext): Promise<string> {
+  const { task, params } = context;
+  const settings = settingsIn(context.config);
+  const staging = `${await workDirectory(context.config)}/.xenon-backup`;
   try {
     if (task.resumed) {
       // This only ends what the previous agent left running, and then fails.
-      await copy(options, task, staging).catch(() => {});
+      await copy(context, staging).catch(() => {});
       throw new Error("The agent was restarted during the backup");
     }
     const probe = { signal: task.signal, silenceMs: probeMs };
     const exists = `The repository already has the backup ${params.name}`;
     if (await runInWorker(settings, { task: "probe", params }, probe)) return exists;
-    const leader = { ...options, task, history: params.history };
+
     // A copy that is older than the request might not close a gap in the archive.
-    await catchUp(leader);
-    const { settings: server } = await observeSettings((sql) => query(options, sql));
+    await catchUp(context);
+    const { settings: server } = await observeSettings((sql) => query(context, sql));
     await realDirectories.removeTree(staging);
-    await copy(options, task, staging);
+    await copy(context, staging);
     const path = `${staging}/${backupsIn(await realDirectories.list(staging) ?? []).at(-1)}`;
     const { gtids } = await readManifestHead(path);
     await untilLeader(
-      leader,
+      context,
       "The copy has transactions that the primary has not committed",
       (committed) => missingFrom(committed, gtids),
     );
@@ -109,17 +106,18 @@ async function backUp(
 }
 
 /** Makes a verified copy below `staging`. With the clone plugin the server copies itself, and needs no other member. */
-async function copy(options: RepositoryJobOptions, task: JobTask, staging: string): Promise<void> {
-  const base = options.backupOptions();
-  const local = has(await versionOf(options.mysqld), "the plugin clone");
+async function copy(context: JobContext, staging: string): Promise<void> {
+  const { config, location, task } = context;
+  const base = backupOptions(config, location, rebuildOptions(context));
+  const local = has(await versionOf(location.mysqld), "the plugin clone");
   await takeBackup({
     ...base,
     host: local ? { ...base.host, self: "" } : base.host,
     retention: { keepCount: 0, keepDays: 0 },
     reserveBytes: reservedBytes,
-    storesKeys: settingsIn(options.config).keyFile !== null,
+    storesKeys: settingsIn(config).keyFile !== null,
     watchTables: async (method) => {
-      const ask = (sql: string) => query(options, sql);
+      const ask = (sql: string) => query(context, sql);
       const tables = local
         ? uncopiedTables(await readInventory(ask, { complete: true }), method)
         : [];
@@ -134,19 +132,18 @@ async function copy(options: RepositoryJobOptions, task: JobTask, staging: strin
 }
 
 /** Uses a new connection, because a copy may take longer than wait_timeout. */
-async function query({ connect }: RepositoryJobOptions, sql: string) {
-  await using connection = await connect();
+async function query(context: AgentContext, sql: string) {
+  await using connection = await connect(context);
   return await connection.query(sql, { deadlineMs: dictionaryScanMs });
 }
-
-type JobContext = RepositoryJobOptions & { readonly task: JobTask; readonly history: number };
 
 async function catchUp(context: JobContext): Promise<void> {
   let target: string | undefined;
   await untilLeader(
     context,
     "This server did not catch up with the primary",
-    async (committed) => missingFrom(await context.executed(), target ??= committed),
+    async (committed) =>
+      missingFrom(await rebuildOptions(context).host.executed(), target ??= committed),
   );
 }
 
@@ -156,7 +153,7 @@ async function untilLeader(
   failure: string,
   missing: (committed: string, status: BackupStatus) => string | null | Promise<string | null>,
 ): Promise<void> {
-  const { clock, task, leaderStatus, history } = context;
+  const { clock, task, leaderStatus, params: { history } } = context;
   const stalled = stallTimer(clock, leaderWaitMs);
   for (let left: string | null = ""; !stalled(left);) {
     const status = await leaderStatus();
@@ -170,25 +167,21 @@ async function untilLeader(
   throw new Error(`${failure}: no progress for ${leaderWaitMs / 60_000} minutes`);
 }
 
-async function drill(
-  options: RepositoryJobOptions,
-  task: JobTask,
-  params: JobParams,
-): Promise<string> {
-  const { config, mysqld } = options;
+async function drill(context: JobContext): Promise<string> {
+  const { config, location: { mysqld }, task, params } = context;
   const settings = settingsIn(config);
   const directory = `${await workDirectory(config)}/drill`;
   const checksumFile = `${directory}.checksums`;
   try {
     if (task.resumed) throw new Error("The agent was restarted during the restore drill");
     await task.save({ step: "restore", checkpoint: null });
-    const { host } = options.backupOptions();
+    const { host } = rebuildOptions(context);
     const variables = Object.fromEntries(await host.variables());
     // The checksums read every table, and a damaged page would crash the server.
     const directories = variables.datadir === undefined ? [] : [variables.datadir];
     await host.checkPages({ directories, member: host.self, running: true }, task);
     const checksums = await archivedChecksums(
-      { ...options, task, history: params.history },
+      context,
       checksumFile,
       directoriesOf(new Map(Object.entries(variables)))?.undo ?? directory,
     );
@@ -222,7 +215,7 @@ async function archivedChecksums(
   context.task.report("Computing the checksums of this server's tables");
   using guard = guardUndoSpace(context.clock, () => realDirectories.freeBytes(undoDirectory));
   const signal = AbortSignal.any([context.task.signal, guard.signal]);
-  const checksums = await recordChecksums(context.connect, path, signal);
+  const checksums = await recordChecksums(() => connect(context), path, signal);
   await untilLeader(
     context,
     "The archive did not reach this server's position",

@@ -23,6 +23,11 @@ import type {
   Started,
 } from "../../base/schemas/backup.ts";
 import { callOrNull, callOrThrow } from "../peer_calls.ts";
+import type { AgentContext } from "../context.ts";
+import { rebuildOptions } from "../jobs/service.ts";
+import { localLogReader } from "./local_log.ts";
+import { repositoryJobs } from "./repository_jobs.ts";
+import { leaderPosition } from "./leader_archive.ts";
 
 const soonMs = 500;
 const startMs = 15_000;
@@ -234,4 +239,23 @@ export class BackupService implements AsyncDisposable {
     this.#summary.at = -Infinity;
     report(backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs }));
   }
+}
+
+/** Connects point-in-time recovery to the node, its server and its jobs. */
+export function openRepository(context: AgentContext) {
+  const { node } = context;
+  const service = new BackupService({
+    ...context,
+    leader: () => node()?.status().leader ?? "",
+    position: () => {
+      const state = node()?.state;
+      return state === undefined ? null : leaderPosition(state);
+    },
+    degraded: () => (node()?.status().margin.reasons.length ?? 0) > 0,
+    localLog: localLogReader(context),
+    members: async () => (await rebuildOptions(context).host.cluster(null)).members,
+    report: (findings) => node()?.reportFindings("repository", findings),
+  });
+  const kinds = repositoryJobs({ ...context, leaderStatus: () => service.leaderStatus() });
+  return { service, kinds };
 }

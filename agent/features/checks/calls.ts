@@ -17,10 +17,7 @@ export function diagnosticMethods(config: Config): RpcMethods {
     ...gtidModeMethods(config),
     ...serve({
       "node.replication": () => readNodeReplication(config),
-      "node.checkup": async () => {
-        running ??= check().finally(() => running = null);
-        return await running;
-      },
+      "node.checkup": () => running ??= check().finally(() => running = null),
     }),
   };
 }

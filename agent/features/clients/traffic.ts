@@ -1,7 +1,4 @@
-/**
- * Draining the primary in a switchover: its state, the load balancers that do not know it yet, and
- * the steps of the demotion.
- */
+/** Draining the primary in a switchover: its state, and the load balancers that do not know it yet. */
 import { atMost, type Clock, wait } from "../../../lib/clock.ts";
 
 /** "draining": still writable, but new connections should wait. */

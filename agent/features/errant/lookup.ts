@@ -35,11 +35,8 @@ export async function lookUp(
   const details = first.map(({ gtid, kind, tables, statement }, index) => {
     return { gtid, kind, at: times[index] ?? null, tables: [...tables], statement };
   });
-  const [harmless, memory, data] = [sets.harmless, sets.memory, sets.data].map(formatLine) as [
-    string,
-    string,
-    string,
-  ];
+  const harmless = formatLine(sets.harmless);
+  const [memory, data] = [formatLine(sets.memory), formatLine(sets.data)];
   const unreadable = minus(gtids, harmless, memory, data);
   if (unreadable !== "") {
     const statement = `(${refusal ?? "not in the binary log any more"})`;

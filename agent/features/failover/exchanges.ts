@@ -23,12 +23,12 @@ import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { Context } from "../context.ts";
 
-type ExchangesContext = Pick<
-  Context,
-  "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state" | "post"
->;
-
-export interface ExchangesOptions extends LeaderChecksOptions, ExchangesContext {
+export interface ExchangesOptions extends
+  LeaderChecksOptions,
+  Pick<
+    Context,
+    "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state" | "post"
+  > {
   readonly counters: Counters;
   readonly health: Pick<Health, "warnings">;
   readonly stateDirectory: Pick<StateDirectoryCheck, "suspension">;

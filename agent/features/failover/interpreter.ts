@@ -32,23 +32,22 @@ import type { Context } from "../context.ts";
 import { isReadOnly } from "../../../raft/state.ts";
 import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
-type InterpreterContext = Pick<
-  Context,
-  | "config"
-  | "jobs"
-  | "protocol"
-  | "clock"
-  | "log"
-  | "store"
-  | "peers"
-  | "hooks"
-  | "database"
-  | "server"
-  | "post"
-  | "recordEvent"
->;
-
-export interface InterpreterOptions extends InterpreterContext {
+export interface InterpreterOptions extends
+  Pick<
+    Context,
+    | "config"
+    | "jobs"
+    | "protocol"
+    | "clock"
+    | "log"
+    | "store"
+    | "peers"
+    | "hooks"
+    | "database"
+    | "server"
+    | "post"
+    | "recordEvent"
+  > {
   readonly watch: Watch;
   readonly errants: Pick<ErrantTracker, "demandSeen" | "promoting" | "promoted">;
   readonly checks: Pick<LeaderChecks, "beforePromotion">;

@@ -17,8 +17,6 @@ import {
   truncateSteps,
   type Won,
 } from "../../base/schemas/history.ts";
-import { messageOf } from "../../../lib/text.ts";
-import type { HistoryRecorder, Log } from "../../base/ports.ts";
 import { LastService } from "./last_service.ts";
 
 /** A primary is polled more often than this, so a shorter time without service is no stall. */
@@ -271,26 +269,4 @@ function campaignCause(former: State, state: Candidate): CampaignCause {
   const goneAt = lastLeader === null ? undefined : former.gone[lastLeader.id];
   const isGone = goneAt !== undefined && goneAt > (former.leaderHeardAt ?? -Infinity);
   return isGone ? "agent_gone" : "silence";
-}
-
-// Keeps an error in the history, which runs after every Raft event, from ending the agent.
-
-/** Wraps a recorder so that it never throws, and stops at its first error. */
-export function guardHistory(historyRecorder: HistoryRecorder, log: Log): HistoryRecorder {
-  let broken = false;
-  const write = (what: () => void) => {
-    if (broken) return;
-    try {
-      what();
-    } catch (error) {
-      broken = true;
-      const reason = messageOf(error);
-      log.write("error", `History recording is off until the agent restarts: ${reason}`, {});
-    }
-  };
-  return {
-    changed: (state, at) => write(() => historyRecorder.changed(state, at)),
-    promotionStep: (message, at) => write(() => historyRecorder.promotionStep(message, at)),
-    rewound: (before, position) => write(() => historyRecorder.rewound(before, position)),
-  };
 }

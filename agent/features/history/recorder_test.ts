@@ -10,7 +10,8 @@ import {
   mergeRecords,
   readRecords,
 } from "../../base/schemas/history.ts";
-import { guardHistory, Recorder } from "./recorder.ts";
+import { Recorder } from "./recorder.ts";
+import { guardHistory } from "./guard.ts";
 
 const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
 

@@ -1,12 +1,14 @@
 /** Gives a rebuild this node's status and that of the other members. */
 import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
-import type { CopyCalls } from "./copy_calls.ts";
+import { createCopyCalls } from "./copy_calls.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type CopyControl, DamagedPages } from "../../../backup/copy_method.ts";
 import { candidateOf } from "../../shared/cluster/donor_candidate.ts";
 import { statusOrNull } from "../peer_calls.ts";
+import { type AgentContext, nodeOf } from "../context.ts";
+import type { State } from "../../../raft/state.ts";
 
 /** Operations on the local server and its files. */
 export type RebuildTools = Pick<
@@ -24,39 +26,37 @@ export type RebuildTools = Pick<
   | "saveTransactions"
 >;
 
-export interface RebuildHostOptions {
-  readonly status: () => NodeStatus;
-  /** Whether the replica has caught up and is not an uncertain voter. */
-  readonly caughtUp: () => boolean;
-  readonly pollNow: () => void;
-  readonly peers: Peers;
-  readonly calls: CopyCalls;
-  readonly tools: RebuildTools;
-  /** False if the pages were not checked. */
-  readonly checkPages: (files: CheckedFiles, control: CopyControl) => Promise<boolean>;
-}
-
 /** Agents answer from memory. */
 const statusMs = 2_000;
 
 /** Implements a rebuild's `Host` port with a running node. */
-export function createRebuildHost(options: RebuildHostOptions): Host {
-  const { status, caughtUp, pollNow, tools, calls } = options;
+export function createRebuildHost(
+  context: AgentContext,
+  tools: RebuildTools,
+  checkPages: (files: CheckedFiles, control: CopyControl) => Promise<boolean>,
+): Host {
+  const node = nodeOf(context);
+  const { backup } = context.config;
+  const calls = createCopyCalls(context.peers);
   return {
     ...tools,
-    self: status().id,
-    pollNow,
-    local: () => localOf(status(), caughtUp()),
-    cluster: (from) => readCluster(options, from),
+    self: node.status().id,
+    pollNow: () => node.pollNow(),
+    local: () => localOf(node.status(), node.state),
+    cluster: (from) => readCluster(context.peers, node.status(), from),
     dataBytes: calls.size,
-    fixedSettings: (donor) => calls.settings(donor),
+    fixedSettings: calls.settings,
     inventory: calls.inventory,
     async checkPages(files, control) {
+      if (!backup.checkPages) {
+        return control.report(
+          "warning: page checksums were not checked, because backup.check-pages is off",
+        );
+      }
       const { member } = files;
       try {
-        if (await options.checkPages(files, control) && member !== null) {
-          await calls.checked(member, null);
-        }
+        const isChecked = await checkPages(files, control);
+        if (isChecked && member !== null) await calls.checked(member, null);
       } catch (error) {
         if (!(error instanceof DamagedPages) || member === null) throw error;
         await calls.checked(member, error.file);
@@ -66,7 +66,7 @@ export function createRebuildHost(options: RebuildHostOptions): Host {
   };
 }
 
-function localOf(status: NodeStatus, caughtUp: boolean): LocalNode {
+function localOf(status: NodeStatus, state: State): LocalNode {
   const { mysql, role } = status;
   const alive = mysql.state === "ALIVE";
   const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&
@@ -78,7 +78,8 @@ function localOf(status: NodeStatus, caughtUp: boolean): LocalNode {
     running: status.mysqld.running === "RUNNING",
     follows,
     acknowledges: alive && role === "FOLLOWER" && mysql.receiverRunning && mysql.semiSync.replica,
-    caughtUp: follows && caughtUp,
+    caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
+      state.durable.uncertain === null,
     position: alive ? position() : null,
     executed: mysql.executed,
     readPosition: `${mysql.sourceLogFile}:${mysql.sourceLogPosition}`,
@@ -90,10 +91,10 @@ function localOf(status: NodeStatus, caughtUp: boolean): LocalNode {
 
 /** Gets the members from the leader if one is known, otherwise from the named donor. */
 async function readCluster(
-  options: RebuildHostOptions,
+  peers: Peers,
+  own: NodeStatus,
   from: string | null,
 ): Promise<ClusterState> {
-  const own = options.status();
   const first = await listOf(peers, own, from);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
   const answers = await Promise.all([...ids].map(async (id) => {
@@ -110,7 +111,7 @@ async function readCluster(
     // errant.
     leader: leading === undefined
       ? null
-      : { id: leading.id, executed: await options.calls.position(leading.id) },
+      : { id: leading.id, executed: await createCopyCalls(peers).position(leading.id) },
     member: own.members.includes(own.id),
     members: answers.map(([id, status]) => candidateOf(id, status)),
     voters: view?.voters ?? [],

@@ -1,9 +1,14 @@
 /** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
 import { CLONE_USER } from "../../base/schemas/jobs.ts";
-import { type CloneAccount, cloneAccount, copyCallMethods, createCopyCalls } from "./copy_calls.ts";
+import {
+  type CloneAccount,
+  cloneAccount,
+  copyCallMethods,
+  createCopyCalls,
+  type DonorServer,
+} from "./copy_calls.ts";
 import { JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs } from "./jobs.ts";
-import type { Clock } from "../../base/ports.ts";
 import { list, read, remove, writeDurably } from "../../base/host/files.ts";
 import { createRebuildTools } from "./rebuild_tools.ts";
 import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
@@ -12,12 +17,11 @@ import { watchRejoin } from "./rejoin.ts";
 import { createClone } from "../../../backup/clone/clone.ts";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
 import type { CopyMethod } from "../../../backup/copy_method.ts";
-import type { Ticker } from "../../../backup/ports.ts";
 import type { RebuildOptions } from "../../../backup/rebuild/checks.ts";
 import { createXtrabackup, jobKinds } from "./job_kinds.ts";
 import { localTime } from "../server/server.ts";
 import { waitUnless } from "../../../lib/clock.ts";
-import type { AgentContext, RunningNode } from "../context.ts";
+import { type AgentContext, nodeOf } from "../context.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { checkPages } from "../../../backup/pages.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -88,7 +92,7 @@ export function copyAccount(secrets: LoadedSecrets): CloneAccount {
 /** The donor's side of a clone. */
 export function donorMethods(
   context: AgentContext,
-  server: Parameters<typeof copyCallMethods>[0]["server"],
+  server: DonorServer,
 ): RpcMethods {
   const { self, secrets, peers, node, clock, log } = context;
   const methods = copyCallMethods({
@@ -141,7 +145,7 @@ async function confirmPages(context: AgentContext, damaged: string | null): Prom
 }
 
 export function rebuildOptions(context: AgentContext): RebuildOptions {
-  const { config, clock, peers, mysqlServer: server, location, endpoint } = context;
+  const { config, clock, mysqlServer: server, location, endpoint } = context;
   const { backup, mysql } = config;
   const tools = createRebuildTools({
     ...location,
@@ -152,29 +156,14 @@ export function rebuildOptions(context: AgentContext): RebuildOptions {
   });
   const node = nodeOf(context);
   return {
-    host: createRebuildHost({
-      status: () => node.status(),
-      caughtUp: () => {
-        const { role, server, durable } = node.state;
-        return role === "follower" && server.caughtUp && durable.uncertain === null;
-      },
-      pollNow: () => node.pollNow(),
-      peers,
-      calls: createCopyCalls(peers),
+    host: createRebuildHost(
+      context,
       tools,
-      async checkPages(files, control) {
-        if (backup.checkPages) {
-          return await checkPages({ ...files, mysqld: location.mysqld }, control);
-        }
-        control.report(
-          "warning: page checksums were not checked, because backup.check-pages is off",
-        );
-        return false;
-      },
-    }),
+      (files, control) => checkPages({ ...files, mysqld: location.mysqld }, control),
+    ),
     markSuspect: (serverUuid, donor) => node.markSuspect(serverUuid, donor),
     directories: realDirectories,
-    ticker: tickerOf(clock),
+    ticker: { now: () => clock.now(), wait: (ms, signal) => waitUnless(signal, clock, ms) },
     methods: copyMethods(context, tools),
     limits: {
       parallel: backup.parallel,
@@ -191,31 +180,18 @@ export function rebuildOptions(context: AgentContext): RebuildOptions {
 /** The rebuild methods, in order of preference. */
 function copyMethods(context: AgentContext, tools: RebuildTools): readonly CopyMethod[] {
   const { config, secrets, peers, location } = context;
-  const calls = createCopyCalls(peers);
+  const { offer, admit, position } = createCopyCalls(peers);
   return [
     createClone({
       mysqld: location.mysqld,
       ownDirectory: config.raft.stateDirectory,
       account: copyAccount(secrets),
       transport: config.replication.transport,
-      offer: (donor) => calls.offer(donor),
-      admit: (member) => calls.admit(member),
-      position: (donor) => calls.position(donor),
+      offer,
+      admit,
+      position,
       variables: tools.variables,
     }),
     createXtrabackup(context),
   ];
-}
-
-export function nodeOf({ node }: AgentContext): RunningNode {
-  const built = node();
-  if (built === null) throw new Error("Cannot run a job before the node is built");
-  return built;
-}
-
-function tickerOf(clock: Clock): Ticker {
-  return {
-    now: () => clock.now(),
-    wait: (ms, signal) => waitUnless(signal, clock, ms),
-  };
 }

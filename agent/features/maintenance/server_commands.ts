@@ -47,12 +47,19 @@ export interface WatchedServer {
   startNow(): Promise<void>;
 }
 
-type ServerCommandsContext = Pick<
-  Context,
-  "config" | "jobs" | "clock" | "log" | "store" | "peers" | "database" | "administration" | "server"
->;
-
-export interface ServerCommandsOptions extends ServerCommandsContext {
+export interface ServerCommandsOptions extends
+  Pick<
+    Context,
+    | "config"
+    | "jobs"
+    | "clock"
+    | "log"
+    | "store"
+    | "peers"
+    | "database"
+    | "administration"
+    | "server"
+  > {
   readonly watch: WatchedServer;
   readonly fencer: Pick<Fencer, "fence" | "note">;
   readonly leadership: Leadership;

@@ -5,8 +5,6 @@ import type { Context } from "../context.ts";
 import type { NodeMemory } from "../../base/state/store.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 
-export type SwitchesOptions = Pick<Context, "config" | "jobs" | "log" | "store">;
-
 type SwitchName = Params<"node.switch">["name"];
 
 const keys = {
@@ -32,7 +30,9 @@ const messages: Readonly<Record<SwitchName, { readonly on: string; readonly off:
   },
 };
 
-export function switchMethods({ config, store, log, jobs }: SwitchesOptions): RpcMethods {
+export function switchMethods(
+  { config, store, log, jobs }: Pick<Context, "config" | "jobs" | "log" | "store">,
+): RpcMethods {
   return serve({
     "node.switch": async ({ name, on }) => {
       if (config.raft.witness) throw new RpcError("refused", "a witness has no MySQL server");

@@ -54,7 +54,7 @@ interface MemberInventory {
   readonly replies: InventoryResult;
   readonly assessment: Assessment;
   readonly silence: ReadonlyMap<NodeId, string>;
-  /** The local server, if the survey assumes that its relay log is given up. */
+  /** The local server, if the inventory assumes that its relay log is given up. */
   readonly stuck?: ServerFacts;
 }
 
@@ -193,7 +193,7 @@ export class FailoverCalls {
     };
   }
 
-  /** Repeats the survey, because the operator may have taken minutes to confirm. */
+  /** Repeats the inventory, because the operator may have taken minutes to confirm. */
   async #forceQuorum({ without, lost = "" }: Params<"cluster.failover">): Promise<unknown> {
     const { protocol, log, exchanges } = this.#options;
     const { replies, assessment, stuck } = await this.#plan();

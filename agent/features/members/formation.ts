@@ -1,5 +1,5 @@
 /**
- * `cluster add`: bootstraps a new cluster, or hands the request to join.ts or to an existing
+ * `cluster add`: bootstraps a new cluster, or hands the request to admission.ts or to an existing
  * member. Everything is checked before anything changes, and the command can be repeated.
  */
 import { describeNodes, describePlan, readPlan, startCluster } from "./start_cluster.ts";

@@ -26,19 +26,14 @@ export interface MetricSources {
   readonly certificates?: Pick<Certificates, "known">;
 }
 
-/** Measures until it is disposed. */
-export interface OpenMetrics extends Disposable {
-  /** The Prometheus text format. */
-  text(): string;
-}
-
-/** Uses only values in memory, so a scrape never waits for MySQL or the disk. */
+/** Measures until it is disposed. A scrape uses only memory, and never waits for MySQL or the disk. */
 export function openMetrics(
   { node, clock, jobs, backups, history, vip, certificates }: MetricSources,
-): OpenMetrics {
+) {
   const counts = new ChangeCounts();
   const delay = new LoopDelay(clock);
   return {
+    /** The Prometheus text format. */
     text: () => {
       const status = node.status();
       const changes = history.changes(status.cluster ?? "");

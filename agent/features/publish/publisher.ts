@@ -6,17 +6,7 @@
 import { messageOf } from "../../../lib/text.ts";
 import type { PublishStatus } from "../../base/schemas/status.ts";
 import type { Context } from "../context.ts";
-import { readOnlyBy } from "../../../raft/errant.ts";
-import type { State } from "../../../raft/state.ts";
-import { leaseEnd } from "../../../raft/timing.ts";
-import type { Config } from "../../../raft/types.ts";
-
-/** A leadership whose server is or will be writable. */
-export interface Mandate {
-  readonly term: number;
-  /** The clock time until which no other node can be elected. */
-  readonly leaseEndsAt: number;
-}
+import type { Mandate } from "./mandate.ts";
 
 export interface PublishRun {
   readonly command: string;
@@ -161,27 +151,4 @@ function newSeries(term: number, command: string, now: number): Series {
   const counts = { successes: 0, failures: 0, error: null, tookMs: null };
   const ended = new AbortController();
   return { term, command, startedAt: now, ended, running: false, nextAt: now, ...counts };
-}
-
-// When a node may publish its address, and what the command is told.
-
-/**
- * Null for an interim leader, whose server stays read-only, and during a switchover, which gives a
- * request in transit time to finish before the successor's.
- */
-export function mandateOf(config: Config, state: State): Mandate | null {
-  if (state.role !== "leader" || state.transfer !== null || state.stage === "interim") return null;
-  if (state.stage === "promoting" && readOnlyBy(config, state) !== null) return null;
-  const { term } = state.durable;
-  // Unlike the leadership itself, the command needs a quorum during a pause too.
-  return { term, leaseEndsAt: leaseEnd(config, state) };
-}
-
-/** The variables that the command gets in addition to those of every hook. */
-export function publishVariables({ source }: Config, state: State): Record<string, string> {
-  return {
-    XENON_CLUSTER: state.durable.membership?.cluster ?? "",
-    XENON_MYSQL_HOST: source.host,
-    XENON_MYSQL_PORT: String(source.port),
-  };
 }

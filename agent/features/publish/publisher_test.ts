@@ -3,7 +3,8 @@ import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import { type Mandate, mandateOf, Publisher, type PublishRun } from "./publisher.ts";
+import { Publisher, type PublishRun } from "./publisher.ts";
+import { type Mandate, mandateOf } from "./mandate.ts";
 import { fakeConfig } from "../../../tests/fakes/context.ts";
 
 class Leader {

@@ -31,21 +31,20 @@ import type { State } from "../../../raft/state.ts";
 import { keptForMember, notPurged } from "./space_warnings.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 
-type PurgeContext = Pick<
-  Context,
-  | "config"
-  | "store"
-  | "state"
-  | "clock"
-  | "date"
-  | "log"
-  | "peers"
-  | "administration"
-  | "facts"
-  | "reportFindings"
->;
-
-export interface PurgeOptions extends PurgeContext {
+export interface PurgeOptions extends
+  Pick<
+    Context,
+    | "config"
+    | "store"
+    | "state"
+    | "clock"
+    | "date"
+    | "log"
+    | "peers"
+    | "administration"
+    | "facts"
+    | "reportFindings"
+  > {
   readonly self: string;
   /** Null without a backup repository. */
   readonly archiveHold: () => ArchiveHold | null;

@@ -16,8 +16,7 @@ import {
   runningJobs,
   writeOutage,
 } from "../../shared/cluster/restart_plan.ts";
-import type { AgentContext, Context } from "../context.ts";
-import { nodeOf } from "../jobs/service.ts";
+import { type AgentContext, type Context, nodeOf } from "../context.ts";
 import type { ServerRestartTask } from "./cluster_restart.ts";
 import { type PendingRestart, readGlobals } from "./pending.ts";
 import { prepareUpgrade, runUpgrade } from "./upgrade_command.ts";

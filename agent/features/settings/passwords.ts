@@ -15,8 +15,7 @@ import { unlessMissing, writeAtomically } from "../../../lib/files.ts";
 import { replicaOf } from "../../../raft/quorum.ts";
 import { formatPasswords } from "../../base/credentials/secret_ring.ts";
 import type { Params, Returned } from "../../base/schemas/methods.ts";
-import type { AgentContext } from "../context.ts";
-import { nodeOf } from "../jobs/service.ts";
+import { type AgentContext, nodeOf } from "../context.ts";
 import type { Configure } from "../reload/configure.ts";
 
 type Request = Params<"password.step">;

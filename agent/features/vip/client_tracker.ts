@@ -2,7 +2,7 @@
  * Makes clients notice that the virtual IP has moved, when its former holder could not reset them.
  *
  * The holder shares its list of connections with the other members, and the next holder tickles
- * them (see below). A host that has lost the address tickles its own connections too,
+ * them (tickles.ts). A host that has lost the address tickles its own connections too,
  * because the shared list lacks the newest ones. An outdated list does no harm.
  */
 import { wait } from "../../../lib/clock.ts";
