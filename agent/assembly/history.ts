@@ -53,7 +53,7 @@ export async function openHistory(context: AgentContext) {
         webhooks.led(writableLeader(state, self) !== null);
       },
       promotionStep: (message, at) => recorder.promotionStep(message, at),
-      rewound: (before, held) => recorder.rewound(before, held),
+      rewound: (before, position) => recorder.rewound(before, position),
     }, log),
     methods: serve({
       "node.history": () => history.encode(),

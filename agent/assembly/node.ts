@@ -14,10 +14,10 @@ import { serve } from "../transport/rpc/serve.ts";
 import type { RpcMethods } from "../base/schemas/rpc.ts";
 import {
   leaderOf,
+  ownStatusMessage,
   roleOf,
   snapshot,
   sourceOf,
-  statusMessage,
 } from "../features/status/snapshot.ts";
 import type { NodeStatus } from "../base/schemas/status.ts";
 import { completeView, type LeaderEnd } from "../features/watch/view.ts";
@@ -262,7 +262,7 @@ export class Node implements RunningNode {
     this.#parts.suspicion.observe(facts);
     const at = clock.now();
     const complete = completeView(view, config.mysql.followerSysvars.settings, {
-      unappliedMs: this.#parts.downtime.seen(this.state, view, at),
+      unappliedMs: this.#parts.downtime.observe(this.state, view, at),
       ...reconciler.beforeReport(view, facts),
       ...errants.tracker.view(),
       healthWarning: health.heartbeatWarning,
@@ -270,13 +270,13 @@ export class Node implements RunningNode {
       crashing: exits.length > 0,
       unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
     });
-    this.#parts.interpreter.fencer.seen(complete);
+    this.#parts.interpreter.fencer.observe(complete);
     post({ kind: "server", at, view: complete });
     if (facts === null) return;
-    reconciler.seen(view, facts);
-    adoption.seen();
+    reconciler.observe(view, facts);
+    adoption.observe();
     if (isLeading(this.state)) misdirectedWriters.wasPrimary();
-    else if (this.state.role === "follower" && facts.readOnly) void misdirectedWriters.seen();
+    else if (this.state.role === "follower" && facts.readOnly) void misdirectedWriters.observe();
   }
 
   /** Runs after every Raft event: notifies the parts, and logs the status message if it has changed. */
@@ -298,7 +298,7 @@ export class Node implements RunningNode {
     rewind.changed(state);
     this.#parts.fetcher.changed(state);
     this.#parts.standby.changed();
-    const message = statusMessage(protocol, state);
+    const message = ownStatusMessage(protocol, state);
     if (message === this.#lastMessage) return;
     this.#lastMessage = message;
     const line = this.#repeats.hear(message, state, clock.now());

@@ -167,8 +167,8 @@ export class NodeParts {
   nodeInfo(): NodeInfo {
     const { protocol, store, fingerprint } = this.#context;
     const { durable, memory } = store.current;
-    const seen = { facts: this.watch.facts, view: this.loop.state.server, errant: memory.errant };
-    return localNodeInfo({ config: protocol, fingerprint: fingerprint(), durable }, seen);
+    const server = { facts: this.watch.facts, view: this.loop.state.server, errant: memory.errant };
+    return localNodeInfo({ config: protocol, fingerprint: fingerprint(), durable }, server);
   }
 
   /** A part must not call these functions in its constructor. */
@@ -190,7 +190,7 @@ export class NodeParts {
       cooldown: () => this.cooldown(),
       released: () => this.#context.release.released,
       startBlocker: (requested) => this.rewind.startBlocker(requested),
-      errant: (facts, following) => this.errants.seen(facts, following),
+      errant: (facts, following) => this.errants.observe(facts, following),
       following: () => {
         const { role, durable } = this.loop.state;
         return role === "follower" && isManaged(durable) && !this.interpreter.busy;

@@ -23,7 +23,7 @@ import { readOnlyPolicy } from "../../raft/priority.ts";
 import { checkAutoStart } from "../features/server/server.ts";
 import { readFingerprint } from "../features/members/config_fingerprint.ts";
 import { startRejoin } from "../features/jobs/service.ts";
-import { flushMs, openLog, openRing } from "../features/log/open.ts";
+import { flushMs, openAgentLog, openRing } from "../features/log/open.ts";
 import { openMetrics } from "../features/metrics/service.ts";
 import { configEditor } from "../features/reload/write_setting.ts";
 import { Reload } from "../features/reload/reload.ts";
@@ -57,7 +57,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   using _lock = await lockStateDirectory(config.raft.stateDirectory);
   let node: Node | null = null;
   const ring = await openRing(config);
-  using logger = openLog(config, { node: () => node, ring });
+  using logger = openAgentLog(config, { node: () => node, ring });
   await logWarnings({ found, read }, logger, [
     ...secretWarnings(config, loaded),
     ...commands.warnings,

@@ -79,7 +79,7 @@ export class SimAgent {
     this.#clockOffset = Math.floor(world.random.between(0, 1e6));
     this.#watch = new Watch(world, {
       seen: (view) => {
-        this.#fencer.real.seen(view);
+        this.#fencer.real.observe(view);
         this.handle({ kind: "server", view });
       },
       leads: () => this.#leads,

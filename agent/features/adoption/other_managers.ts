@@ -64,10 +64,14 @@ export function findManagers(
   processes: readonly RunningProcess[],
   server: { readonly groupReplication: boolean } | null,
 ): readonly OtherManager[] {
-  const commands = processes.toSorted((a, b) => a.pid - b.pid).map((one) => {
-    const words = one.arguments.filter((word) => word !== "");
+  const commands = processes.toSorted((a, b) => a.pid - b.pid).map((running) => {
+    const words = running.arguments.filter((word) => word !== "");
     const start = words.findIndex((word) => !interpreters.test(baseName(word)) && word[0] !== "-");
-    return { pid: one.pid, program: baseName(words[start] ?? ""), rest: words.slice(start + 1) };
+    return {
+      pid: running.pid,
+      program: baseName(words[start] ?? ""),
+      rest: words.slice(start + 1),
+    };
   });
   const found = known.flatMap(({ name, matches, advice }) => {
     const command = commands.find(({ program, rest }) => matches(program, rest));

@@ -40,7 +40,7 @@ async function readVip({ vip }: Config): Promise<VipState | null> {
   if (vip === null) return null;
   const { address } = vip;
   const listed = await hostAddresses().catch(() => null);
-  const found = listed?.find((one) => one.address === address);
+  const found = listed?.find((entry) => entry.address === address);
   if (found === undefined) {
     return { address, state: listed === null ? "unknown" : "absent", interface: "" };
   }
@@ -50,7 +50,8 @@ async function readVip({ vip }: Config): Promise<VipState | null> {
 
 /** Processes in containers manage other servers. */
 function runningProcesses(): readonly RunningProcess[] {
-  return processIds().map((pid) => ({ pid, arguments: argumentsOf(pid) })).filter((one) =>
-    one.pid !== Deno.pid && one.arguments.join("") !== "" && homeOf(one.pid) !== "container"
+  return processIds().map((pid) => ({ pid, arguments: argumentsOf(pid) })).filter((running) =>
+    running.pid !== Deno.pid && running.arguments.join("") !== "" &&
+    homeOf(running.pid) !== "container"
   );
 }

@@ -74,7 +74,7 @@ export class AdoptionSteps {
   }
 
   /** Called after each poll of the server: undoes what an abandoned adoption left. */
-  seen(): void {
+  observe(): void {
     const { clock, store, log } = this.#options;
     const { durable, memory: { adoption } } = store.current;
     if (adoption === null || this.#restoring) return;

@@ -26,7 +26,7 @@ type Outcome = Pick<ActionResult, "messages"> & Partial<Pick<ActionResult, "ok" 
 async function act(
   { cluster }: ApiContext,
   dryRun: boolean,
-  run: (seen: ClusterView) => Promise<Outcome>,
+  run: (gathered: ClusterView) => Promise<Outcome>,
 ): Promise<ActionResult> {
   try {
     return {
@@ -48,10 +48,10 @@ async function act(
 
 export const actions = {
   switchover: (context, { to, dryRun }) =>
-    act(context, dryRun, async (seen) => {
+    act(context, dryRun, async (gathered) => {
       const { cluster, clock } = context;
-      if (to !== undefined) requireMember(seen, to);
-      const plan = await planSwitchover(cluster, seen, to);
+      if (to !== undefined) requireMember(gathered, to);
+      const plan = await planSwitchover(cluster, gathered, to);
       const warnings = plan.warnings.map(({ message }) => `Warning for ${plan.to}: ${message}`);
       if (dryRun) {
         await askTarget(cluster, plan);
@@ -61,7 +61,7 @@ export const actions = {
             message,
             ...lines.map((line) => `${line.node}: ${line.message}`),
             ...warnings,
-            ...coldLines(seen),
+            ...coldLines(gathered),
           ],
         };
       }
@@ -71,7 +71,7 @@ export const actions = {
     }),
 
   pause: (context, { seconds, reason, dryRun }) =>
-    act(context, dryRun, async (seen) => {
+    act(context, dryRun, async (gathered) => {
       const pause = {
         forMs: seconds * 1_000,
         reason: oneLine(reason),
@@ -79,18 +79,18 @@ export const actions = {
         deadlineMs,
         dryRun,
       };
-      return { messages: pauseLines(await startPause(context.cluster, seen, pause)) };
+      return { messages: pauseLines(await startPause(context.cluster, gathered, pause)) };
     }),
 
   resume: (context, { dryRun }) =>
-    act(context, dryRun, async (seen) => {
+    act(context, dryRun, async (gathered) => {
       const options = { date: context.date(), deadlineMs, dryRun };
-      return { messages: pauseLines(await endPause(context.cluster, seen, options)) };
+      return { messages: pauseLines(await endPause(context.cluster, gathered, options)) };
     }),
 
   rebuild: (context, { node, from = null, force, dryRun }) =>
-    act(context, dryRun, async (seen) => {
-      for (const id of [node, from ?? node]) requireMember(seen, id);
+    act(context, dryRun, async (gathered) => {
+      for (const id of [node, from ?? node]) requireMember(gathered, id);
       const params = encodeSubmitParams("rebuild", { from, force, dryRun });
       const answer = await callPeer(context.cluster, node, {
         method: "jobs.submit",
@@ -126,8 +126,8 @@ export const actions = {
     }),
 
   cancelJob: (context, { node, number }) =>
-    act(context, false, async (seen) => {
-      requireMember(seen, node);
+    act(context, false, async (gathered) => {
+      requireMember(gathered, node);
       const call = { method: "jobs.cancel", params: { number }, deadlineMs } as const;
       resultOf(node, await callPeer(context.cluster, node, call));
       return { job: { node, number }, messages: [`Job ${number} on ${node} is being canceled`] };

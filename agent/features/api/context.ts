@@ -27,11 +27,11 @@ export type Handlers = {
 
 /** The agent connects only to members, never to an address that a client makes up. */
 export function requireMember({ nodes }: ClusterView, id: string): StatusResult {
-  const node = nodes.find((one) => one.id === id);
+  const node = nodes.find((member) => member.id === id);
   if (node !== undefined) return node;
   throw new HttpError(
     404,
-    `"${id}" is not a member; the members are ${nodes.map((one) => one.id).join(", ")}`,
+    `"${id}" is not a member; the members are ${nodes.map((member) => member.id).join(", ")}`,
   );
 }
 

@@ -12,12 +12,12 @@ import {
 } from "../../shared/cluster/assessment.ts";
 
 export function clusterDocument(
-  seen: ClusterView,
+  gathered: ClusterView,
   { at, node, tls, vip, jobs }: Pick<ClusterDocument, "at" | "node" | "tls" | "vip" | "jobs">,
 ): ClusterDocument {
-  const { view, nodes } = seen;
+  const { view, nodes } = gathered;
   const leader = view?.role === "LEADER" ? view : null;
-  const { verdict, advice } = assessWithAdvice(seen);
+  const { verdict, advice } = assessWithAdvice(gathered);
   const pause = pauseOf(nodes);
   const last = lastVerification(nodes);
   const verification = last &&
@@ -44,16 +44,16 @@ export function clusterDocument(
     vip,
     tls,
     members: nodes.map((member) => ({
-      ...memberOf(member),
-      health: assessMember(seen, member).rating,
-      ...member.id !== leader?.id && { replication: rateReplication(seen, member) },
+      ...memberDocument(member),
+      health: assessMember(gathered, member).rating,
+      ...member.id !== leader?.id && { replication: rateReplication(gathered, member) },
     })),
     warnings: advice.map(warningOf),
     jobs,
   };
 }
 
-export function memberOf(node: StatusResult): ClusterDocument["members"][number] {
+export function memberDocument(node: StatusResult): ClusterDocument["members"][number] {
   const { id } = node;
   return "ok" in node
     ? { id, answered: true, error: null, status: node.ok }

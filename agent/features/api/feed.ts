@@ -29,7 +29,7 @@ export interface FeedOptions extends Pick<Context, "clock" | "date"> {
 }
 
 export interface Snapshot {
-  readonly seen: ClusterView;
+  readonly gathered: ClusterView;
   readonly document: ClusterDocument;
   /** The document as JSON. */
   readonly text: string;
@@ -77,7 +77,7 @@ export class Feed implements Disposable {
   subscribe(listener: (snapshot: Snapshot) => void): () => void {
     this.#listeners.add(listener);
     this.#polling ??= new Polling(this.#options, (snapshot) => {
-      for (const one of this.#listeners) one(snapshot);
+      for (const subscriber of this.#listeners) subscriber(snapshot);
     });
     if (this.#polling.last !== null) listener(this.#polling.last);
     return () => {
@@ -93,12 +93,12 @@ export class Feed implements Disposable {
 
   async #gather(): Promise<Snapshot> {
     const { cluster } = this.#options;
-    const seen = await gatherCluster(cluster, deadlineMs);
+    const gathered = await gatherCluster(cluster, deadlineMs);
     const members = await Promise.all(
-      seen.nodes.map((answer) => readMember(this.#options, answer)),
+      gathered.nodes.map((answer) => readMember(this.#options, answer)),
     );
-    const document = documentOf(this.#options, seen, members);
-    return { seen, document, text: JSON.stringify(document) };
+    const document = documentOf(this.#options, gathered, members);
+    return { gathered, document, text: JSON.stringify(document) };
   }
 }
 
@@ -171,14 +171,14 @@ class Polling {
     const members = ids.flatMap((id) => this.#members.get(id) ?? []);
     // The first call to a member is still running.
     if (members.length < ids.length) return;
-    const seen = { view, nodes: members.map(({ answer }) => answer) };
-    const document = documentOf(this.#options, seen, members);
+    const gathered = { view, nodes: members.map(({ answer }) => answer) };
+    const document = documentOf(this.#options, gathered, members);
     const fingerprint = fingerprintOf(document);
     if (
       fingerprint === this.#published.fingerprint && clock.now() - this.#published.at < repeatMs
     ) return;
     this.#published = { at: clock.now(), fingerprint };
-    this.last = { seen, document, text: JSON.stringify(document) };
+    this.last = { gathered, document, text: JSON.stringify(document) };
     this.#publish(this.last);
   }
 }
@@ -201,13 +201,13 @@ async function readMember({ cluster, vip }: FeedOptions, answer: StatusResult): 
 
 function documentOf(
   { cluster, date, tls, vip }: FeedOptions,
-  seen: ClusterView,
+  gathered: ClusterView,
   members: readonly Member[],
 ): ClusterDocument {
   const holders = members.filter(({ holdsVip }) => holdsVip).map(({ answer }) => answer.id);
   // The last reply of a failed primary may still claim the address.
-  const holder = holders.find((id) => id === seen.view?.id) ?? holders[0] ?? null;
-  return clusterDocument(seen, {
+  const holder = holders.find((id) => id === gathered.view?.id) ?? holders[0] ?? null;
+  return clusterDocument(gathered, {
     at: new Date(date()).toISOString(),
     node: cluster.local,
     tls: tls(),

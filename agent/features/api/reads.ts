@@ -8,7 +8,7 @@ import { type Change, lastChange } from "../../shared/cluster/changes.ts";
 import { HttpError } from "../../transport/http/route.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
-import { memberOf } from "./document.ts";
+import { memberDocument } from "./document.ts";
 import type { RouteParams } from "../../shared/api/routes.ts";
 import type { History, NodeDetails } from "../../shared/api/schemas.ts";
 import {
@@ -30,10 +30,13 @@ export const reads = {
   cluster: async ({ feed }) => (await feed.current()).document,
 
   async why({ feed, cluster }, { node }) {
-    const { seen, document } = await feed.current();
+    const { gathered, document } = await feed.current();
     const { verdict, sections } = node === undefined
-      ? explainCluster(seen, lastChange((await askHistory(cluster, seen, deadlineMs)).changes))
-      : explainNode(seen, requireMember(seen, node));
+      ? explainCluster(
+        gathered,
+        lastChange((await askHistory(cluster, gathered, deadlineMs)).changes),
+      )
+      : explainNode(gathered, requireMember(gathered, node));
     return {
       verdict: { name: verdict.name, message: verdict.message },
       warnings: document.warnings.filter((warning) => (node ?? warning.node) === warning.node),
@@ -45,44 +48,44 @@ export const reads = {
   },
 
   async history({ feed, cluster }) {
-    const { seen } = await feed.current();
-    const { changes, unreachable } = await askHistory(cluster, seen, deadlineMs);
+    const { gathered } = await feed.current();
+    const { changes, unreachable } = await askHistory(cluster, gathered, deadlineMs);
     return {
       changes: changes.map(changeOf),
-      unreachable: [...failedIds(seen.nodes), ...unreachable],
+      unreachable: [...failedIds(gathered.nodes), ...unreachable],
     };
   },
 
   async samples({ feed, cluster }) {
-    const { seen } = await feed.current();
+    const { gathered } = await feed.current();
     const call = { method: "node.samples", params: {}, deadlineMs } as const;
     const replies = await Promise.all(
-      statusesOf(seen.nodes).map(async ({ id: node }) => {
+      statusesOf(gathered.nodes).map(async ({ id: node }) => {
         const result = await callOrNull(cluster, node, call);
         return result === null ? [] : [{ node, ...result }];
       }),
     );
     const nodes = replies.flat();
-    const ids = seen.nodes.map(({ id }) => id);
+    const ids = gathered.nodes.map(({ id }) => id);
     return { nodes, unreachable: ids.filter((id) => !nodes.some(({ node }) => node === id)) };
   },
 
   node: nodeDetails,
 
   async jobs({ feed, cluster }) {
-    const { seen } = await feed.current();
+    const { gathered } = await feed.current();
     const call = { method: "jobs.list", params: {}, deadlineMs } as const;
-    const replies = await callEach(cluster, statusesOf(seen.nodes).map(({ id }) => id), call);
+    const replies = await callEach(cluster, statusesOf(gathered.nodes).map(({ id }) => id), call);
     return {
       jobs: replies.flatMap((reply) =>
         "ok" in reply ? reply.ok.jobs.map((job) => ({ node: reply.id, ...job })) : []
       ),
-      unreachable: failedIds([...seen.nodes, ...replies]),
+      unreachable: failedIds([...gathered.nodes, ...replies]),
     };
   },
 
   async job({ feed, cluster }, { node, ...params }) {
-    requireMember((await feed.current()).seen, node);
+    requireMember((await feed.current()).gathered, node);
     const answer = await callPeer(cluster, node, { method: "jobs.read", params, deadlineMs });
     if ("failed" in answer && !isUnreachable(answer.failed) && !isError(answer.failed, "busy")) {
       throw new HttpError(404, answer.failed.message);
@@ -108,7 +111,7 @@ export const reads = {
       throw new HttpError(400, '"since" must be a time such as 2026-07-31T15:58:00Z');
     }
     const params = { ...query, since: new Date(sinceMs).toISOString(), deadlineMs };
-    const { entries, failures } = await askAudit(cluster, (await feed.current()).seen, params);
+    const { entries, failures } = await askAudit(cluster, (await feed.current()).gathered, params);
     return { entries, unreachable: failures.map(({ id }) => id) };
   },
 } satisfies Partial<Handlers>;
@@ -138,10 +141,10 @@ async function nodeDetails(
   { feed, cluster }: ApiContext,
   { node: id, logLines }: RouteParams<"node">,
 ): Promise<NodeDetails> {
-  const { seen, document: { primary } } = await feed.current();
-  const node = requireMember(seen, id);
+  const { gathered, document: { primary } } = await feed.current();
+  const node = requireMember(gathered, id);
   const none = {
-    ...memberOf(node),
+    ...memberDocument(node),
     primary,
     gtids: null,
     errant: null,

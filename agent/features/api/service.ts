@@ -17,7 +17,7 @@ import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { type DashboardParts, openDashboard } from "../dashboard/service.ts";
 import { openAuditFile } from "../auth/audit_file.ts";
-import { readVariables } from "../server/variables.ts";
+import { readComparedVariables } from "../server/variables.ts";
 import type { Context } from "../context.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { CallerHooks } from "../../transport/rpc/caller_hooks.ts";
@@ -55,7 +55,7 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
     ...tokens.methods(),
     ...serve({
       "audit.read": async (query) => ({ entries: await audit.read(query) }),
-      "node.variables": () => readVariables(config),
+      "node.variables": () => readComparedVariables(config),
       "mysql.errorLog": () => readRedactedLog(parts.mysqlServer.errorLog),
       "node.vip": () => ({ held: vip.holds() }),
     }),

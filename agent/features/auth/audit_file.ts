@@ -23,7 +23,7 @@ export function openAuditFile(path: string, bytesMax: number): AuditFile {
       await directory.sync();
     },
     async read() {
-      const texts = await Promise.all([rotated, path].map((one) => read("the audit log", one)));
+      const texts = await Promise.all([rotated, path].map((file) => read("the audit log", file)));
       return texts.map((text) => text ?? "").join("\n");
     },
   };

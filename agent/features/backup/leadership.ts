@@ -3,7 +3,7 @@ import { formatVersion } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { callEach, isError } from "../../base/schemas/calls.ts";
 import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
-import { Scheduler } from "./scheduler.ts";
+import { BackupScheduler } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 import type { DonorCandidate } from "../../../backup/donor.ts";
@@ -29,7 +29,7 @@ export function leadershipKey(
 export class Leadership {
   readonly key: string;
   readonly archive: LeaderArchive;
-  readonly scheduler: Scheduler;
+  readonly scheduler: BackupScheduler;
   readonly #options: ServiceOptions;
   #unconfigured = { nextAt: 0, error: null as string | null };
 
@@ -38,7 +38,7 @@ export class Leadership {
     this.key = key;
     this.archive = new LeaderArchive({ ...options, ...start });
     const schedule = (cron: string) => ({ cron, timeZone: config.repository.timeZone });
-    this.scheduler = new Scheduler({
+    this.scheduler = new BackupScheduler({
       date: Date.now,
       schedules: () => ({
         backup: schedule(config.repository.schedule),

@@ -48,7 +48,7 @@ const versionsEveryMs = 30_000;
 const anyDonor = { self: "", from: null };
 const kinds = ["backup", "drill"] as const;
 
-export class Scheduler {
+export class BackupScheduler {
   readonly #options: SchedulerOptions;
   #running: (Running & { readonly heardAt: number; readonly name: string | null }) | null = null;
   readonly #failures = new Map<RepositoryJobKind, Failure>();
@@ -191,7 +191,7 @@ export class Scheduler {
       const job = status === null
         ? undefined
         : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
-      const kind = kinds.find((one) => jobNames[one] === job?.kind);
+      const kind = kinds.find((known) => jobNames[known] === job?.kind);
       if (job === undefined || kind === undefined) return;
       this.#running = { node, kind, job: job.number, name: null, heardAt: this.#options.date() };
     }));

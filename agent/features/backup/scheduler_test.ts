@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { DonorCandidate } from "../../../backup/donor.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
-import { Scheduler } from "./scheduler.ts";
+import { BackupScheduler } from "./scheduler.ts";
 import type { Overview } from "../../base/schemas/backup.ts";
 
 /** Three members with their jobs, and a repository with yesterday's backup. "a" is the primary. */
@@ -18,9 +18,9 @@ class Cluster {
   backupVersion = "8.0.40";
   scheduler = this.elect();
 
-  elect(): Scheduler {
+  elect(): BackupScheduler {
     const timeZone = "UTC";
-    return this.scheduler = new Scheduler({
+    return this.scheduler = new BackupScheduler({
       date: () => this.now,
       schedules: () => ({
         backup: { cron: "0 2 * * *", timeZone },

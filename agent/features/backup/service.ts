@@ -40,7 +40,7 @@ export class BackupService implements AsyncDisposable {
   readonly #follower: Follower;
   #leadership: Leadership | null = null;
   #summary = { at: -Infinity, value: null as RepositorySummary | null };
-  #seenLocation: string | null = null;
+  #knownLocation: string | null = null;
 
   constructor(options: ServiceOptions) {
     this.#options = options;
@@ -203,7 +203,7 @@ export class BackupService implements AsyncDisposable {
       key,
       settings,
       inherited: this.#follower.status(location),
-      mayCreate: async () => await this.#seen() !== location,
+      mayCreate: async () => await this.#readLocation() !== location,
       onJobEnded: () => this.#rounds.runNow(),
     });
   }
@@ -220,17 +220,17 @@ export class BackupService implements AsyncDisposable {
   }
 
   /** A repository that has disappeared, such as an unmounted one, must not be silently created again. */
-  async #seen(): Promise<string> {
-    return this.#seenLocation = (await read("repository", this.#seenPath()) ?? "").trim();
+  async #readLocation(): Promise<string> {
+    return this.#knownLocation = (await read("repository", this.#locationPath()) ?? "").trim();
   }
 
   async #remember(location: string): Promise<void> {
-    if ((this.#seenLocation ?? await this.#seen()) === location) return;
-    await writeDurably("repository", this.#seenPath(), `${location}\n`);
-    this.#seenLocation = location;
+    if ((this.#knownLocation ?? await this.#readLocation()) === location) return;
+    await writeDurably("repository", this.#locationPath(), `${location}\n`);
+    this.#knownLocation = location;
   }
 
-  #seenPath(): string {
+  #locationPath(): string {
     return `${this.#options.config.raft.stateDirectory}/repository-location`;
   }
 

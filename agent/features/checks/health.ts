@@ -99,7 +99,11 @@ export class Health {
 
   /** Replaces the earlier findings of this source, and logs the new ones. */
   found(source: string, findings: readonly Finding[]): void {
-    const warnings = findings.map((one) => ({ ...one, message: describe(one), fix: null }));
+    const warnings = findings.map((finding) => ({
+      ...finding,
+      message: describe(finding),
+      fix: null,
+    }));
     this.#bySource.set(source, warnings);
     const { clock, log } = this.#options;
     for (const { name, message, countsAt } of warnings) {

@@ -41,9 +41,11 @@ export class LoginProbes {
   async run(found: (findings: readonly Finding[]) => void): Promise<number> {
     const { clock, protocol, state, facts } = this.#options;
     const targets = this.#targets();
-    this.#outcomes = this.#outcomes.filter((one) => targets.some(same(one.target)));
+    this.#outcomes = this.#outcomes.filter((outcome) => targets.some(same(outcome.target)));
     // Retries alternate with the other targets, so that those are not starved.
-    const retry = this.#outcomes.find((one) => isUnconfirmed(one) && one.target !== this.#last);
+    const retry = this.#outcomes.find((outcome) =>
+      isUnconfirmed(outcome) && outcome.target !== this.#last
+    );
     const target = this.#last = retry?.target ??
       targets[this.#next++ % Math.max(1, targets.length)];
     if (target === undefined) {
@@ -51,9 +53,9 @@ export class LoginProbes {
       return cycleMs;
     }
     const login = await this.#probe(target);
-    const before = this.#outcomes.find((one) => same(target)(one.target));
+    const before = this.#outcomes.find((outcome) => same(target)(outcome.target));
     const now = login === null ? [] : [record(before, { target, login, since: clock.now() })];
-    this.#outcomes = [...this.#outcomes.filter((one) => one !== before), ...now];
+    this.#outcomes = [...this.#outcomes.filter((outcome) => outcome !== before), ...now];
     const initConnect = facts()?.initConnect ?? "";
     found(checkLogins(this.#outcomes, { primary: leaderOf(protocol, state()), initConnect }));
     if (this.#outcomes.some(isUnconfirmed)) return pauseMs;
@@ -67,7 +69,7 @@ export class LoginProbes {
     // The account of a former member is locked.
     if (memberOf(membership, id) === undefined) return [{ kind: "agent", id }];
     const replicas: LoginTarget[] = membership.members
-      .filter((one) => one.kind === "voter" && one.id !== id)
+      .filter((member) => member.kind === "voter" && member.id !== id)
       .map(({ id }) => ({ kind: "member", id }));
     if (own.initConnect !== "") replicas.unshift({ kind: "replica", id });
     // Promotion depends on the agent's own login, so that is every second probe.

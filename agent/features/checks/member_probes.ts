@@ -49,7 +49,7 @@ export class MemberProbes {
     const answers = await Promise.all(
       membership.members.map(({ id }) => fetchNodeInfo(request, id)),
     );
-    const nodes = answers.map((one) => "node" in one ? one.node : null);
+    const nodes = answers.map((answer) => "node" in answer ? answer.node : null);
     const others = nodes.filter((node) => node !== null).filter(({ id }) => id !== protocol.id);
     const uuids = nodes.filter((_, index) => membership.members[index]?.kind !== "witness")
       .map((node) => node?.server?.uuid ?? null);

@@ -33,12 +33,12 @@ export async function readServerSettings(
     const greeted = () => greetingMs = performance.now() - begunAt;
     await using connection = await connectAsAgent(config, { greeted });
     const plugins = await connection.query("SHOW PLUGINS", { deadlineMs: queryMs });
-    const seen = await readServerInventory(connection, queryMs, scanMs);
+    const found = await readServerInventory(connection, queryMs, scanMs);
     const { mysql, server: { endpoint: { host } } } = config;
     const start = startOf(config, location);
-    const known = [...seen.variables.keys(), ...plugins.map((row) => text(row, "Name"))];
+    const known = [...found.variables.keys(), ...plugins.map((row) => text(row, "Name"))];
     const options = {
-      ...optionPlace(start, location, seen),
+      ...optionPlace(start, location, found),
       errors: await findOptionErrors(start, known),
     };
     const closed = options.written.get("super-read-only");
@@ -46,11 +46,11 @@ export async function readServerSettings(
       kind: "in",
       greetingMs,
       server: {
-        ...seen,
+        ...found,
         // Behind a forward the server may listen on loopback, and hosts may share an address.
         address: isLoopback(host) || mysql.advertise !== null ? null : host,
         startsReadOnly: closed !== undefined && isSameValue(closed, "ON"),
-        knownByName: mysql.socket === null && seen.account.endsWith("@localhost"),
+        knownByName: mysql.socket === null && found.account.endsWith("@localhost"),
         followerSets: new Set(mysql.followerSysvars.settings.map(({ name }) => name)),
       },
       options,

@@ -66,7 +66,7 @@ export class HealthChecks {
     if (url.pathname === "/replica" || !isPrimary) {
       return whyNoReplica(this.#ownStatus(), lagMax);
     }
-    const replica = this.#replicaStatuses().find((one) => whyNoReplica(one, lagMax) === null);
+    const replica = this.#replicaStatuses().find((status) => whyNoReplica(status, lagMax) === null);
     return replica === undefined ? null : `this node is the primary, and ${replica.id} takes reads`;
   }
 

@@ -36,7 +36,7 @@ export class MisdirectedWriters {
   }
 
   /** Call this after each poll of a read-only server. Never rejects. */
-  async seen(): Promise<void> {
+  async observe(): Promise<void> {
     const { clock, database, managed } = this.#options;
     if (!managed() || clock.now() >= this.#until || clock.now() < this.#nextAt) return;
     this.#nextAt = Infinity;

@@ -10,9 +10,9 @@ Deno.test("no session is closed once the agent no longer manages the server", as
     managed: () => managed,
   });
   writers.wasPrimary();
-  await writers.seen();
+  await writers.observe();
   assert.equal(checks, 1);
   [now, managed] = [10_000, false];
-  await writers.seen();
+  await writers.observe();
   assert.equal(checks, 1);
 });

@@ -10,10 +10,10 @@ import {
   type Route,
 } from "../../transport/http/route.ts";
 import assets from "./assets.json" with { type: "json" };
-import { type Grant, linkMs, type Sessions } from "./sessions.ts";
+import { type DashboardSessions, type Grant, linkMs } from "./sessions.ts";
 
 export interface DashboardOptions {
-  readonly sessions: Pick<Sessions, "open" | "redeem">;
+  readonly sessions: Pick<DashboardSessions, "open" | "redeem">;
   readonly authenticate: Authenticate;
   readonly audit: Pick<AuditLog, "change" | "deny">;
 }

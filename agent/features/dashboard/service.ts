@@ -1,7 +1,7 @@
 /** Assembles the dashboard's login and the samples for its charts. */
 import { Periodic } from "../../../lib/periodic.ts";
 import type { Tokens } from "../auth/tokens.ts";
-import { type Grant, linkMs, Sessions } from "./sessions.ts";
+import { DashboardSessions, type Grant, linkMs } from "./sessions.ts";
 import type { Result } from "../../base/schemas/methods.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { sampleEveryMs, Samples } from "../status/samples.ts";
@@ -16,7 +16,7 @@ export interface DashboardParts extends Pick<Context, "config" | "clock"> {
 export function openDashboard({ config, clock, security, node }: DashboardParts, tokens: Tokens) {
   // Without a cluster secret, sessions end with the agent.
   const ownSecret = randomCode();
-  const sessions = new Sessions({
+  const sessions = new DashboardSessions({
     secrets: () => [
       security.secret?.reveal() ?? ownSecret,
       ...security.otherSecrets().map((secret) => secret.reveal()),

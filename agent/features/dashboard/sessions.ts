@@ -38,7 +38,7 @@ const claimsSchema = v.object({
   expiresAt: v.number(),
 });
 
-export class Sessions {
+export class DashboardSessions {
   readonly #options: SessionsOptions;
   readonly #links = new Map<string, { grant: Grant; session: string; expiresAt: number }>();
 

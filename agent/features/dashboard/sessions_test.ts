@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { linkMs, sessionMs, Sessions } from "./sessions.ts";
+import { DashboardSessions, linkMs, sessionMs } from "./sessions.ts";
 
 const alice = { name: "alice", role: "viewer", token: true } as const;
 const admin = { name: "root", role: "operator", token: false } as const;
@@ -8,7 +8,7 @@ const admin = { name: "root", role: "operator", token: false } as const;
 function setUp() {
   const state = { now: 0, secrets: ["one"], hash: "first" as string | undefined, codes: 0 };
   const member = () =>
-    new Sessions({
+    new DashboardSessions({
       secrets: () => state.secrets,
       tokenHash: () => Promise.resolve(state.hash),
       randomCode: () => `code${state.codes++}`,

@@ -24,11 +24,11 @@ export async function lookUp(
   const refusal = await server.search({
     wanted: parse(minus(gtids, purged)),
     hint,
-    found: (one) => {
-      sets[one.kind] = union(sets[one.kind], parse(one.gtid));
-      for (const table of one.tables) tables.add(table);
-      scope = wider(scope, one.scope);
-      if (first.length < detailsMax) first.push(one);
+    found: (transaction) => {
+      sets[transaction.kind] = union(sets[transaction.kind], parse(transaction.gtid));
+      for (const table of transaction.tables) tables.add(table);
+      scope = wider(scope, transaction.scope);
+      if (first.length < detailsMax) first.push(transaction);
     },
   });
   const times = await server.times(first);

@@ -51,9 +51,9 @@ export class ErrantReconciler {
    * Processes a poll and returns the errant set. `following`: a follower with no operation in
    * progress.
    */
-  seen(facts: ServerFacts, following: boolean): string {
+  observe(facts: ServerFacts, following: boolean): string {
     const before = this.tracker.known.errant;
-    const errant = this.tracker.seen(facts, following);
+    const errant = this.tracker.observe(facts, following);
     const now = this.#options.clock.now();
     if (errant !== before || now - this.#roundAt >= roundMs) {
       this.#roundAt = now;

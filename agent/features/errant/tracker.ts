@@ -43,7 +43,7 @@ export class ErrantTracker {
    * Processes a poll and returns the errant set. `following`: a follower with no operation in
    * progress.
    */
-  seen(facts: ServerFacts, following: boolean): string {
+  observe(facts: ServerFacts, following: boolean): string {
     const { protocol, state, log } = this.#options;
     const before = this.known;
     const { role, durable } = state();

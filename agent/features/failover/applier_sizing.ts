@@ -40,7 +40,7 @@ export class ApplierSizing {
   }
 
   /** Called after a poll of a member. Returns true if the facts are outdated. Never rejects. */
-  async seen(facts: ServerFacts): Promise<boolean> {
+  async observe(facts: ServerFacts): Promise<boolean> {
     const { clock, log, store, config } = this.#options;
     const run = runOf(facts);
     if (this.#attempts.run !== run) {

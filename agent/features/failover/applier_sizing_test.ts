@@ -57,7 +57,7 @@ class Replica {
   /** Polls for ten minutes, and returns the number of changes so far. */
   async poll(change: Partial<Replica> = {}): Promise<number> {
     Object.assign(this, change);
-    for (let poll = 0; poll < 60; poll++, this.now += 10_000) await this.agent.seen(this.facts);
+    for (let poll = 0; poll < 60; poll++, this.now += 10_000) await this.agent.observe(this.facts);
     return this.changes;
   }
 }

@@ -15,7 +15,7 @@ import type { Counters } from "../status/counters.ts";
 import { AutoEnable } from "./auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
 import { disabledMessages } from "../status/disabled.ts";
-import { abbreviate, BaselineCache, restore } from "./heartbeat_delta.ts";
+import { abbreviate, BaselineCache, expand } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Params, Report } from "../../base/schemas/methods.ts";
@@ -112,7 +112,7 @@ export class Exchanges {
 
   async #message(params: unknown): Promise<unknown> {
     const baseline = this.#baselines.of(params);
-    const decoded = decodeEnvelope(restore(params, baseline));
+    const decoded = decodeEnvelope(expand(params, baseline));
     if (decoded.kind === "refused") throw new RpcError("invalidParams", decoded.reason);
     const { envelope } = decoded;
     const { counters, state } = this.#options;

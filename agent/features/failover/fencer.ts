@@ -91,7 +91,7 @@ export class Fencer {
   }
 
   /** A read-only view proves nothing, because super_read_only reads ON while commits still wait. */
-  seen(view: ServerView): void {
+  observe(view: ServerView): void {
     if (!view.superWritable) return;
     this.#writable = { process: view.incarnation, is: "yes" };
     this.#lossless = (view.waitsFor ?? 0) >= Math.max(1, this.#waitCount()) &&

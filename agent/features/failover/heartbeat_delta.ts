@@ -68,7 +68,7 @@ export function abbreviate(envelope: unknown, baseline: Baseline): unknown {
 }
 
 /** Reverses `abbreviate`. What cannot be restored stays as it is, and the schema then rejects it. */
-export function restore(envelope: unknown, baseline: Baseline | null): unknown {
+export function expand(envelope: unknown, baseline: Baseline | null): unknown {
   if (baseline === null) return envelope;
   return mapSets(envelope, (delta) => {
     if (!isRecord(delta)) return delta;

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import type { Message } from "../../../raft/message.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import { abbreviate, BaselineCache, offer, restore } from "./heartbeat_delta.ts";
+import { abbreviate, BaselineCache, expand, offer } from "./heartbeat_delta.ts";
 import { RaftSender, type RaftSenderOptions } from "./raft_sender.ts";
 
 const uuid = (n: number) => `${n.toString(16).padStart(8, "0")}-0000-4000-8000-000000000000`;
@@ -17,7 +17,7 @@ Deno.test("any set is restored exactly from its difference", () => {
     const changed = parts.map(([n, numbers]) => `${uuid(n)}:${numbers}`);
     const message = { held: formatLine(parse([history(kept), ...changed].join())), term: 1 };
     const sent = JSON.parse(JSON.stringify(abbreviate({ message }, baseline)));
-    assert.deepEqual(restore(sent, baseline), offer({ message }, baseline));
+    assert.deepEqual(expand(sent, baseline), offer({ message }, baseline));
   }));
 });
 
@@ -28,7 +28,7 @@ Deno.test("heartbeats are small after the first, also after a restart of the fol
   const call = (_to: string, { params }: { readonly params: unknown }) => {
     sent.push(JSON.stringify(params).length < 500 ? "small" : "full");
     const baseline = follower === "0.2.0" ? null : follower.of(params);
-    if (!JSON.stringify(restore(params, baseline)).includes(position)) {
+    if (!JSON.stringify(expand(params, baseline)).includes(position)) {
       return Promise.resolve({ failed: { kind: "rpc", name: "invalidParams", message: "" } });
     }
     return Promise.resolve({ ok: baseline === null ? {} : offer({}, baseline) });

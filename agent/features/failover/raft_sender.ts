@@ -2,7 +2,7 @@
 import type { Message } from "../../../raft/message.ts";
 import type { Millis, NodeId } from "../../../raft/types.ts";
 import { type CallFailure, type CallResult, isError } from "../../base/schemas/calls.ts";
-import { abbreviate, BaselineCache, digestIn, offer, restore } from "./heartbeat_delta.ts";
+import { abbreviate, BaselineCache, digestIn, expand, offer } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import type { Context } from "../context.ts";
 
@@ -76,7 +76,7 @@ export class RaftSender {
     }
     if ("failed" in answer) return answer;
     this.#confirmed.set(to, digestIn(answer.ok));
-    return { ok: restore(answer.ok, baseline) };
+    return { ok: expand(answer.ok, baseline) };
   }
 
   /** Logs each kind of failure once, until the same kind of message gets through again. */

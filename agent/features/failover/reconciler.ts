@@ -45,7 +45,7 @@ export interface ReconcilerOptions extends
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
   readonly throttle: Pick<Throttle, "adjust">;
-  readonly applier: Pick<ApplierSizing, "seen">;
+  readonly applier: Pick<ApplierSizing, "observe">;
 }
 
 /** Runs one round at a time. */
@@ -73,7 +73,7 @@ export class Reconciler {
 
   /**
    * Saves the commit record, and returns what a held replica has acknowledged. The Raft core must get
-   * that before `seen` runs.
+   * that before `observe` runs.
    */
   beforeReport(view: ServerView, facts: ServerFacts | null): Pick<ServerView, "acknowledged"> {
     const acknowledges = this.#options.interpreter.following?.acknowledge ?? false;
@@ -82,7 +82,7 @@ export class Reconciler {
   }
 
   /** Called after a successful poll. A failure is logged once and retried. */
-  seen(view: ServerView, facts: ServerFacts): void {
+  observe(view: ServerView, facts: ServerFacts): void {
     this.#reportEvents();
     const managed = isManaged(this.#options.state().durable);
     if (!managed) this.#prepared = "";
@@ -115,7 +115,7 @@ export class Reconciler {
     }
     // This comes first, so that a stopped applier starts with the new size. It can take a moment,
     // in which the role may change.
-    if (await this.#options.applier.seen(facts)) return null;
+    if (await this.#options.applier.observe(facts)) return null;
     if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
     return await this.#reconcileReplica(view, facts);
   }
@@ -176,15 +176,15 @@ export class Reconciler {
 
   async #reconcilePrimary(
     state: Leader,
-    seen: { readonly view: ServerView; readonly facts: ServerFacts },
+    poll: { readonly view: ServerView; readonly facts: ServerFacts },
   ): Promise<string | null> {
     const { database, interpreter } = this.#options;
     const { membership, term } = state.durable;
     if (membership === null) return null;
     // This also runs during a promotion, because the term marker's acknowledgement can be lost too.
-    await this.#unblock(state, seen);
+    await this.#unblock(state, poll);
     if (interpreter.busy || state.transfer !== null) return null;
-    const run = seen.view.incarnation?.process ?? "";
+    const run = poll.view.incarnation?.process ?? "";
     if (run !== this.#prepared) {
       // The server was writable when this agent started, and the previous agent's statement may
       // still be running.
@@ -197,7 +197,7 @@ export class Reconciler {
     }
     const { readOnly, paused } = state;
     const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
-    const staysReadOnly = paused && !readOnly && seen.facts.readOnly || !isLeading(state);
+    const staysReadOnly = paused && !readOnly && poll.facts.readOnly || !isLeading(state);
     const all = replicas(membership);
     const request = {
       clusterUuid: membership.cluster,
@@ -210,10 +210,10 @@ export class Reconciler {
       ...dependsOnReconnecting(Object.values(state.replies), quorum(membership).k) &&
         { expectsLogin: true },
     };
-    const { reason, corrected } = await database.reconcilePrimary(request, seen.facts);
+    const { reason, corrected } = await database.reconcilePrimary(request, poll.facts);
     this.#reportRepair(corrected);
     // The applier is not running now, and will have the right size after a demotion.
-    await this.#options.applier.seen(seen.facts);
+    await this.#options.applier.observe(poll.facts);
     return reason;
   }
 
@@ -222,20 +222,20 @@ export class Reconciler {
    */
   async #unblock(
     state: Leader,
-    seen: { readonly view: ServerView; readonly facts: ServerFacts },
+    poll: { readonly view: ServerView; readonly facts: ServerFacts },
   ): Promise<void> {
     const { clock, database, log } = this.#options;
     const { membership } = state.durable;
-    const blocked = seen.view.health === "blocked";
-    if (membership === null || !(blocked || waitsForUnpolledReplica(state, seen.facts))) {
+    const blocked = poll.view.health === "blocked";
+    if (membership === null || !(blocked || waitsForUnpolledReplica(state, poll.facts))) {
       this.#raised = false;
       return;
     }
-    const { clients } = seen.facts.semiSyncSource;
+    const { clients } = poll.facts.semiSyncSource;
     if (clients < quorum(membership).k) {
       return await this.#raiseConnectionLimit(replicas(membership).length);
     }
-    if (enoughNoopCommits(seen.facts, purposeUuid(seen.facts.serverUuid))) return;
+    if (enoughNoopCommits(poll.facts, purposeUuid(poll.facts.serverUuid))) return;
     if (clock.now() - this.#noopCommitAt < noopCommitMs) return;
     this.#noopCommitAt = clock.now();
     const message =

@@ -49,7 +49,7 @@ class Stage {
     log: { write: (_: string, message: string) => void this.lines.push(message) },
     recordEvent: () => {},
     throttle: { adjust: () => null },
-    applier: { seen: () => Promise.resolve(false) },
+    applier: { observe: () => Promise.resolve(false) },
     interpreter: { busy: false, following: null },
     state: () => ({
       role: "leader",
@@ -72,7 +72,7 @@ class Stage {
       const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
       const view = { health: this.blocked ? "blocked" : "alive", superWritable: true };
       const facts = { ...base, owned, semiSyncSource };
-      this.upkeep.seen(view as Parameters<Reconciler["seen"]>[0], facts);
+      this.upkeep.observe(view as Parameters<Reconciler["observe"]>[0], facts);
       await settle();
     }
   }
@@ -175,13 +175,13 @@ Deno.test("a voter does not reconnect to an unreachable primary while its term i
     log: { write: () => {} },
     reportFindings: () => {},
     throttle: { adjust: () => null },
-    applier: { seen: () => Promise.resolve(false) },
+    applier: { observe: () => Promise.resolve(false) },
     // The effect that stops the receiver reaches the interpreter only after the write.
     interpreter: { busy: false, following },
     state: () => ({ ...state, following: voting ? null : following }),
   } as unknown as ReconcilerOptions);
   for (voting of [false, false, true]) {
-    reconciler.seen(server, followerWith({ replication }));
+    reconciler.observe(server, followerWith({ replication }));
     await settle();
   }
   assert.deepEqual(sources, [following.source, null, null]);

@@ -84,7 +84,7 @@ export class JobJournal {
   async read(): Promise<readonly JobRecord[]> {
     const names = await this.#files.list("listJobs", this.#directory);
     const records: JobRecord[] = [];
-    for (const name of names.filter((one) => /^job-\d+\.json$/.test(one))) {
+    for (const name of names.filter((file) => /^job-\d+\.json$/.test(file))) {
       const path = `${this.#directory}/${name}`;
       const decoded = decodeState(await this.#files.read("readJob", path));
       if (decoded.kind === "missing") continue;

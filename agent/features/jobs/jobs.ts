@@ -82,9 +82,10 @@ export class Jobs {
   get view(): JobView {
     const running = this.#unfinished;
     // Status shows this error in the Backup column, so only backups, restores and rebuilds count.
-    const ended = this.#records.findLast((one) =>
-      one.state !== "running" && !isDryRun(one) && !["verify", "follow"].includes(one.kind) &&
-      !isRestart(one)
+    const ended = this.#records.findLast((record) =>
+      record.state !== "running" && !isDryRun(record) &&
+      !["verify", "follow"].includes(record.kind) &&
+      !isRestart(record)
     );
     return {
       backupState: running?.backupState ?? "NONE",
@@ -316,13 +317,15 @@ export class Jobs {
   }
 
   #replace(record: JobRecord): void {
-    this.#records = this.#records.map((one) => one.number === record.number ? record : one);
+    this.#records = this.#records.map((stored) =>
+      stored.number === record.number ? record : stored
+    );
   }
 
   #find(number: number | null): JobRecord {
     const record = number === null
       ? this.#records.at(-1)
-      : this.#records.find((one) => one.number === number);
+      : this.#records.find((stored) => stored.number === number);
     if (record !== undefined) return record;
     const which = number === null ? "a job" : `job ${number}`;
     throw new Error(`Cannot find ${which} on this node: run xenon jobs to list them`);

@@ -33,9 +33,8 @@ const waitMsMax = 1_800_000;
 /** The next state, and whether to start a rebuild. */
 export function rejoinDue(
   memory: RejoinMemory,
-  seen: RejoinFacts,
+  { at, role, leader, jobRuns, onlyCopy }: RejoinFacts,
 ): { readonly memory: RejoinMemory; readonly begin: boolean } {
-  const { at, role, leader, jobRuns, onlyCopy } = seen;
   if (jobRuns || onlyCopy) return { memory: { ...memory, invalidSince: null }, begin: false };
   // A healthy node resets the backoff.
   if (role !== "INVALID") {

@@ -38,8 +38,9 @@ export class Invitations {
 
   /** Without those whose tokens expired unused, unless the cluster would then be asynchronous. */
   get nodes(): readonly string[] {
-    const expected = [...this.#byNode].filter(([, one]) =>
-      one === null || one.usedBy !== null || this.#options.date() < one.expiresAt
+    const expected = [...this.#byNode].filter(([, invitation]) =>
+      invitation === null || invitation.usedBy !== null ||
+      this.#options.date() < invitation.expiresAt
     );
     return expected.length < 2 ? [...this.#byNode.keys()] : expected.map(([node]) => node);
   }

@@ -22,7 +22,7 @@ export interface LogEvent {
 }
 
 /** The line without a newline. `json` gives one JSON object with the same fields. */
-export function formatLine(event: LogEvent, format: "text" | "json"): string {
+export function formatLogLine(event: LogEvent, format: "text" | "json"): string {
   return format === "json" ? formatJson(event) : formatText(event);
 }
 

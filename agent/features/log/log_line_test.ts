@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { formatLine, isLogged, LOG_LINE_CHARACTERS_MAX, type LogEvent } from "./log_line.ts";
+import { formatLogLine, isLogged, LOG_LINE_CHARACTERS_MAX, type LogEvent } from "./log_line.ts";
 
 const event: LogEvent = {
   time: "2026-11-23T15:00:00.123Z",
@@ -8,17 +8,17 @@ const event: LogEvent = {
   fields: { role: "LEADER", id: "10.0.0.1:8801", view: 183, epoch: 2 },
 };
 
-Deno.test("formatLine() writes time, level, message and then key=value", () => {
+Deno.test("formatLogLine() writes time, level, message and then key=value", () => {
   assert.equal(
-    formatLine(event, "text"),
+    formatLogLine(event, "text"),
     "2026-11-23T15:00:00.123Z [INFO] Promoted, MySQL is writable " +
       "role=LEADER id=10.0.0.1:8801 view=183 epoch=2",
   );
 });
 
-Deno.test("formatLine() quotes values that could be mistaken for more fields or lines", () => {
+Deno.test("formatLogLine() quotes values that could be mistaken for more fields or lines", () => {
   const fields = { a: "two words", b: "", c: "x\ny=1", d: 'say "hi"', e: null, f: 12n };
-  const line = formatLine({ ...event, fields }, "text");
+  const line = formatLogLine({ ...event, fields }, "text");
   assert.ok(
     line.endsWith(
       ' a="two words" b="" c="x\\\\ny=1" d="say \\"hi\\"" e=null f=12',
@@ -28,25 +28,25 @@ Deno.test("formatLine() quotes values that could be mistaken for more fields or 
   assert.equal(line.split("\n").length, 1);
 });
 
-Deno.test("formatLine() keeps a message with control characters on one line", () => {
-  const line = formatLine(
+Deno.test("formatLogLine() keeps a message with control characters on one line", () => {
+  const line = formatLogLine(
     { ...event, message: "one\ntwo\u001b[31m\u2028three", fields: {} },
     "text",
   );
   assert.ok(line.endsWith("one\\ntwo\\u001b[31m\\u2028three"), line);
 });
 
-Deno.test("formatLine() never exceeds the longest line in either format", () => {
+Deno.test("formatLogLine() never exceeds the longest line in either format", () => {
   const long = "\u0001x".repeat(20_000);
   for (const format of ["text", "json"] as const) {
-    const line = formatLine({ ...event, message: long, fields: { why: long, n: 1 } }, format);
+    const line = formatLogLine({ ...event, message: long, fields: { why: long, n: 1 } }, format);
     assert.ok(line.length <= LOG_LINE_CHARACTERS_MAX, `${format} ${line.length}`);
     assert.match(line, /\.\.\.cut, \d+ characters/);
   }
 });
 
-Deno.test("formatLine() writes JSON with the same fields", () => {
-  assert.deepEqual(JSON.parse(formatLine(event, "json")), {
+Deno.test("formatLogLine() writes JSON with the same fields", () => {
+  assert.deepEqual(JSON.parse(formatLogLine(event, "json")), {
     time: event.time,
     level: "INFO",
     sentence: event.message,

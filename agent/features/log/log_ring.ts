@@ -61,7 +61,7 @@ export function logMethods(ring: LogRing, now: () => string): RpcMethods {
 }
 
 /** Parses a log file in text format, skipping lines without a timestamp. */
-export function linesOf(text: string): readonly KeptLine[] {
+export function parseLogLines(text: string): readonly KeptLine[] {
   return text.split("\n").flatMap((line) => {
     const time = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) \[/.exec(line)?.[1];
     return time === undefined ? [] : [{ time, line }];

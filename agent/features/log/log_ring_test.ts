@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import { linesOf, logMethods, LogRing } from "./log_ring.ts";
+import { logMethods, LogRing, parseLogLines } from "./log_ring.ts";
 import type { RpcContext } from "../../base/schemas/rpc.ts";
 import { logPageSchema } from "../../base/schemas/node.ts";
 
@@ -57,9 +57,9 @@ Deno.test("node.log returns a result that matches its schema, and refuses an inv
   );
 });
 
-Deno.test("linesOf() keeps only the lines that have a timestamp", () => {
+Deno.test("parseLogLines() keeps only the lines that have a timestamp", () => {
   const text = "cut off [INFO] a\n2026-11-25T18:00:00.123Z [INFO] b role=LEADER\n{}\n";
-  assert.deepEqual(linesOf(text), [
+  assert.deepEqual(parseLogLines(text), [
     { time: "2026-11-25T18:00:00.123Z", line: "2026-11-25T18:00:00.123Z [INFO] b role=LEADER" },
   ]);
 });

@@ -5,7 +5,13 @@
  * the process.
  */
 import type { KeptLine } from "../../base/schemas/node.ts";
-import { formatLine, isLogged, type LogEvent, type LogFields, type LogLevel } from "./log_line.ts";
+import {
+  formatLogLine,
+  isLogged,
+  type LogEvent,
+  type LogFields,
+  type LogLevel,
+} from "./log_line.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { endOf } from "../../../lib/real_clock.ts";
 
@@ -52,13 +58,13 @@ export function createLogger(options: LogOptions): Logger {
     const level = name.toUpperCase() as LogLevel;
     if (!isLogged(level, options.level)) return;
     const event = eventOf(level, message, { ...options.identity?.(), ...facts });
-    options.keep?.({ time: event.time, line: formatLine(event, "text") });
+    options.keep?.({ time: event.time, line: formatLogLine(event, "text") });
     if (waiting.length < WAITING_LINES_MAX) push(event);
     else dropped++;
   }
 
   function push(event: LogEvent): void {
-    waiting.push(`${formatLine(event, options.format)}\n`);
+    waiting.push(`${formatLogLine(event, options.format)}\n`);
     writing ??= drain();
   }
 

@@ -1,5 +1,5 @@
 /** Opens the agent's log and its in-memory buffer. */
-import { linesOf, LogRing } from "./log_ring.ts";
+import { LogRing, parseLogLines } from "./log_ring.ts";
 import type { Config as FileConfig } from "../../base/config/config_shape.ts";
 import type { Context } from "../context.ts";
 import { createLogger, type Logger, openLogFile, openStderr, readLogEnd } from "./logger.ts";
@@ -8,12 +8,12 @@ import { createLogger, type Logger, openLogFile, openStderr, readLogEnd } from "
 export async function openRing(config: FileConfig): Promise<LogRing> {
   const ring = new LogRing();
   const { file } = config.log;
-  if (file !== null) linesOf(await readLogEnd(file)).forEach((line) => ring.keep(line));
+  if (file !== null) parseLogLines(await readLogEnd(file)).forEach((line) => ring.keep(line));
   return ring;
 }
 
 /** The logger follows configuration reloads. */
-export function openLog(
+export function openAgentLog(
   config: FileConfig,
   { node, ring }: Pick<Context, "node"> & { readonly ring: LogRing },
 ): Logger {

@@ -50,7 +50,7 @@ export class RepeatFilter {
     const seconds = Math.round((at - this.#since) / 1000);
     if (at - this.#since < this.#countEveryMs) return null;
     this.#countEveryMs += Math.min(2 * this.#countEveryMs, countEveryMsMax);
-    const messages = [...this.#repeats.values()].map((one) => one.message);
+    const messages = [...this.#repeats.values()].map((repeat) => repeat.message);
     return `Repeated ${this.#suppressed} times in ${seconds} s: ${messages.join("; ")}`;
   }
 }

@@ -136,7 +136,8 @@ export class SwitchoverScheduler {
       return void callPeer(peers, this.#warmed.id, { ...call, method: "warm.progress" });
     }
     if (order.at - date() > config.mysql.warmTimeoutMs + checkMsMax) return;
-    const id = order.to ?? successorsOf(protocol, now, clock.now()).find((one) => !one.refused)?.id;
+    const id = order.to ??
+      successorsOf(protocol, now, clock.now()).find((successor) => !successor.refused)?.id;
     if (id === undefined) return;
     this.#warmed = { order, id };
     void callPeer(peers, id, { ...call, method: "warm.start" });

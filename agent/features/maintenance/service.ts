@@ -101,7 +101,7 @@ export class Operations {
       state: state(),
       facts: watch.facts,
       restarting: this.server.restarting,
-      purgeHeld: this.#purge.held,
+      purgeBlocker: this.#purge.blocker,
       leftDown: !protocol.witness && watch.identity === null && !watch.restartsServer &&
         jobs().lockReason === null,
     }).concat(this.#purge.notes);

@@ -64,11 +64,11 @@ export async function fetchNodeInfos(
 }> {
   const ids = [...new Set([options.self as string, ...others])].sort();
   const asked = await Promise.all(ids.map((id) => fetchWhenReady(options, id)));
-  const nodes = asked.flatMap((one) => "node" in one ? [one.node] : []);
+  const nodes = asked.flatMap((reply) => "node" in reply ? [reply.node] : []);
   return {
     self: nodes.find((node) => node.id === options.self),
     nodes,
-    unreachable: asked.flatMap((one) => "reason" in one ? [one] : []),
+    unreachable: asked.flatMap((reply) => "reason" in reply ? [reply] : []),
   };
 }
 

@@ -74,7 +74,7 @@ export async function checkJoin(
 function nodesToAdd(leader: NodeInfo, { nodes, unreachable, idle }: JoinRequest): AddResult {
   // The command may also name existing members, even ones that are down.
   const unknown = unreachable.filter(({ id }) => !leader.members.includes(id));
-  if (unknown.length > 0) return refusal([], unknown.map((one) => one.reason));
+  if (unknown.length > 0) return refusal([], unknown.map((node) => node.reason));
   const newNodes = nodes.filter(({ id }) =>
     id !== leader.id && !(leader.members.includes(id) && idle === leader.idle.includes(id))
   );

@@ -3,14 +3,20 @@
  * only observe and the semi-sync timeout is finite, so a failure leaves working asynchronous replication.
  */
 import { messageOf } from "../../../lib/text.ts";
-import { type BootstrapConflict, storeList } from "./bootstrap_steps.ts";
+import { type BootstrapConflict, reserveAndStore } from "./bootstrap_steps.ts";
 import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../../base/schemas/cluster.ts";
-import { NotCaughtUp, readTopology, runStep, untilCaughtUp, verifyTables } from "./node_calls.ts";
+import {
+  NotCaughtUp,
+  readTopology,
+  runAdoptionStep,
+  untilCaughtUp,
+  verifyTables,
+} from "./node_calls.ts";
 import type { StartPlan } from "./start_plan.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
-import { extraTransactions } from "./choose_primary.ts";
+import { transactionsBeyond } from "./choose_primary.ts";
 
 export async function adopt(
   options: AddOptions,
@@ -23,7 +29,9 @@ export async function adopt(
   });
   if (formed.kind !== "done") {
     // An unreachable agent restores its own settings after a timeout.
-    await Promise.allSettled(nodes.map(({ id }) => runStep(options, id, { step: "restore" })));
+    await Promise.allSettled(
+      nodes.map(({ id }) => runAdoptionStep(options, id, { step: "restore" })),
+    );
   }
   return formed;
 }
@@ -36,13 +44,13 @@ async function attachAndLead(
   const { primary: { id: primary }, k } = plan;
   await attach(options, plan);
   await recordErrant(options, plan);
-  const stored = await storeList(options, nodes, {
+  const stored = await reserveAndStore(options, nodes, {
     adoptedPrimary: primary as NodeId,
-    before: (cluster) => runStep(options, primary, { step: "mark", k, cluster }),
+    before: (cluster) => runAdoptionStep(options, primary, { step: "mark", k, cluster }),
   });
   if (stored.kind !== "stored") return stored;
   const { cluster } = stored;
-  await runStep(options, primary, { step: "lead", k, cluster });
+  await runAdoptionStep(options, primary, { step: "lead", k, cluster });
   const messages = [
     `Adopted ${nodes.map(({ id }) => id).join(", ")} as cluster ${cluster}`,
     `${primary} is still the primary and was writable throughout`,
@@ -55,12 +63,12 @@ async function attachAndLead(
 async function attach(options: AddOptions, plan: StartPlan): Promise<void> {
   const { primary: { id: primary, mysql }, replicas, k } = plan;
   const servers = [primary, ...replicas.map(({ node }) => node.id)];
-  await runStep(options, primary, { step: "primary", k, servers });
+  await runAdoptionStep(options, primary, { step: "primary", k, servers });
   const unverified: string[] = [];
   for (const { node: { id }, stopped } of replicas) {
     const source = stopped ? null : parseEndpoint(mysql);
     const step = { step: "replica", source, acknowledge: k > 0, keepStopped: stopped } as const;
-    if ((await runStep(options, id, step)).unverified) unverified.push(id);
+    if ((await runAdoptionStep(options, id, step)).unverified) unverified.push(id);
   }
   for (const id of unverified) await verifyTables(options, primary, id);
   const attached = replicas.filter(({ stopped }) => !stopped).map(({ node }) => node.id);
@@ -74,6 +82,9 @@ async function recordErrant(options: AddOptions, plan: StartPlan): Promise<void>
   if (unread !== undefined) throw new Error(`${unread.id}: ${unread.error}`);
   const [primary = plan.primary, ...replicas] = servers;
   for (const node of replicas) {
-    await runStep(options, node.id, { step: "errant", gtids: extraTransactions(node, primary) });
+    await runAdoptionStep(options, node.id, {
+      step: "errant",
+      gtids: transactionsBeyond(node, primary),
+    });
   }
 }

@@ -38,7 +38,10 @@ export function* bootstrapBlockers(self: string, nodes: readonly NodeInfo[]): It
   yield* superIdleNodes(nodes);
   // The adoption plan decides about the problems that a running primary may keep.
   yield* serverProblems(nodes.map((node) => {
-    return { ...node, problems: node.problems.filter((one) => !node.needRestart?.includes(one)) };
+    return {
+      ...node,
+      problems: node.problems.filter((problem) => !node.needRestart?.includes(problem)),
+    };
   }));
 }
 

@@ -23,7 +23,7 @@ export async function bootstrapCluster(
   nodes: readonly NodeInfo[],
   { first, ...preparation }: Preparation & { readonly first: { readonly id: string } },
 ): Promise<AddResult | BootstrapConflict> {
-  const stored = await storeList(options, nodes, preparation);
+  const stored = await reserveAndStore(options, nodes, preparation);
   if (stored.kind !== "stored") return stored;
   const { cluster } = stored;
   const ids = nodes.map((node) => node.id as NodeId);
@@ -45,7 +45,7 @@ export interface Preparation {
 }
 
 /** The first two steps. No node campaigns or changes its server because of them. */
-export async function storeList(
+export async function reserveAndStore(
   options: AddOptions,
   nodes: readonly NodeInfo[],
   preparation: Preparation,

@@ -46,7 +46,7 @@ export function choosePrimary(
 }
 
 /** What `node` has executed or received, and `primary` lacks. */
-export function extraTransactions(node: TopologyServer, primary: TopologyServer): Position {
+export function transactionsBeyond(node: TopologyServer, primary: TopologyServer): Position {
   if (node.id === primary.id) return position("");
   const extra = subtract(positionOfServer(node), positionOfServer(primary));
   // The primary's newest commits may have reached a replica since the primary was read.
@@ -58,7 +58,11 @@ export function extraTransactions(node: TopologyServer, primary: TopologyServer)
 
 /** Executed, received, or about to commit. */
 export function positionOfServer({ server }: TopologyServer): Position {
-  return [server.gtidExecuted, server.gtidOwned, ...server.channels.map((one) => one.retrieved)]
+  return [
+    server.gtidExecuted,
+    server.gtidOwned,
+    ...server.channels.map((channel) => channel.retrieved),
+  ]
     .map(position).reduce(union);
 }
 
@@ -70,7 +74,7 @@ export function descendsFrom(
 ): boolean {
   const reached = new Set([node]);
   for (const { sources } of reached) {
-    for (const one of servers) if (sources.some(({ node }) => node === one.id)) reached.add(one);
+    for (const peer of servers) if (sources.some(({ node }) => node === peer.id)) reached.add(peer);
   }
   return node !== source && reached.has(source);
 }
@@ -92,16 +96,18 @@ function inferred(topology: Topology, nodes: readonly Candidate[]): TopologyServ
   const writable = servers.filter(({ server, empty }) => !server.readOnly && !empty);
   if (writable.length === 0) return mostAdvanced(topology, nodes);
   const sources = writable.filter(({ id }) => primaries.includes(id));
-  const isBehind = (one: TopologyServer, other: TopologyServer) =>
-    one.server.readers.length === 0 && extraTransactions(one, other) === "" &&
-    extraTransactions(other, one) !== "";
-  const found = sources.find((one) => sources.every((it) => it === one || isBehind(it, one)));
+  const isBehind = (node: TopologyServer, other: TopologyServer) =>
+    node.server.readers.length === 0 && transactionsBeyond(node, other) === "" &&
+    transactionsBeyond(other, node) !== "";
+  const found = sources.find((node) =>
+    sources.every((peer) => peer === node || isBehind(peer, node))
+  );
   if (found !== undefined) return found;
-  for (const one of sources) {
-    const other = sources.find((it) =>
-      extraTransactions(it, one) !== "" && extraTransactions(one, it) !== ""
+  for (const node of sources) {
+    const other = sources.find((peer) =>
+      transactionsBeyond(peer, node) !== "" && transactionsBeyond(node, peer) !== ""
     );
-    if (other !== undefined) return bothWritable(one, other);
+    if (other !== undefined) return bothWritable(node, other);
   }
   const names = (sources.length > 0 ? sources : writable).map(({ id }) => id).join(", ");
   return `the primary is ambiguous (writable: ${names}): name the one that the applications ` +
@@ -115,13 +121,15 @@ function mostAdvanced(topology: Topology, nodes: readonly Candidate[]): Topology
   const { servers } = topology;
   const errant = (node: TopologyServer) => writtenAsReplica(topology, node);
   const sound = (node: TopologyServer) => subtract(positionOfServer(node), errant(node));
-  const has = (one: TopologyServer, other: TopologyServer) => contains(sound(one), sound(other));
+  const has = (node: TopologyServer, other: TopologyServer) => contains(sound(node), sound(other));
   const rank = (node: TopologyServer) => {
     const { takesNoWrites = false, priority = 0 } = nodes.find(({ id }) => id === node.id) ?? {};
-    const isSource = servers.some(({ sources }) => sources.some((one) => one.node === node.id));
+    const isSource = servers.some(({ sources }) =>
+      sources.some((source) => source.node === node.id)
+    );
     return [+(errant(node) !== ""), +takesNoWrites, -priority, -isSource];
   };
-  const [best] = servers.filter((one) => servers.every((other) => has(one, other)))
+  const [best] = servers.filter((node) => servers.every((other) => has(node, other)))
     .map((node) => ({ node, rank: rank(node) }))
     .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find(Boolean) ?? 0);
   if (best !== undefined) {
@@ -132,9 +140,9 @@ function mostAdvanced(topology: Topology, nodes: readonly Candidate[]): Topology
         `transactions: ${errant(node)}; let another server catch up, or send them to all servers ` +
         `with --primary ${node.id}`;
   }
-  const differences = servers.flatMap((one) => {
-    const other = servers.find((it) => !has(one, it) && !has(it, one));
-    return other === undefined ? [] : `only ${one.id} has ${subtract(sound(one), sound(other))}`;
+  const differences = servers.flatMap((node) => {
+    const other = servers.find((peer) => !has(node, peer) && !has(peer, node));
+    return other === undefined ? [] : `only ${node.id} has ${subtract(sound(node), sound(other))}`;
   });
   return `the data differs: ${differences.slice(0, 2).join(", ")}; name the server with the ` +
     "correct data with --primary NODE";
@@ -142,13 +150,13 @@ function mostAdvanced(topology: Topology, nodes: readonly Candidate[]): Topology
 
 /** A replica's errant GTIDs that originated on no other node. Empty in circular replication, which has no replica. */
 function writtenAsReplica(topology: Topology, node: TopologyServer): Position {
-  const others = topology.servers.filter((one) => one !== node);
-  const inRing = others.some((one) =>
-    descendsFrom(topology, one, node) && descendsFrom(topology, node, one)
+  const others = topology.servers.filter((peer) => peer !== node);
+  const inRing = others.some((peer) =>
+    descendsFrom(topology, peer, node) && descendsFrom(topology, node, peer)
   );
   const errant = position(inRing || node.sources.length === 0 ? "" : node.errant);
   return others.reduce(
-    (left, one) => subtract(left, ofOrigin(left, one.server.serverUuid)),
+    (left, peer) => subtract(left, ofOrigin(left, peer.server.serverUuid)),
     errant,
   );
 }
@@ -175,7 +183,7 @@ function conflict(
     readonly named: boolean;
   },
 ): string | null {
-  const extra = extraTransactions(node, primary);
+  const extra = transactionsBeyond(node, primary);
   if (extra === "") return null;
   if (!node.server.readOnly && !primary.server.readOnly) return bothWritable(primary, node);
   const lost = ofOrigin(extra, primary.server.serverUuid);
@@ -192,8 +200,8 @@ function conflict(
       `${extra}; name the server with the correct data with --primary NODE`;
 }
 
-function bothWritable(one: TopologyServer, other: TopologyServer): string {
-  return `${one.id} and ${other.id} are both writable and their data differs: only ${other.id} ` +
-    `has ${extraTransactions(other, one)}; move the applications to one of them, run ` +
+function bothWritable(first: TopologyServer, other: TopologyServer): string {
+  return `${first.id} and ${other.id} are both writable and their data differs: only ${other.id} ` +
+    `has ${transactionsBeyond(other, first)}; move the applications to one of them, run ` +
     "SET GLOBAL super_read_only = ON on the other, and add the nodes again with --primary NODE";
 }

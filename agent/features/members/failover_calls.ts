@@ -81,7 +81,7 @@ export class FailoverCalls {
     let asked = idsOf(store.current.durable.membership);
     while (asked.length > 0) {
       const answer = await this.#askEach(asked, { kind: "inventory" }, deadlineMs);
-      for (const [id, one] of answer) answers.set(id, one);
+      for (const [id, reply] of answer) answers.set(id, reply);
       const lists = [...repliesOf(answers).values()].map(({ membership }) => membership);
       asked = [...new Set(lists.flatMap(idsOf))].filter((id) => !answers.has(id));
     }
@@ -147,7 +147,7 @@ export class FailoverCalls {
     const own = replies.get(protocol.id);
     const lastLeader = [...replies.values()].flatMap((reply) => reply.lastLeader ?? [])
       .reduce<Durable["lastLeader"]>(
-        (last, one) => last === null || one.term > last.term ? one : last,
+        (last, leader) => last === null || leader.term > last.term ? leader : last,
         null,
       );
     // A former leader has received no heartbeat since its election.

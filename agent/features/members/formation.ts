@@ -2,7 +2,7 @@
  * `cluster add`: bootstraps a new cluster, or hands the request to admission.ts or to an existing
  * member. Everything is checked before anything changes, and the command can be repeated.
  */
-import { describeNodes, describePlan, readPlan, startCluster } from "./start_cluster.ts";
+import { describeNodes, describeStart, readPlan, startAsPlanned } from "./start_cluster.ts";
 import type { StartOptions } from "./start_plan.ts";
 import {
   abortRivalBootstraps,
@@ -85,7 +85,7 @@ async function attempt(
   const member = turn.begins ? namedMember(options.self, nodes) : null;
   if (member !== null && unreachable.length === 0) return await joinThrough(options, member, turn);
   const reason = [
-    ...unreachable.map((one) => one.reason),
+    ...unreachable.map((node) => node.reason),
     ...bootstrapBlockers(options.self, nodes),
   ];
   if (reason.length > 0) {
@@ -117,14 +117,14 @@ async function start(
   if (reason.length > 0) return refusal(nodes, reason);
   if (turn.dryRun) {
     const messages = [`${first?.id} would run for election first`];
-    return plan === null ? { kind: "done", messages } : describePlan(plan, nodes);
+    return plan === null ? { kind: "done", messages } : describeStart(plan, nodes);
   }
   // A bootstrap in progress is completed without a preflight, because its nodes are reserved.
   if (!turn.proven && !nodes.some((node) => node.founding)) {
     const problems = await options.checkNodes({ members: [], newNodes: nodes });
     return problems.length > 0 ? refusal(nodes, problems) : { kind: "proven" };
   }
-  if (plan !== null) return await startCluster(options, nodes, plan);
+  if (plan !== null) return await startAsPlanned(options, nodes, plan);
   return await bootstrapCluster(options, nodes, { first: first ?? { id: options.self } });
 }
 

@@ -44,7 +44,7 @@ async function readNode({ peers }: Caller, id: string): Promise<NodeReplication>
 }
 
 /** @throws {Error} with the node's name and its reason. */
-export async function runStep(
+export async function runAdoptionStep(
   { peers }: Caller,
   id: string,
   step: AdoptionStep,
@@ -108,7 +108,8 @@ export async function untilCaughtUp(
  * @throws {Error} with the schema that differs.
  */
 export async function verifyTables(caller: Caller, primary: string, id: string): Promise<void> {
-  const tables = async (node: string) => (await runStep(caller, node, { step: "tables" })).tables;
+  const tables = async (node: string) =>
+    (await runAdoptionStep(caller, node, { step: "tables" })).tables;
   const before = await tables(primary);
   await untilCaughtUp(caller, { primary, replicas: [id], needed: 1, applied: true });
   const copy = await tables(id);

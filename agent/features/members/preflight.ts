@@ -53,7 +53,11 @@ export async function examine(
   const all = [...members, ...newNodes];
   // Problems between existing members do not block a new one.
   const unlike = findConflicts(all).filter(({ nodes }) => nodes.some(isNew))
-    .map((one) => ({ name: one.name, setting: one.about, sentence: describe(one) }));
+    .map((conflict) => ({
+      name: conflict.name,
+      setting: conflict.about,
+      sentence: describe(conflict),
+    }));
   // With a duplicate UUID or address, the probes would give misleading results.
   if (unlike.length > 0) return { unlike, unreached: [] };
   const errors: (readonly [id: string, message: string])[] = [];
@@ -72,7 +76,9 @@ export async function examine(
       const call = { id, method: "node.visit", params: { nodes }, deadlineMs } as const;
       return (await ask(context, call, () => parts.own.visit(nodes)))?.sights ?? [];
     }));
-    const failed = errors.filter(([id]) => id === leader || isNew(id)).map((one) => one.join(": "));
+    const failed = errors.filter(([id]) => id === leader || isNew(id)).map((error) =>
+      error.join(": ")
+    );
     // If an existing member cannot reach a node either, the new one is not at fault.
     const problems = checkConnectivity(open, probes.flat())
       .filter(({ from, to }) => isNew(to) || from.every(isNew));

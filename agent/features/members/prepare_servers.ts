@@ -2,8 +2,8 @@
 import type { AddOptions, Joiner } from "./add_request.ts";
 import type { NodeInfo } from "../../base/schemas/cluster.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
-import { descendsFrom, extraTransactions, positionOfServer } from "./choose_primary.ts";
-import { readTopology, runStep } from "./node_calls.ts";
+import { descendsFrom, positionOfServer, transactionsBeyond } from "./choose_primary.ts";
+import { readTopology, runAdoptionStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "../../shared/cluster/topology_text.ts";
 import { callEach } from "../../base/schemas/calls.ts";
@@ -25,7 +25,7 @@ export async function readJoiners(
   const joiners = primary === undefined
     ? []
     : topology.servers.filter(({ id }) => ids.includes(id)).map((node) => {
-      const extra = extraTransactions(node, primary);
+      const extra = transactionsBeyond(node, primary);
       const isAhead = gtidPositions.ofOrigin(extra, primary.server.serverUuid) !== "";
       return {
         id: node.id,
@@ -50,6 +50,6 @@ export async function withCurrentSet(
 
 /** Sets super_read_only without ending a session, and records the errant transactions. */
 export async function prepareJoiner(options: AddOptions, joiner: Joiner): Promise<void> {
-  await runStep(options, joiner.id, { step: "replica", source: null, acknowledge: false });
-  await runStep(options, joiner.id, { step: "errant", gtids: joiner.extra });
+  await runAdoptionStep(options, joiner.id, { step: "replica", source: null, acknowledge: false });
+  await runAdoptionStep(options, joiner.id, { step: "errant", gtids: joiner.extra });
 }

@@ -3,7 +3,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { bootstrapCluster, type BootstrapConflict } from "./bootstrap_steps.ts";
 import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../../base/schemas/cluster.ts";
-import { readTopology, runStep } from "./node_calls.ts";
+import { readTopology, runAdoptionStep } from "./node_calls.ts";
 import { changeLines, warningLines } from "./plan_text.ts";
 import { planStart, type StartOptions, type StartPlan } from "./start_plan.ts";
 import { topologyLines } from "../../shared/cluster/topology_text.ts";
@@ -55,7 +55,7 @@ export async function describeNodes(
 }
 
 /** The answer to `--dry-run`. */
-export function describePlan(
+export function describeStart(
   plan: PlannedStart & StartPlan,
   nodes: readonly NodeInfo[],
 ): AddResult {
@@ -70,7 +70,7 @@ export function describePlan(
   };
 }
 
-export async function startCluster(
+export async function startAsPlanned(
   options: AddOptions,
   nodes: readonly NodeInfo[],
   plan: PlannedStart & StartPlan,
@@ -88,8 +88,8 @@ async function bootstrap(
 ): Promise<AddResult | BootstrapConflict> {
   const before = () =>
     Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
-      await runStep(options, node.id, { step: "fence" });
-      if (errant !== "") await runStep(options, node.id, { step: "errant", gtids: errant });
+      await runAdoptionStep(options, node.id, { step: "fence" });
+      if (errant !== "") await runAdoptionStep(options, node.id, { step: "errant", gtids: errant });
     }));
   try {
     return await bootstrapCluster(options, nodes, { first: primary, before });

@@ -8,8 +8,8 @@ import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import {
   choosePrimary,
   descendsFrom,
-  extraTransactions,
   positionOfServer,
+  transactionsBeyond,
 } from "./choose_primary.ts";
 import type { Topology, TopologyServer } from "../../shared/cluster/topology.ts";
 
@@ -48,7 +48,7 @@ export function planStart(
   const { kind, primary } = choice;
   const replicas = topology.servers.filter((node) => node !== primary).map((node) => ({
     node,
-    errant: extraTransactions(node, primary),
+    errant: transactionsBeyond(node, primary),
     stopped: descendsFrom(topology, node, primary) &&
       node.sources.some(({ channel }) => [channel.receiver, channel.applier].includes("stopped")),
   }));
@@ -115,7 +115,7 @@ function brokenReplicas({ replicas, k }: StartPlan): readonly string[] {
         "that replica, or leave it out and add it later"
       )
   );
-  const stopped = replicas.filter((one) => one.stopped).map(({ node }) => node.id);
+  const stopped = replicas.filter((replica) => replica.stopped).map(({ node }) => node.id);
   if (failed.length > 0 || replicas.length - stopped.length >= k) return failed;
   return [
     `commits will need ${plural(k, "acknowledgement")}, but replication is stopped on ` +

@@ -40,7 +40,7 @@ export class ChangeCounts {
   #next: { readonly term: number; readonly since: number } | null = null;
 
   /** `changes` is ordered newest first. */
-  seen(cluster: string | null, changes: readonly Change[], at: number): void {
+  observe(cluster: string | null, changes: readonly Change[], at: number): void {
     if (cluster !== this.#cluster) {
       this.#cluster = cluster;
       this.#countedTerm = changes[0]?.term ?? 0;

@@ -31,30 +31,30 @@ function counted(counts: ChangeCounts): Readonly<Record<string, number>> {
 Deno.test("a change is counted once, with the former leader's cause or after a minute without it", () => {
   const counts = new ChangeCounts();
   const known = [change(2, "silence"), change(1, "founding", { before: null })];
-  counts.seen("c", known, 0);
+  counts.observe("c", known, 0);
   assert.deepEqual(counted(counts), {}, "what was before the first look is no increase");
-  counts.seen("c", [change(3, "named"), ...known], 1_000);
+  counts.observe("c", [change(3, "named"), ...known], 1_000);
   assert.deepEqual(counted(counts), {});
-  counts.seen("c", [change(3, "server_unavailable"), ...known], 16_000);
-  counts.seen("c", [change(3, "server_unavailable"), ...known], 31_000);
+  counts.observe("c", [change(3, "server_unavailable"), ...known], 16_000);
+  counts.observe("c", [change(3, "server_unavailable"), ...known], 31_000);
   assert.deepEqual(counted(counts), { server_unavailable: 1 });
 
   const later = [change(5, "handed_over"), change(4, "silence"), change(3, "server_unavailable")];
-  counts.seen("c", later, 40_000);
-  counts.seen("c", later, 99_000);
+  counts.observe("c", later, 40_000);
+  counts.observe("c", later, 99_000);
   assert.deepEqual(counted(counts), { server_unavailable: 1 });
-  counts.seen("c", later, 100_000);
+  counts.observe("c", later, 100_000);
   assert.deepEqual(counted(counts), { server_unavailable: 1, silence: 1, handed_over: 1 });
   // The history drops its oldest records, but a counter never decreases.
-  counts.seen("c", [], 101_000);
+  counts.observe("c", [], 101_000);
   assert.deepEqual(counted(counts), { server_unavailable: 1, silence: 1, handed_over: 1 });
 });
 
 Deno.test("the terms of a different cluster are counted separately", () => {
   const counts = new ChangeCounts();
-  counts.seen("c", [change(90, "silence")], 0);
-  counts.seen("d", [change(2, "silence")], 1_000);
-  counts.seen("d", [change(3, "handed_over"), change(2, "silence")], 2_000);
+  counts.observe("c", [change(90, "silence")], 0);
+  counts.observe("d", [change(2, "silence")], 1_000);
+  counts.observe("d", [change(3, "handed_over"), change(2, "silence")], 2_000);
   assert.deepEqual(counted(counts), { handed_over: 1 });
 });
 

@@ -80,7 +80,7 @@ function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
 
 /** Only the leader hears from all other members. */
 function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
-  const { margin, away, mysql: { semiSync } } = status;
+  const { margin: tolerance, away: downtime, mysql: { semiSync } } = status;
   const needed = semiSync.source ? semiSync.k : 0;
   return [
     gauge(
@@ -97,12 +97,12 @@ function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
     gauge(
       "xenon_margin_losses",
       "Node failures that the cluster can still tolerate without losing data.",
-      margin.losses,
+      tolerance.losses,
     ),
     gauge(
       "xenon_margin_reason",
       "1 for each reason that lowers the failure tolerance, with the affected voter.",
-      present(margin.reasons.map(({ name: reason, node }) => ({ reason, node: node ?? "" }))),
+      present(tolerance.reasons.map(({ name: reason, node }) => ({ reason, node: node ?? "" }))),
     ),
     gauge(
       "xenon_commit_throttle_seconds",
@@ -112,7 +112,7 @@ function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
     gauge(
       "xenon_writes_away_estimate_seconds",
       "Estimated write downtime if the primary's host failed now.",
-      away === null ? null : away.ms / 1_000,
+      downtime === null ? null : downtime.ms / 1_000,
     ),
   ];
 }

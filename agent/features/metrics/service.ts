@@ -37,7 +37,7 @@ export function openMetrics(
     text: () => {
       const status = node.status();
       const changes = history.changes(status.cluster ?? "");
-      counts.seen(status.cluster, changes, clock.now());
+      counts.observe(status.cluster, changes, clock.now());
       return expose([
         ...nodeMetrics({ status, state: node.state, open: node.isWritable() }),
         addressMetric(vip),
@@ -57,11 +57,11 @@ export function openMetrics(
 
 function addressMetric(vip: MetricSources["vip"]): Metric {
   const { address } = vip;
-  const held = [{ value: Number(vip.holds()), labels: { address } }];
+  const samples = [{ value: Number(vip.holds()), labels: { address } }];
   return gauge(
     "xenon_address_held",
     "1 while this host has the virtual IP.",
-    address === "" ? [] : held,
+    address === "" ? [] : samples,
   );
 }
 

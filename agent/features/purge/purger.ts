@@ -76,7 +76,7 @@ const purgedEarly =
 
 export class BinlogPurger {
   readonly #options: PurgeOptions;
-  #held: string | null = null;
+  #blocker: string | null = null;
   /** The unreachable member that blocks the purge, if any. */
   #unreachable: string | null = null;
   /** The previous round's target, which has now waited one interval. */
@@ -102,8 +102,8 @@ export class BinlogPurger {
   }
 
   /** What blocks the purge of otherwise removable files, or null. */
-  get held(): string | null {
-    return this.#held;
+  get blocker(): string | null {
+    return this.#blocker;
   }
 
   /** A warning for the status, for as long as the binary logs do not cover the retention. */
@@ -176,7 +176,7 @@ export class BinlogPurger {
     const reports = await this.#ask(members, own);
     if (reports.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
-    const { expired, removable: unheld, forSpace, ...forecast } = await this.#retention(logs);
+    const { expired, removable: unretained, forSpace, ...forecast } = await this.#retention(logs);
     const absent = reports.filter((member) => member.absent).map(({ id }) => id);
     this.#unreachable = absent[0] ?? null;
     this.#options.reportFindings("purge", keptForMember(this.#unreachable, forecast.leftMs));
@@ -187,8 +187,8 @@ export class BinlogPurger {
     );
     const replicated = this.#replicated(logs, own);
     // Free disk space matters more than a complete archive or a standby.
-    const removable = Math.min(unheld, Math.max(Math.min(released, replicated), forSpace));
-    if (removable === 0 && Math.min(unheld, logs.length - 2) > 0) {
+    const removable = Math.min(unretained, Math.max(Math.min(released, replicated), forSpace));
+    if (removable === 0 && Math.min(unretained, logs.length - 2) > 0) {
       return this.#keep(released === 0 ? notArchived : notReplicated);
     }
     const copied = this.#options.clock.now() - this.#copiedAt < joinMs;
@@ -208,7 +208,7 @@ export class BinlogPurger {
     const order = logs.map(({ name }) => name);
     const pending = order.indexOf(this.#pendingTarget ?? "");
     const due = Math.min(pending, order.indexOf(plan.to));
-    this.#held = null;
+    this.#blocker = null;
     this.#pendingTarget = plan.to;
     if (due <= 0) return;
     const to = order[due] ?? "";
@@ -293,10 +293,10 @@ export class BinlogPurger {
   }
 
   #keep(reason: string | null): void {
-    if (reason !== null && reason !== this.#held) {
+    if (reason !== null && reason !== this.#blocker) {
       this.#options.log.write("warning", `Binary logs are kept: ${reason}`, {});
     }
-    this.#held = reason;
+    this.#blocker = reason;
     this.#pendingTarget = null;
   }
 

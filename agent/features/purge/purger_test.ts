@@ -125,12 +125,12 @@ Deno.test("an unreachable member blocks the purge, with one warning", async () =
   await world.rounds.round();
   await world.rounds.round();
   assert.deepEqual(world.names, ["1", "2", "3", "4", "5"]);
-  assert.equal(world.rounds.held, "the position of c is unknown: no answer");
+  assert.equal(world.rounds.blocker, "the position of c is unknown: no answer");
   assert.equal(world.logged.length, 1);
   world.executed.c = 45;
   // The interval starts again.
   await world.rounds.round();
-  assert.deepEqual([world.names.length, world.rounds.held], [5, null]);
+  assert.deepEqual([world.names.length, world.rounds.blocker], [5, null]);
   await world.rounds.round();
   assert.deepEqual(world.names, ["4", "5"]);
 });
@@ -143,7 +143,7 @@ Deno.test("nothing is purged during a rebuild or backup, or for an hour afterwar
   await world.rounds.round();
   await world.rounds.round();
   assert.deepEqual(world.names.length, 5);
-  assert.match(world.rounds.held ?? "", /recently rebuilt or backed up/);
+  assert.match(world.rounds.blocker ?? "", /recently rebuilt or backed up/);
   world.clock.freeze(3_600_000);
   await world.rounds.round();
   await world.rounds.round();
@@ -163,7 +163,7 @@ Deno.test("nothing is purged or logged if purging is off or the node is not a me
     change(world);
     await world.rounds.round();
     await world.rounds.round();
-    assert.deepEqual([world.names.length, world.rounds.held], [5, null]);
+    assert.deepEqual([world.names.length, world.rounds.blocker], [5, null]);
   }
 });
 
@@ -183,7 +183,7 @@ Deno.test("files stay for the retention, counted from their last write", async (
     writtenAt: world.clock.now() - (3.5 - index) * dayMs,
   }));
   assert.deepEqual(await twoRounds(world), ["2", "3", "4", "5"]);
-  assert.deepEqual([world.rounds.held, world.rounds.notes], [null, []]);
+  assert.deepEqual([world.rounds.blocker, world.rounds.notes], [null, []]);
   world.clock.freeze(dayMs);
   assert.deepEqual(await twoRounds(world), ["3", "4", "5"]);
 });
@@ -224,10 +224,10 @@ Deno.test("the warning is cleared when the unreachable member is back or removed
     await world.rounds.round();
     world.rounds.start();
     await world.clock.advance(6_000);
-    assert.match(world.rounds.held ?? "", /the position of c is unknown/);
+    assert.match(world.rounds.blocker ?? "", /the position of c is unknown/);
     comesBack(world);
     await world.clock.advance(6_000);
-    assert.deepEqual([world.rounds.held, world.names.length], [null, 5]);
+    assert.deepEqual([world.rounds.blocker, world.names.length], [null, 5]);
     world.rounds.stop();
     assert.equal(world.clock.waiting, 0);
   }

@@ -21,7 +21,7 @@ import { parseJson } from "../../../lib/json.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../../base/state/store.ts";
-import { probeServer, runStep } from "./steps.ts";
+import { probeServer, runReleaseStep } from "./steps.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { callEach } from "../../base/schemas/calls.ts";
 import type { AgentContext, Context, RunningNode } from "../context.ts";
@@ -154,7 +154,7 @@ export class Release {
       : this.#recordOf(params.plan);
     if (finished) return { changes: [], manual: [] };
     if (!dryRun) await this.#requireNoQuorum(this.#recordOf(plan));
-    const report = await runStep(this.#parts, { plan, step, dryRun });
+    const report = await runReleaseStep(this.#parts, { plan, step, dryRun });
     // Again, in case the host has rebooted since.
     if (address && !dryRun) await vip.keep();
     const kept = address ? [`keep the virtual IP ${vip.address} without a lease`] : [];

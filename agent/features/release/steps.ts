@@ -52,7 +52,7 @@ export function probeServer(
 }
 
 /** Idempotent. */
-export function runStep(
+export function runReleaseStep(
   parts: StepParts,
   { plan, step, dryRun }: StepParams,
 ): Promise<ChangeReport> {

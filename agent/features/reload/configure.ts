@@ -32,7 +32,7 @@ type Request = Params<"node.configure"> & { readonly onWritten?: () => void };
 export type Configure = (request: Request) => Promise<Returned<"node.configure">>;
 
 /** The files are written first, so that the configuration never names a missing one. */
-export async function configure(
+export async function configureMember(
   { path, logger, reload, check = checkFiles }: SetSettingParts,
   { settings, files, write, onWritten }: Request,
 ): Promise<Returned<"node.configure">> {

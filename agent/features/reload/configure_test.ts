@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { configure } from "./configure.ts";
+import { configureMember } from "./configure.ts";
 
 Deno.test("another host can place secrets, but no command, path or second backup key", async () => {
   const directory = Deno.makeTempDirSync({ prefix: "xenon-configure-" });
@@ -9,7 +9,7 @@ Deno.test("another host can place secrets, but no command, path or second backup
   Deno.writeTextFileSync(path, '[mysql]\npasswd = "former"\n');
   const check = () => Promise.resolve({ problems: [], warnings: [] });
   const call = (request: object) =>
-    configure({ path, check, reload: check, logger: { write() {} } }, {
+    configureMember({ path, check, reload: check, logger: { write() {} } }, {
       settings: {},
       files: {},
       write: true,

@@ -9,7 +9,7 @@ import type { SettingAnswer } from "../../base/schemas/node.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { checkFiles } from "./check_files.ts";
-import { type Configure, configure, type SetSettingParts } from "./configure.ts";
+import { type Configure, configureMember, type SetSettingParts } from "./configure.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import { editSetting, readWanted } from "../../base/config/config_edit.ts";
 import { replaceInPlace } from "../../../lib/files.ts";
@@ -22,7 +22,7 @@ type SetRequest = Params<"node.set">;
 export function configEditor(parts: SetSettingParts) {
   // Calls run one at a time, because each writes the whole file.
   const queued = serialQueue();
-  const edit: Configure = (request) => queued(() => configure(parts, request));
+  const edit: Configure = (request) => queued(() => configureMember(parts, request));
   const methods: RpcMethods = serve({
     "node.set": (request) => queued(() => set(parts, request)),
     "node.configure": (request) => refusing(() => edit(request)),

@@ -132,51 +132,53 @@ class ClusterRestart {
     if (expired) throw new Error("The agent restarted over an hour after the last step began");
     while (true) {
       const inSync = caughtUp();
-      const { seen, next } = await this.#retry((seen) => this.#nextMember(seen, inSync));
+      const { gathered, next } = await this.#retry((gathered) =>
+        this.#nextMember(gathered, inSync)
+      );
       if (next === undefined) return await this.#save({ finished: true });
-      if (next.role === "LEADER" && hasSuccessor(seen)) await this.#switchOver(next.id);
+      if (next.role === "LEADER" && hasSuccessor(gathered)) await this.#switchOver(next.id);
       else await this.#restart(next);
     }
   }
 
   /** The next member, once the cluster can do without it. There is none after the last. */
-  async #nextMember(seen: Gathered, inSync: Condition) {
+  async #nextMember(gathered: Gathered, inSync: Condition) {
     const { remaining, restarted } = this.#progress;
-    const gone = remaining.find((id) => !seen.view.members.includes(id));
+    const gone = remaining.find((id) => !gathered.view.members.includes(id));
     if (gone !== undefined) return fault(`${gone} is no longer a member`);
-    const [job] = await runningJobs(this.#options.cluster, seen, this.#task.number);
+    const [job] = await runningJobs(this.#options.cluster, gathered, this.#task.number);
     if (job !== undefined && remaining.length > 0) {
       // Two cluster restarts would wait for each other.
       return (job.kind === restartKinds.cluster ? fault : work)(describeJob(job));
     }
-    const [next] = restartOrder(seen, remaining);
-    if (next !== undefined && isServerDown(next)) return { seen, next };
-    const nodes = seen.nodes.filter(({ id }) =>
-      id === seen.view.leader || (id !== next?.id && !this.#request.skip.includes(id))
+    const [next] = restartOrder(gathered, remaining);
+    if (next !== undefined && isServerDown(next)) return { gathered, next };
+    const nodes = gathered.nodes.filter(({ id }) =>
+      id === gathered.view.leader || (id !== next?.id && !this.#request.skip.includes(id))
     );
     const ineligible = statusesOf(nodes).find((status) =>
       restarted.includes(status.id) && hasReason(status, "server_unfit", "server_unavailable")
     );
     const [problem] = [
-      primaryServesClients(seen),
-      ...nodes.map((node) => unhealthy(node, seen.view)),
+      primaryServesClients(gathered),
+      ...nodes.map((node) => unhealthy(node, gathered.view)),
       ineligible &&
       `${ineligible.id} could not be promoted: ${oneLine(ineligible.unfit?.sentence ?? "")}`,
-    ].filter((one) => typeof one === "string");
+    ].filter((message) => typeof message === "string");
     if (problem !== undefined) return fault(problem);
     const uncertain = statusesOf(nodes).find((status) =>
-      seen.view.voters.includes(status.id) && hasReason(status, "transactions_uncertain")
+      gathered.view.voters.includes(status.id) && hasReason(status, "transactions_uncertain")
     );
-    const behind = uncertain ? `${uncertain.id} is catching up` : inSync({ ...seen, nodes });
-    return behind === null ? { seen, next } : work(behind);
+    const behind = uncertain ? `${uncertain.id} is catching up` : inSync({ ...gathered, nodes });
+    return behind === null ? { gathered, next } : work(behind);
   }
 
   async #switchOver(from: string): Promise<void> {
     const { cluster, clock } = this.#options;
-    const { plan } = await this.#retry(async (seen) => {
-      if (seen.view.leader !== from) return { plan: null };
+    const { plan } = await this.#retry(async (gathered) => {
+      if (gathered.view.leader !== from) return { plan: null };
       try {
-        const best = await planSwitchover(cluster, seen, undefined);
+        const best = await planSwitchover(cluster, gathered, undefined);
         const warmed = best.successors.find(({ id, refused }) => id === this.#warmed && !refused);
         return { plan: { ...best, to: warmed?.id ?? best.to } };
       } catch (error) {
@@ -276,13 +278,13 @@ class ClusterRestart {
   }
 
   /** Repeats `attempt` with a new view of the cluster for as long as it returns a delay. */
-  async #retry<T extends object>(attempt: (seen: Gathered) => Promise<T | Delay>): Promise<T> {
+  async #retry<T extends object>(attempt: (gathered: Gathered) => Promise<T | Delay>): Promise<T> {
     const { cluster, clock } = this.#options;
     const { signal, report } = this.#task;
     let [healthyAt, reportedAt] = [clock.now(), clock.now()];
     for (;; await waitUnless(signal, clock, pollMs)) {
-      const seen = await gatherCluster(cluster, restartCallMs);
-      const result = seen.view === null ? fault("no agent responds") : await attempt(seen);
+      const gathered = await gatherCluster(cluster, restartCallMs);
+      const result = gathered.view === null ? fault("no agent responds") : await attempt(gathered);
       signal.throwIfAborted();
       if (!("message" in result)) return result;
       if (result.kind === "work") healthyAt = clock.now();

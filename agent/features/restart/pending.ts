@@ -108,7 +108,9 @@ export class PendingRestart {
     if (v.is(startSchema, stored) && stored.incarnation === incarnation) return stored;
     const uptimeMs = parseFloat(Deno.readTextFileSync("/proc/uptime")) * 1_000;
     const startedAt = date() - uptimeMs + Number(startTime) * tickMs;
-    const edited = (await statAll(pathsOf(written))).some((one) => Number(one?.ctime) > startedAt);
+    const edited = (await statAll(pathsOf(written))).some((file) =>
+      Number(file?.ctime) > startedAt
+    );
     const options = edited
       ? inferStartOptions(written.options, await readGlobals(this.#context))
       : written.options;
@@ -134,7 +136,7 @@ function statAll(paths: readonly string[]): Promise<(Deno.FileInfo | null)[]> {
 
 /** A text that changes with any of the files. */
 async function fingerprintOf(paths: readonly string[]): Promise<string> {
-  return (await statAll(paths)).map((one) => [one?.ino, one?.size, one?.mtime?.getTime()]).join(
+  return (await statAll(paths)).map((file) => [file?.ino, file?.size, file?.mtime?.getTime()]).join(
     " ",
   );
 }

@@ -83,18 +83,19 @@ async function refuseUnsafe(
   if (config.raft.witness) throw new Error("A witness has no MySQL server");
   const problems = await hostProblems(options, upgrade);
   if (problems.length === 0) await waitUntilUpOrDown(options, task);
-  const seen = await gatherCluster(cluster, restartCallMs);
-  if (seen.view === null) throw new Error("Cannot read the cluster's status: run xenon why");
-  const jobs = await runningJobs(cluster, seen, number);
+  const gathered = await gatherCluster(cluster, restartCallMs);
+  if (gathered.view === null) throw new Error("Cannot read the cluster's status: run xenon why");
+  const jobs = await runningJobs(cluster, gathered, number);
   // A rebuild may be copying from this server.
   const conflicts = jobs.filter((job) =>
     isRestart(job) ? job.node !== coordinator : job.kind === "rebuild" && !force
   );
   problems.push(...conflicts.map(describeJob));
-  const isUnmanagedPrimary = seen.view.cluster === null && seen.view.mysql.option === "READWRITE";
+  const isUnmanagedPrimary = gathered.view.cluster === null &&
+    gathered.view.mysql.option === "READWRITE";
   const outage = isUnmanagedPrimary
     ? "It is writable, and is in no cluster that could take over"
-    : writeOutage(seen, self);
+    : writeOutage(gathered, self);
   if (outage !== null && !force) problems.push(`${outage}; --force accepts that`);
   if (problems.length > 0) throw new Error(`MySQL was not stopped: ${problems.join("; ")}`);
 }

@@ -97,11 +97,11 @@ function suppression(options: ServerVariables): string | null {
 
 function lastRunOf(text: string): string {
   const lines = text.split("\n");
-  return lines.slice(lines.findLastIndex((one) => readyLine.test(one)) + 1).join("\n");
+  return lines.slice(lines.findLastIndex((line) => readyLine.test(line)) + 1).join("\n");
 }
 
 function forcedIn(text: string, log: string): string | null {
-  const line = text.split("\n").findLast((one) => forcedLine.test(one));
+  const line = text.split("\n").findLast((line) => forcedLine.test(line));
   if (line === undefined) return null;
   const at = /\d{4}-\d\d-\d\d[T ][\d:.]+\w*/.exec(line)?.[0] ?? "an unknown time";
   const name = JSON.stringify(log);

@@ -109,8 +109,8 @@ export function laterLeader(
 }
 
 /** Whether the stopped server may start now. Pure. */
-export function mayStart(protocol: Config, state: State, seen: Others & Waited): MayStart {
-  const { deadMs, ableMs = deadMs, heard, able = heard, restarting = [], led = false } = seen;
+export function mayStart(protocol: Config, state: State, situation: Others & Waited): MayStart {
+  const { deadMs, ableMs = deadMs, heard, able = heard, restarting = [], led = false } = situation;
   const { lastLeader, membership, term } = state.durable;
   if (membership === null || lastLeader?.id !== protocol.id) return "start";
   // After a forced failover, the later leader may lack transactions that clients saw committed.
@@ -120,7 +120,7 @@ export function mayStart(protocol: Config, state: State, seen: Others & Waited):
   // Without semi-sync there are no unacknowledged transactions.
   if (k === 0) return "start";
   // The leader need not be writable yet: with a witness, its promotion needs this server.
-  if (laterLeader(protocol, state, seen.later ?? null) !== null) return "rewind";
+  if (laterLeader(protocol, state, situation.later ?? null) !== null) return "rewind";
   const others = otherVoters(membership, protocol.id);
   const reachable = others.filter((id) => heard.includes(id)).length;
   // This server is needed only if it completes a majority. A later term shows that a majority
@@ -134,7 +134,7 @@ export function mayStart(protocol: Config, state: State, seen: Others & Waited):
   // The others could elect a leader during this server's start, which would commit transactions
   // that they lack. Only a rebuild removes those.
   const soon = others.filter((id) => restarting.includes(id)).length;
-  return votes + soon >= q && deadMs < (seen.ahead ? usualStartMsMax : shortWaitMs)
+  return votes + soon >= q && deadMs < (situation.ahead ? usualStartMsMax : shortWaitMs)
     ? "wait"
     : "start";
 }

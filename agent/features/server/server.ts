@@ -149,7 +149,9 @@ export function serverPort(server: MysqlServer): Server {
     newestBinlog: newestLogFile,
     disksWork: async (binlogBase) => {
       const directories = [dirname(binlogBase), (await server.paths()).dataDirectory];
-      return (await Promise.all(directories.map((one) => disks.works(one)))).every(Boolean);
+      return (await Promise.all(directories.map((directory) => disks.works(directory)))).every(
+        Boolean,
+      );
     },
     emptyDataDirectory: () => directoryIf(holdsNoData),
     fullDataDirectory: () => directoryIf(isFull),

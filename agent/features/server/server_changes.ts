@@ -75,12 +75,12 @@ export class ServerSession {
     const planned = plan(facts);
     const changes: string[] = [];
     const manual = manualIn(planned);
-    for (const change of planned.filter((one) => one.kind === "statement")) {
+    for (const change of planned.filter((step) => step.kind === "statement")) {
       const refusal = dryRun ? null : await this.#run(change);
       if (refusal === null) changes.push(change.shown ?? change.sql);
       else manual.push(refusal);
     }
-    const lines = planned.filter((one) => one.kind === "line");
+    const lines = planned.filter((change) => change.kind === "line");
     if (lines.length === 0 || ownFile === null) return { changes, manual };
     if (dryRun || await writeOwnFile(ownFile, lines)) {
       changes.push(...lines.map(({ name, value }) => `write "${name} = ${value}" to ${ownFile}`));
@@ -117,7 +117,7 @@ export class ServerSession {
     const [row = {}] = await this.query(queries.loaded);
     if (!flag(row, "loaded")) return null;
     const rows = await this.query(queries.variables);
-    return new Map(rows.map((one) => [text(one, "name"), text(one, "value", "")]));
+    return new Map(rows.map((variable) => [text(variable, "name"), text(variable, "value", "")]));
   }
 }
 

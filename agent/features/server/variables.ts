@@ -18,7 +18,7 @@ const names = [
   ...["binlog_format", "binlog_row_image", "binlog_expire_logs_seconds", "gtid_mode"],
 ];
 
-export async function readVariables(config: Config): Promise<Record<string, string>> {
+export async function readComparedVariables(config: Config): Promise<Record<string, string>> {
   const sql = `SHOW GLOBAL VARIABLES WHERE Variable_name IN (${
     names.map((name) => `'${name}'`).join(", ")
   })`;

@@ -26,7 +26,7 @@ export interface VariablesContext extends AgentContext {
 /** Calls of `write`, `refresh` and `synchronize` must not overlap. */
 export class ClusterVariables {
   readonly #context: VariablesContext;
-  #seen: Pick<MemberVariables, "running" | "problems"> = { running: null, problems: {} };
+  #server: Pick<MemberVariables, "running" | "problems"> = { running: null, problems: {} };
 
   constructor(context: VariablesContext) {
     this.#context = context;
@@ -37,7 +37,7 @@ export class ClusterVariables {
     const [number, cluster] = config.mysql.variablesRevision.split("@");
     // A host that comes from another cluster must not pass that cluster's list on.
     const revision = cluster === this.#cluster ? Number(number) : 0;
-    return { variables, revision, pending, ...this.#seen };
+    return { variables, revision, pending, ...this.#server };
   }
 
   get #cluster(): string | null {
@@ -88,7 +88,7 @@ export class ClusterVariables {
       const globals = await administration.globals(
         names.filter((name) => !byRole.includes(name) && variableRefusal(name, "0") === null),
       );
-      this.#seen = {
+      this.#server = {
         running: {
           ...Object.fromEntries(globals),
           ...globals.get("time_zone") === "SYSTEM" &&
@@ -96,7 +96,7 @@ export class ClusterVariables {
         },
         problems: appliedVariables.problems(globals),
       };
-    } else this.#seen = { running: null, problems: {} };
+    } else this.#server = { running: null, problems: {} };
     return this.current;
   }
 
@@ -109,7 +109,7 @@ export class ClusterVariables {
       params: {},
       deadlineMs: 2_000,
     });
-    return new Map(answers.flatMap((one) => "ok" in one ? [[one.id, one.ok]] : []));
+    return new Map(answers.flatMap((answer) => "ok" in answer ? [[answer.id, answer.ok]] : []));
   }
 
   async synchronize(others: ReadonlyMap<string, MemberVariables>): Promise<void> {
@@ -127,7 +127,7 @@ export class ClusterVariables {
   }
 
   #report(findings: readonly Finding[]): void {
-    const warnings = findings.slice(0, 20).map((one) => ({ ...one, countsAt: Infinity }));
+    const warnings = findings.slice(0, 20).map((finding) => ({ ...finding, countsAt: Infinity }));
     nodeOf(this.#context).reportFindings("variables", warnings);
   }
 

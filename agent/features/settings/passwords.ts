@@ -55,7 +55,7 @@ export class PasswordRotation {
     if (step === "apply") return await this.#apply(request);
     if (step === "finish") return await this.#finish(request);
     if (step === "use" && request.account === "admin") await this.#keepPrevious(request);
-    const others = this.#ring(request).all.filter((one) => one !== password && one !== "");
+    const others = this.#ring(request).all.filter((known) => known !== password && known !== "");
     await this.#store(request, step === "use" ? [password, ...others] : [...others, password]);
     return {};
   }
@@ -74,10 +74,10 @@ export class PasswordRotation {
     if (request.account === "replication") {
       return { login: { accounts: config.replication.user, hasPassword: all[0] !== "" } };
     }
-    const strict = own.find((one) => one.hasPassword && one.attemptsMax <= all.length);
+    const strict = own.find((account) => account.hasPassword && account.attemptsMax <= all.length);
     if (strict) throw new Error(`${strict.name} needs FAILED_LOGIN_ATTEMPTS above ${all.length}`);
     const accounts = own.map(({ name, plugin }) => `${name} (${plugin})`).join(" and ");
-    return { login: { accounts, hasPassword: own.every((one) => one.hasPassword) } };
+    return { login: { accounts, hasPassword: own.every((account) => account.hasPassword) } };
   }
 
   async #apply({ account, password }: Request): Promise<Answer> {
@@ -87,8 +87,8 @@ export class PasswordRotation {
     const names = account === "admin"
       ? (await this.#ownAccounts()).map(({ name }) => name)
       : (node.state.durable.membership?.members ?? []).filter(({ kind }) => kind !== "witness")
-        .map((one) =>
-          quoteAccount(replicationAccount(config.replication.user, replicaOf(one)), "%")
+        .map((member) =>
+          quoteAccount(replicationAccount(config.replication.user, replicaOf(member)), "%")
         );
     return { executed: await administration.replacePassword(names, password) };
   }

@@ -48,8 +48,8 @@ export class ServerVariable {
     const refusal = variableRefusal(name, value);
     if (refusal !== null) throw new Error(refusal);
     if (
-      [...mysql.leaderSysvars.settings, ...mysql.followerSysvars.settings].some((one) =>
-        one.name === name
+      [...mysql.leaderSysvars.settings, ...mysql.followerSysvars.settings].some((setting) =>
+        setting.name === name
       )
     ) {
       throw new Error(`${name} is set by mysql.master-sysvars or mysql.slave-sysvars`);
@@ -122,7 +122,7 @@ export class ServerVariable {
     const option = lines[0].name;
     const args = [
       "--no-defaults",
-      ...lines.map((one) => `--${one.name}=${one.value}`),
+      ...lines.map((line) => `--${line.name}=${line.value}`),
       "--verbose",
       "--help",
     ];

@@ -41,7 +41,7 @@ async function lacking({ administration }: SiteContext, gtids: string) {
 }
 
 /** Returns the final GTID set. Agents of 0.4.0 send no ticket, and have not prepared `skip`. */
-export async function demote(
+export async function demoteSite(
   context: SiteContext,
   { cluster, follow, ticket }: Params<"site.demote">,
 ): Promise<Result<"site.demote">> {

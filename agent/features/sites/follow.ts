@@ -30,7 +30,14 @@ import { planFollow, readSummary, type ServerSummary } from "./follow_plan.ts";
 import { missingTables } from "./missing_tables.ts";
 import { seedOptions, seedRequest } from "./seed.ts";
 import { decodeSiteAccess, sitePeers } from "./site_peers.ts";
-import { call, findLeader, identifyAgent, readMembers, readMs, sourceServer } from "./source.ts";
+import {
+  call,
+  findLeader,
+  identifyAgent,
+  readMemberStatuses,
+  readMs,
+  sourceServer,
+} from "./source.ts";
 import { findReused, onlyCopy } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
 import { dataNotes, ownOrigins } from "./own_data.ts";
@@ -146,8 +153,8 @@ export class FollowJob {
       );
     }
     using peers = leader && sitePeers(this.#context, request.site);
-    const members = await readMembers(context.peers, ids);
-    const sourceMembers = leader && peers && await readMembers(peers, leader.members);
+    const members = await readMemberStatuses(context.peers, ids);
+    const sourceMembers = leader && peers && await readMemberStatuses(peers, leader.members);
     const unsupported = featureRefusal([...members, ...sourceMembers ?? []], "standby");
     if (unsupported !== null) throw new Error(`Cannot follow the source: ${unsupported}`);
     const local = await readSummary(context.query);
@@ -345,7 +352,7 @@ export class FollowJob {
     const accepted = [...subtract(local.executed, source.executed).sources.keys()];
     const own = [...new Set([...ownOrigins(this.#context), ...accepted])].slice(0, ownMax);
     const { verified, ...notes } = dataNotes(record);
-    const stays = addresses.some((one) => record.upstream?.addresses.includes(one));
+    const stays = addresses.some((address) => record.upstream?.addresses.includes(address));
     const holds = verified && (stays || verified.result === "different");
     await standby.follow(
       { ...this.#request, cluster: leader?.cluster ?? null, addresses, own },

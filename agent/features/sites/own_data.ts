@@ -8,7 +8,7 @@ export type DataNotes = Pick<Access, "diverged" | "verified">;
 /** The UUIDs under which this cluster is known to have committed. */
 export function ownOrigins({ store }: Pick<AgentContext, "store">): readonly string[] {
   const { membership, checked, origin } = store.current.durable;
-  const known = [membership?.cluster ?? "", origin, ...checked.map((one) => one.origin)];
+  const known = [membership?.cluster ?? "", origin, ...checked.map((check) => check.origin)];
   return [...new Set([...known, ...membership?.access?.upstream?.own ?? []])].filter(Boolean);
 }
 

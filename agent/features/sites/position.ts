@@ -38,8 +38,8 @@ async function recordStandby(
 ): Promise<void> {
   const seenAt = date();
   const all = recentStandbys(store.current.memory.standbys, seenAt);
-  const known = all.find((one) => one.cluster === standby.cluster);
-  const others = all.filter((one) => one !== known);
+  const known = all.find((stored) => stored.cluster === standby.cluster);
+  const others = all.filter((stored) => stored !== known);
   if (executed === null) return known && await store.remember({ standbys: others });
   const isRecent = known !== undefined && Math.abs(seenAt - known.seenAt) < recordEveryMs;
   if (isRecent && known.serverUuid === standby.serverUuid) return;

@@ -53,7 +53,7 @@ const quietMs = 400;
 /** The whole call must end within 30 s. */
 const readRowsMs = 12_000;
 
-export async function promote(
+export async function promoteSite(
   context: SiteContext,
   { force, dryRun }: Params<"site.promote">,
   signal: AbortSignal,
@@ -404,10 +404,12 @@ async function savedRelayLogs({ context, members }: Promotion): Promise<readonly
   return answers.flatMap((answer) =>
     "failed" in answer
       ? [`warning: cannot ask ${answer.id} for saved relay logs`]
-      : answer.ok.saved.map((one) => ({
-        ...one,
-        gtids: minus(one.gtids, executed),
+      : answer.ok.saved.map((saved) => ({
+        ...saved,
+        gtids: minus(saved.gtids, executed),
       }))
-        .filter(({ gtids }) => gtids !== "").map((one) => `${describeSaved(one)} on ${answer.id}`)
+        .filter(({ gtids }) => gtids !== "").map((saved) =>
+          `${describeSaved(saved)} on ${answer.id}`
+        )
   );
 }

@@ -93,7 +93,7 @@ export class Replicator implements Disposable {
   #checked: { readonly at: number; readonly executed: string; readonly stopped?: boolean } | null =
     null;
   /** The start of a plain source on this clock, and what it had sent at the last check. */
-  #seen: { readonly startedAt: number; readonly sent: string } | null = null;
+  #sourceRun: { readonly startedAt: number; readonly sent: string } | null = null;
   /** What an earlier process of the source had sent. It is compared once it is applied. */
   #uncompared: string | null = null;
 
@@ -355,12 +355,12 @@ export class Replicator implements Disposable {
     const restarted = uptimeMs < clock.now() - at + uptimeErrorMs;
     const reconnects = receiver === "stopped" && this.#tracker === null && !this.#checked?.stopped;
     // A receiver that reconnected by itself has since received transactions of the new history.
-    const [seen, startedAt] = [this.#seen, clock.now() - uptimeMs];
-    if (seen && Math.abs(seen.startedAt - startedAt) > uptimeErrorMs) {
-      this.#uncompared ??= seen.sent;
+    const [before, startedAt] = [this.#sourceRun, clock.now() - uptimeMs];
+    if (before && Math.abs(before.startedAt - startedAt) > uptimeErrorMs) {
+      this.#uncompared ??= before.sent;
     }
     if (this.#tracker === null) {
-      this.#seen = { startedAt, sent: plus(facts.executed, facts.upstream?.received ?? "") };
+      this.#sourceRun = { startedAt, sent: plus(facts.executed, facts.upstream?.received ?? "") };
     }
     const due = [this.#uncompared ?? []].flat().filter((sent) =>
       minus(sent, facts.executed) === ""

@@ -11,8 +11,8 @@ import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { JobKind, Jobs } from "../jobs/jobs.ts";
 import { primaryState, type SiteContext } from "./context.ts";
 import { FollowJob } from "./follow.ts";
-import { demote, demoteFormer, prepareDemotion } from "./demote.ts";
-import { promote } from "./promote.ts";
+import { demoteFormer, demoteSite, prepareDemotion } from "./demote.ts";
+import { promoteSite } from "./promote.ts";
 import { decodeSiteAccess } from "./site_peers.ts";
 import { recordVerification, upstreamReference } from "./verify_upstream.ts";
 
@@ -70,7 +70,7 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
         return { number: await jobs().submit("follow", { dryRun: request.dryRun, sealed }) };
       }),
     "site.promote": (params, { signal }) =>
-      refusing(() => promotions.run("promote", () => promote(context, params, signal))),
+      refusing(() => promotions.run("promote", () => promoteSite(context, params, signal))),
     "site.forget": () =>
       refusing(async () => {
         await primaryState(context).standby.forgetFormer();
@@ -79,7 +79,7 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
     "site.saved": () => refusing(saved),
     "site.verified": (params) => refusing(() => recordVerification(context, params)),
     "site.prepare": (params) => refusing(() => prepareDemotion(context, params)),
-    "site.demote": (params) => refusing(() => demote(context, params)),
+    "site.demote": (params) => refusing(() => demoteSite(context, params)),
   });
   return { kind, methods, upstream: () => upstreamReference(context) };
 }

@@ -99,7 +99,7 @@ export function call<M extends MethodName>(
 }
 
 /** Rejects unless every member responds. A witness has no `serverId`. */
-export async function readMembers(peers: Peers, ids: readonly string[]) {
+export async function readMemberStatuses(peers: Peers, ids: readonly string[]) {
   const answers = await callEach(peers, ids, {
     method: "node.status",
     params: {},

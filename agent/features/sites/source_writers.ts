@@ -43,13 +43,13 @@ export async function readWriters(
   own: readonly string[],
 ): Promise<Writers> {
   const found = { executed: "", problems: [] as string[], warnings: [] as string[] };
-  const seen = new Set(own);
+  const visited = new Set(own);
   const queue: Writer[] = [{ address: source, uuid: "", relation: "", remedy: "" }];
   for (const { address, uuid, relation, remedy } of queue) {
-    if (seen.has(uuid || address)) continue;
+    if (visited.has(uuid || address)) continue;
     const [name, query] = [address + relation, queryOf(address)];
     try {
-      if (seen.add(uuid || address).size > own.length + serversMax) {
+      if (visited.add(uuid || address).size > own.length + serversMax) {
         throw new Error("there are too many servers");
       }
       const [row = {}] = await query(
@@ -60,7 +60,7 @@ export async function readWriters(
       if (uuid !== "" && uuid !== text(row, "uuid")) {
         throw new Error("another server has that address");
       }
-      seen.add(text(row, "uuid"));
+      visited.add(text(row, "uuid"));
       found.executed = plus(
         plus(found.executed, text(row, "executed")),
         ownedOf(text(row, "owned", "")),

@@ -306,19 +306,19 @@ export class Standby {
     this.#setStatus({ error, lagSeconds: replicator.lagSeconds(facts) });
   }
 
-  #setStatus(seen: { readonly error: string | null; readonly lagSeconds: number | null }): void {
+  #setStatus(latest: { readonly error: string | null; readonly lagSeconds: number | null }): void {
     const { clock, reportFindings } = this.#options;
     const at = clock.now();
-    if (seen.error !== null) {
-      this.#failure = { message: seen.error, since: this.#failure?.since ?? at, at };
+    if (latest.error !== null) {
+      this.#failure = { message: latest.error, since: this.#failure?.since ?? at, at };
     } else if (at - (this.#failure?.at ?? at) >= recoveredMs) this.#failure = null;
     const failure = this.#failure;
     const { source = null, last = null, diverged = null } = this.#running?.replicator ?? {};
     const failed = failure !== null &&
       (diverged !== null || failure.at - failure.since >= toleratedMs);
-    const error = failed ? failure.message : seen.error;
+    const error = failed ? failure.message : latest.error;
     const state = failed ? "failed" : error === null ? "replicating" : "connecting";
-    this.#channel = { ...seen, source: source && formatEndpoint(source), state, error, last };
+    this.#channel = { ...latest, source: source && formatEndpoint(source), state, error, last };
     const advice =
       '; if its address, password or token has changed, run "xenon cluster follow" again';
     const message = `replication from the upstream is interrupted: ${error}${

@@ -26,13 +26,13 @@ export class ApplyRate {
   /** GTID sets are long, and rarely change on an idle server. */
   #counted = { text: "", count: 0 };
 
-  seen({ position: text, unapplied }: RateSample, at: Millis): void {
+  observe({ position: text, unapplied }: RateSample, at: Millis): void {
     if (text !== this.#counted.text) this.#counted = { text, count: Number(count(parse(text))) };
     const position = this.#counted.count;
     // A server that has not been polled yet reports nothing, and a rewind or rebuild removes
     // transactions. Neither change is a rate.
-    const kept = this.#samples.filter((one) =>
-      one.at > at - windowMs && one.position > 0 && one.position <= position
+    const kept = this.#samples.filter((sample) =>
+      sample.at > at - windowMs && sample.position > 0 && sample.position <= position
     );
     this.#samples = [...kept, { at, position, applied: position - unapplied }];
   }
@@ -48,8 +48,8 @@ export class ApplyRate {
   }
 
   /** The number of transactions in the last sample up to that time. */
-  heldAt(at: Millis): number {
-    return this.#samples.findLast((one) => one.at <= at)?.position ?? 0;
+  positionAt(at: Millis): number {
+    return this.#samples.findLast((sample) => sample.at <= at)?.position ?? 0;
   }
 
   /** How long it takes to receive `left` transactions. */

@@ -42,13 +42,13 @@ export class DowntimeEstimator {
    * Records a sample of the local server and, on the leader, of each replica. Returns how long the
    * local server needs to apply its relay log.
    */
-  seen(state: State, own: RateSample, at: Millis): Millis {
-    this.#own.seen(own, at);
+  observe(state: State, own: RateSample, at: Millis): Millis {
+    this.#own.observe(own, at);
     if (state.role !== "leader") this.#paces.clear();
     for (const [id, reply] of Object.entries(state.role === "leader" ? state.replies : {})) {
       const rate = this.#paces.get(id as NodeId) ?? new ApplyRate();
       this.#paces.set(id as NodeId, rate);
-      rate.seen(reply, at);
+      rate.observe(reply, at);
     }
     return Math.round(this.#own.applyingMs());
   }
@@ -132,7 +132,7 @@ export class DowntimeEstimator {
     if (rate === undefined || state.replies[id]?.caughtUp === true) return idle;
     const seenAt = rate.seenAt ?? 0;
     const polledAt = seenAt - Math.max(answerAgeMs, 2 * heartbeatMs);
-    const left = Math.max(0, this.#own.heldAt(polledAt) - rate.heldAt(seenAt));
+    const left = Math.max(0, this.#own.positionAt(polledAt) - rate.positionAt(seenAt));
     const ms = rate.receivingMs(left) || left * transactionMs;
     return { ms, left, what: `${id} has ${left} transactions to receive` };
   }

@@ -53,7 +53,7 @@ function estimated(others: Replicas, writesPerMs = 1) {
   let state = leading(0, 1_000, others(0));
   for (let at = 0; at <= 3_000; at += 250) {
     state = leading(at, 4_000 - (3_000 - at) * writesPerMs, others(at / 1_000));
-    estimate.seen(state, state.server, at);
+    estimate.observe(state, state.server, at);
   }
   return { ...estimate.now(config, state), budgeted: estimate.backlog(config, state)?.left };
 }
@@ -177,7 +177,7 @@ Deno.test("a replica reports its apply time once its rate is known", () => {
   const estimate = new DowntimeEstimator();
   const follower = { role: "follower" } as unknown as State;
   const after = (ms: number, unapplied: number) =>
-    estimate.seen(follower, { position: `${uuid}:1-10000`, unapplied }, ms);
+    estimate.observe(follower, { position: `${uuid}:1-10000`, unapplied }, ms);
   assert.equal(after(0, 0), 0);
   assert.equal(after(250, 5_000), 0, "it may be through in a moment");
   assert.equal(after(750, 4_900), 0);

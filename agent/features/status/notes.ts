@@ -16,7 +16,7 @@ export interface NotesContext {
   readonly state: State;
   readonly facts: ServerFacts | null;
   /** Why binary logs cannot be purged; null if nothing blocks it. */
-  readonly purgeHeld: string | null;
+  readonly purgeBlocker: string | null;
   /** The server is down, and automatic restart is off. */
   readonly leftDown: boolean;
   readonly restarting?: boolean;
@@ -24,7 +24,7 @@ export interface NotesContext {
 
 /** The most urgent first. */
 export function notesOf(
-  { memory, state, facts, purgeHeld, leftDown, restarting }: NotesContext,
+  { memory, state, facts, purgeBlocker, leftDown, restarting }: NotesContext,
 ): readonly string[] {
   const notes: string[] = [];
   const unsafe = looseSemiSync(state, facts);
@@ -43,7 +43,7 @@ export function notesOf(
     );
   }
   if (memory.errant !== "") notes.push(errantNote(memory.errant));
-  if (purgeHeld !== null) notes.push(`binary logs are kept: ${purgeHeld}`);
+  if (purgeBlocker !== null) notes.push(`binary logs are kept: ${purgeBlocker}`);
   return notes;
 }
 

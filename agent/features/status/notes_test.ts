@@ -22,7 +22,7 @@ const context = {
   memory: freshMemory,
   state: following,
   facts: followerFacts,
-  purgeHeld: null,
+  purgeBlocker: null,
   leftDown: false,
 } as const;
 
@@ -37,7 +37,7 @@ Deno.test("a stopped server, kept binary logs and a disabled semi-sync check are
     /xenon mysql start"$/,
   );
   assert.match(notesOf({ ...context, memory: stopped })[0] ?? "", /started outside xenon/);
-  const held = notesOf({ ...context, purgeHeld: "nobody knows what b has" });
+  const held = notesOf({ ...context, purgeBlocker: "nobody knows what b has" });
   assert.deepEqual(held, ["binary logs are kept: nobody knows what b has"]);
   const unchecked = { ...freshMemory, semiSyncCheck: false };
   assert.match(notesOf({ ...context, memory: unchecked })[0] ?? "", /disabled the semi-sync check/);

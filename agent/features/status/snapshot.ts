@@ -97,7 +97,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     pause: pauseOf(state, context.now),
     cooldown: context.cooldown,
     sentence: [
-      statusMessage(config, state),
+      ownStatusMessage(config, state),
       ...context.notes,
       ...context.warnings.map(({ message }) => message),
     ].join("; "),
@@ -157,7 +157,7 @@ export function sourceOf(config: Config, state: State, id: NodeId): Source | nul
 }
 
 /** The Raft status message, plus the server's state if it is down. */
-export function statusMessage(config: Config, state: State): string {
+export function ownStatusMessage(config: Config, state: State): string {
   const { health } = state.server;
   const message = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return message;
@@ -183,7 +183,7 @@ function ineligibilityOf({ config, state, warnings }: SnapshotContext): NodeStat
     campaignRefusal(config, state),
     ineligibleReason(config, state),
     pauseRefusal(config, state),
-  ].filter((one) => one !== null);
+  ].filter((reason) => reason !== null);
   const [first] = found;
   if (first === undefined) {
     // In an outage it still campaigns, because it may have to pass on the last writes.
@@ -193,7 +193,9 @@ function ineligibilityOf({ config, state, warnings }: SnapshotContext): NodeStat
   const reasons = found.flatMap(chain);
   return {
     sentence: peerReasonMessage(first),
-    reasons: reasons.filter(({ name }, at) => reasons.findIndex((one) => one.name === name) === at),
+    reasons: reasons.filter(({ name }, at) =>
+      reasons.findIndex((reason) => reason.name === name) === at
+    ),
   };
 }
 

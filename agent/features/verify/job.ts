@@ -116,14 +116,14 @@ export class VerifyJob {
   async #awaitMembers(): Promise<void> {
     const { cluster, clock } = this.#options;
     for (const endsAt = clock.now() + outageMs;; await this.#pause()) {
-      const seen = await gatherCluster(cluster, callMs);
-      const nodeOf = (id: string) => seen.nodes.find((node) => node.id === id);
+      const gathered = await gatherCluster(cluster, callMs);
+      const nodeOf = (id: string) => gathered.nodes.find((node) => node.id === id);
       const own = nodeOf(cluster.local);
       // Jobs run one at a time, so this one would delay a rebuild.
       if (own !== undefined && "ok" in own && own.ok.role === "INVALID") {
         throw new Error('This node has diverged: run "xenon cluster verify" when it has rejoined');
       }
-      const [primary, late] = [primaryOf(seen), clock.now() >= endsAt];
+      const [primary, late] = [primaryOf(gathered), clock.now() >= endsAt];
       if (primary === null && late) throw new Error('The cluster has no primary: run "xenon why"');
       if (primary === null) continue;
       this.#term = primary.term;
@@ -131,7 +131,7 @@ export class VerifyJob {
       if (this.#upstream !== null && this.#lagged && state === "failed") {
         throw new Error(`This cluster cannot catch up with its upstream: ${error}`);
       }
-      this.#followPrimary(seen, primary.id);
+      this.#followPrimary(gathered, primary.id);
       const absent = this.#replicaIds.filter((id) => obstacleOf(nodeOf(id)) !== null);
       if (absent.length > 0 && !late) continue;
       for (const id of absent) this.#skip(id, obstacleOf(nodeOf(id)));
@@ -140,20 +140,20 @@ export class VerifyJob {
     }
   }
 
-  #followPrimary(seen: ClusterView, primary: string): void {
+  #followPrimary(gathered: ClusterView, primary: string): void {
     const { report } = this.#checkpoint;
-    if (canContinue(this.#checkpoint, seen)) {
+    if (canContinue(this.#checkpoint, gathered)) {
       this.#checkpoint = { ...this.#checkpoint, report: { ...report, primary } };
       return;
     }
     this.#task.report("Starting again, because the primary has changed or a member was rebuilt");
     const nodes = report.members.filter(({ selected }) => selected).map(({ id }) => id);
     const request = { tables: report.selection, nodes, upstream: report.upstream === true };
-    const fresh = firstCheckpoint(seen, request);
+    const fresh = firstCheckpoint(gathered, request);
     // A member that is only reconnecting to the new primary is waited for.
     const expected = report.members.filter(isCompared).map(({ id }) => id);
     const members = fresh.report.members
-      .map((one) => expected.includes(one.id) ? { ...one, skipped: null } : one);
+      .map((member) => expected.includes(member.id) ? { ...member, skipped: null } : member);
     this.#checkpoint = { ...fresh, report: { ...fresh.report, members } };
   }
 
@@ -278,7 +278,9 @@ export class VerifyJob {
 
   #skip(id: string, skipped: string | null): void {
     const { report } = this.#checkpoint;
-    const members = report.members.map((one) => one.id === id ? { ...one, skipped } : one);
+    const members = report.members.map((member) =>
+      member.id === id ? { ...member, skipped } : member
+    );
     this.#checkpoint = { ...this.#checkpoint, report: { ...report, members } };
     this.#task.report(`Skipping ${id}: ${skipped}`);
   }

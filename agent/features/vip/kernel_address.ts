@@ -60,7 +60,7 @@ export class KernelAddress {
 
   /** The address on the configured interface, or null. */
   async find(): Promise<ListedAddress | null> {
-    return (await this.#list()).find((one) => isOn(one, this.#vip.interface)) ?? null;
+    return (await this.#list()).find((listed) => isOn(listed, this.#vip.interface)) ?? null;
   }
 
   /** Rejects, naming the fix, if the agent lacks the permission to remove addresses. */
@@ -87,7 +87,9 @@ export class KernelAddress {
   }
 
   #ours({ stdoutTail }: ProcessResult): readonly ListedAddress[] {
-    return readAddresses(stdoutTail).filter((one) => sameAddress(one.address, this.#vip.address));
+    return readAddresses(stdoutTail).filter((listed) =>
+      sameAddress(listed.address, this.#vip.address)
+    );
   }
 
   #command(command: Command): Promise<ProcessResult> {

@@ -209,10 +209,10 @@ export function renewalDue(renewals: Renewals, leadership: Leadership, now: numb
  * removed again: permanently, or with "suspend" until the next confirmation.
  */
 export function afterCommand(
-  seen: { readonly wanted: boolean; readonly standing: LeaseFreshness },
+  { wanted, standing }: { readonly wanted: boolean; readonly standing: LeaseFreshness },
 ): "keep" | "suspend" | "remove" {
-  if (!seen.wanted || seen.standing === "over") return "remove";
-  return seen.standing === "expired" ? "suspend" : "keep";
+  if (!wanted || standing === "over") return "remove";
+  return standing === "expired" ? "suspend" : "keep";
 }
 
 /** Announcement times after taking the address. A switch or a lossy link may miss the first. */

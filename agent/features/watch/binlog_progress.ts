@@ -51,9 +51,9 @@ export function polledSince(
   before: LogMemory | null,
   begun: number,
 ): number {
-  const held = before?.waiting === true ? null : before;
-  if (now === null || now.waiting) return held?.since ?? begun;
-  return held === null || held === now ? Infinity : held.since;
+  const previous = before?.waiting === true ? null : before;
+  if (now === null || now.waiting) return previous?.since ?? begun;
+  return previous === null || previous === now ? Infinity : previous.since;
 }
 
 /** Tracks the binary log across polls. */
@@ -73,9 +73,9 @@ export class BinlogProgress {
       Record<"begun" | "now" | "timeoutMs" | "stallMs", number> & { sending: boolean }
     >,
   ): { readonly stuck: boolean; readonly news: string | null; readonly waitedMs: number } {
-    const [held, wasStalled] = [this.#log, this.#stalled];
+    const [previous, wasStalled] = [this.#log, this.#stalled];
     // No acknowledgement is lost while a large transaction is still being sent.
-    const log = watchLog(sending && held?.waiting ? null : held, facts, begun);
+    const log = watchLog(sending && previous?.waiting ? null : previous, facts, begun);
     this.#log = log;
     this.stalledMs = log === null || log.waiting ? 0 : begun - log.since;
     this.#stalled = isStuck(log, now, timeoutMs);
@@ -83,7 +83,7 @@ export class BinlogProgress {
     const news = this.#stalled && !wasStalled && !stuck
       ? "The binary log is stalled and all commits are waiting: its disk is slow, frozen or failing"
       : null;
-    const waitedMs = now - polledSince(log, wasStalled ? null : held, begun);
+    const waitedMs = now - polledSince(log, wasStalled ? null : previous, begun);
     return { stuck, news, waitedMs };
   }
 }

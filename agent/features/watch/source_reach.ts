@@ -68,9 +68,8 @@ export class SourceReach {
 function stallOf(
   before: Stall | null,
   { replication }: ServerFacts,
-  seen: { readonly end: LeaderEnd | null; readonly now: number },
+  { end, now }: { readonly end: LeaderEnd | null; readonly now: number },
 ): Stall | null {
-  const { end, now } = seen;
   if (replication === null || replication.receiver !== "running") return null;
   if (end === null || end.logEnd === null || now - end.heardAt > heardAgoMsMax) return null;
   const { sourceHost, sourcePort, read } = replication;

@@ -119,7 +119,7 @@ export class Stalls {
   }
 
   /** Checks the binary log of a server that responded. */
-  seen(poll: SuccessfulPoll, begun: number): Stall | null {
+  observe(poll: SuccessfulPoll, begun: number): Stall | null {
     const { clock, config, state, log } = this.#options;
     const [now, timeoutMs] = [clock.now(), this.timeoutMs];
     this.#binlogBase = poll.facts.binlogBase;

@@ -51,7 +51,7 @@ export interface ViewContext {
 }
 
 /** The view of a server that responded. */
-export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
+export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerView {
   const { replication } = facts;
   const left = unapplied(facts);
   const source = replication && `${replication.sourceHost}:${replication.sourcePort}`;
@@ -262,7 +262,7 @@ export interface LeaderEnd {
 export function watchCatchUp(
   memory: CatchUpMemory,
   facts: ServerFacts,
-  seen: { readonly at: number; readonly end: LeaderEnd | null },
+  poll: { readonly at: number; readonly end: LeaderEnd | null },
 ): { readonly memory: CatchUpMemory; readonly caughtUp: boolean } {
   const { replication } = facts;
   if (
@@ -271,9 +271,9 @@ export function watchCatchUp(
     return { memory: { runningSince: null, source: "" }, caughtUp: false };
   }
   const source = `${replication.sourceHost}:${replication.sourcePort}`;
-  const since = memory.source === source ? memory.runningSince ?? seen.at : seen.at;
+  const since = memory.source === source ? memory.runningSince ?? poll.at : poll.at;
   const next: CatchUpMemory = { runningSince: since, source };
-  const { end } = seen;
+  const { end } = poll;
   if (end === null || end.logEnd === null || end.heardAt < since + LOG_END_MS) {
     return { memory: next, caughtUp: false };
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { followerFacts, followerWith } from "../../../tests/fakes/mysql_server.ts";
 import type { ReplicationFacts, ServerFacts } from "../../../mysql/facts/facts.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
-import { completeView, unreachableView, type ViewContext, viewOf } from "./view.ts";
+import { completeView, serverViewOf, unreachableView, type ViewContext } from "./view.ts";
 
 const context: ViewContext = {
   at: 100,
@@ -18,7 +18,7 @@ const open: ServerFacts = { ...followerFacts, superReadOnly: false, readOnly: fa
 
 Deno.test("only a server without read-only flags and offline_mode is writable for clients", () => {
   const seen = (flags: Partial<ServerFacts>) => {
-    const view = viewOf({ ...open, ...flags }, context);
+    const view = serverViewOf({ ...open, ...flags }, context);
     return [view.superWritable, view.writable];
   };
   assert.deepEqual(seen({}), [true, true]);
@@ -28,7 +28,7 @@ Deno.test("only a server without read-only flags and offline_mode is writable fo
 });
 
 Deno.test("the binary log end has the time of its poll, and is unknown without a response", () => {
-  const view = viewOf(open, context);
+  const view = serverViewOf(open, context);
   assert.equal(view.logEnd, "binlog.000001:4");
   assert.equal(view.logEndAt, 100);
   assert.equal(unreachableView(view, "unknown", "nobody may look").logEnd, null);
@@ -36,7 +36,7 @@ Deno.test("the binary log end has the time of its poll, and is unknown without a
 
 Deno.test("a view has the relay log position, and why the log cannot be read", () => {
   const seen = (replication: Partial<ReplicationFacts> | null) => {
-    const { relayLog, relayLogLost } = viewOf(followerWith({ replication }), context);
+    const { relayLog, relayLogLost } = serverViewOf(followerWith({ replication }), context);
     return [relayLog, relayLogLost];
   };
   const name = "/var/lib/mysql/relay";
@@ -55,7 +55,7 @@ Deno.test("a view has the relay log position, and why the log cannot be read", (
 Deno.test("a loss at startup is reported separately from the risk of the next restart", () => {
   const told = (durability: Partial<ServerFacts["durability"]>) => {
     const kept = { ...open.durability, syncRelayLog: 1, ...durability };
-    const view = viewOf({ ...open, durability: kept }, context);
+    const view = serverViewOf({ ...open, durability: kept }, context);
     return [view.relayLogDiscarded, view.processRestartForgets, view.hostRestartForgets]
       .map((reason) => reason?.split(" ")[0] ?? null);
   };
@@ -71,7 +71,7 @@ Deno.test("a loss at startup is reported separately from the risk of the next re
 Deno.test("unsafe replica settings count before they are applied", () => {
   const kept = { ...open.durability, syncRelayLog: 1 };
   const incarnation = { boot: "1", process: "1" };
-  const view = viewOf({ ...open, durability: kept }, { ...context, incarnation });
+  const view = serverViewOf({ ...open, durability: kept }, { ...context, incarnation });
   const told = (text: string) => {
     const { settings } = parseSysvars(text);
     const seen = completeView(view, settings, { errant: false, healthWarning: null });
@@ -87,14 +87,20 @@ Deno.test("unsafe replica settings count before they are applied", () => {
 
 Deno.test("a replica counts as delayed only if nothing else makes it ineligible", () => {
   const delayed = followerWith({ replication: { delaySeconds: 60 } });
-  assert.deepEqual(viewOf(delayed, context).ineligible, { name: "replica_delayed", seconds: 60 });
-  assert.match(String(viewOf({ ...delayed, serverId: 0 }, context).ineligible), /server_id.*DELAY/);
+  assert.deepEqual(serverViewOf(delayed, context).ineligible, {
+    name: "replica_delayed",
+    seconds: 60,
+  });
+  assert.match(
+    String(serverViewOf({ ...delayed, serverId: 0 }, context).ineligible),
+    /server_id.*DELAY/,
+  );
   const stopping = { ...context, ineligible: { name: "agent_stopping" } } as const;
-  assert.match(String(viewOf(delayed, stopping).ineligible), /DELAY.*stopping/);
+  assert.match(String(serverViewOf(delayed, stopping).ineligible), /DELAY.*stopping/);
 });
 
 Deno.test("a promotion's own statement does not count as a replicated transaction", () => {
-  const owning = (uuid: string) => viewOf({ ...followerFacts, owned: `${uuid}:1` }, context);
+  const owning = (uuid: string) => serverViewOf({ ...followerFacts, owned: `${uuid}:1` }, context);
   assert.equal(owning(followerFacts.serverUuid).inTransaction, false);
   assert.equal(owning("4cf637e7-0392-11f2-8006-3e6487164afc").inTransaction, true);
 });

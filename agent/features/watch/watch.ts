@@ -30,8 +30,8 @@ import {
   type CatchUpMemory,
   incarnationOf,
   type LeaderEnd,
+  serverViewOf,
   unreachableView,
-  viewOf,
   type WaitMemory,
   watchCatchUp,
   watchWaiting,
@@ -371,11 +371,11 @@ export class Watch {
     }
     if (poll.kind === "failed") return this.#pollFailed(poll);
     this.#refusingSince = null;
-    const stall = this.#stalls.seen(poll, begun);
+    const stall = this.#stalls.observe(poll, begun);
     this.#frozen = stall === "frozen" || poll.deadlocked === true;
     if (poll.deadlocked) return this.#fail("hung", loginDeadlock);
     if (stall !== null) return this.#fail("slow", "its binary log is stalled: check its disk");
-    this.#seen(poll, begun);
+    this.#observe(poll, begun);
   }
 
   /** While a job controls the server, the Raft core sees it as down. */
@@ -391,19 +391,19 @@ export class Watch {
     return true;
   }
 
-  #seen({ facts, replicasLoggingIn = false }: SuccessfulPoll, at: number): void {
+  #observe({ facts, replicasLoggingIn = false }: SuccessfulPoll, at: number): void {
     const { clock, errant, following, leaderEnd, report } = this.#options;
     this.#factsAt = clock.now();
     this.#facts = facts;
     if (this.#identity !== null) this.run.answers();
     this.starter.answered();
-    const seen = { at: this.#factsAt, end: leaderEnd() };
-    const { memory, caughtUp } = watchCatchUp(this.#catchUp, facts, seen);
+    const timing = { at: this.#factsAt, end: leaderEnd() };
+    const { memory, caughtUp } = watchCatchUp(this.#catchUp, facts, timing);
     this.#catchUp = memory;
     const waiting = watchWaiting(this.#waiting, facts, this.#factsAt);
     this.#waiting = waiting.memory;
     const waitedMs = this.#factsAt - (waiting.memory.since ?? this.#factsAt);
-    this.#view = viewOf(facts, {
+    this.#view = serverViewOf(facts, {
       at,
       incarnation: incarnationOf(this.#identity),
       errant: errant(facts, following()),

@@ -134,7 +134,7 @@ function outageOf(parts: readonly LeadershipRecord[], won: Won): Change | undefi
   if (former?.kind === "won" && former.openMs === null && !opened && former.term < term) {
     return outageOf(parts, former);
   }
-  return changesOf(parts, cluster).find((one) => one.term === term && one.leader === node);
+  return changesOf(parts, cluster).find((change) => change.term === term && change.leader === node);
 }
 
 /**
