@@ -26,3 +26,9 @@ export async function callOrThrow<M extends MethodName>(
 export function statusOrNull(peers: Peers, id: string, deadlineMs: number) {
   return callOrNull(peers, id, { method: "node.status", params: {}, deadlineMs });
 }
+
+/** Starts a switchover to `id`. Returns why it failed, or null once that node leads. */
+export async function askToLead(peers: Peers, id: string, deadlineMs: number) {
+  const answer = await callPeer(peers, id, { method: "raft.tryToLeader", params: {}, deadlineMs });
+  return "ok" in answer ? null : answer.failed.message;
+}

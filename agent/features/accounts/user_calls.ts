@@ -33,35 +33,21 @@ const done = {
   drop: "was dropped",
 } as const;
 
-export class UserCalls {
-  readonly #options: UserCallsOptions;
-
-  constructor(options: UserCallsOptions) {
-    this.#options = options;
-  }
-
-  methods(): RpcMethods {
-    return serve({
-      "user.list": (params, context) =>
-        this.#atLeader({ method: "user.list", params }, context, () => this.#list()),
-      "user.change": (params, context) =>
-        this.#atLeader({ method: "user.change", params }, context, () => this.#change(params)),
-    });
-  }
+export function userMethods(options: UserCallsOptions): RpcMethods {
+  const { self, peers, log, administration, leader, member, isWritable } = options;
 
   /** Runs the call on the leader. A call from another agent is not forwarded again. */
-  async #atLeader<M extends MethodName, Own>(
+  async function atLeader<M extends MethodName, Own>(
     call: MethodCall<M>,
     { from }: RpcContext,
     here: () => Promise<Own>,
   ): Promise<Own | Result<M>> {
-    const { self, peers, leader, isWritable } = this.#options;
     const id = leader();
     if (id === self) {
       if (isWritable()) return await here();
       throw new RpcError("refused", `the leader ${self} is not writable yet; try again`);
     }
-    if (id === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
+    if (id === "") throw new RpcError("refused", noLeaderError(member()));
     if (from !== null) throw new RpcError("refused", `${self} is no longer the leader; try again`);
     const answer = await callPeer(peers, id, { ...call, deadlineMs: forwardMs });
     if ("ok" in answer) return answer.ok;
@@ -69,14 +55,18 @@ export class UserCalls {
     throw new RpcError("refused", kind === "rpc" ? message : `the leader ${id}: ${message}`);
   }
 
-  async #list() {
-    return { accounts: await refusing(() => this.#options.administration.accounts()) };
+  const list = async () => ({ accounts: await refusing(() => administration.accounts()) });
+
+  async function change(request: AccountRequest): Promise<Report> {
+    await refusing(() => administration.changeAccount(request));
+    const message = `The account ${shownAccount(request)} ${done[request.kind]}`;
+    log.write("info", message, {});
+    return { sentences: [`${message} on ${self} and replicated from there`] };
   }
 
-  async #change(request: AccountRequest): Promise<Report> {
-    await refusing(() => this.#options.administration.changeAccount(request));
-    const message = `The account ${shownAccount(request)} ${done[request.kind]}`;
-    this.#options.log.write("info", message, {});
-    return { sentences: [`${message} on ${this.#options.self} and replicated from there`] };
-  }
+  return serve({
+    "user.list": (params, context) => atLeader({ method: "user.list", params }, context, list),
+    "user.change": (params, context) =>
+      atLeader({ method: "user.change", params }, context, () => change(params)),
+  });
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { AccountRequest } from "../../../mysql/accounts/users.ts";
 import type { Administration } from "../../base/ports.ts";
 import type { CallResult, Peers } from "../../base/schemas/calls.ts";
-import { UserCalls } from "./user_calls.ts";
+import { userMethods } from "./user_calls.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
 
 const signal = new AbortController().signal;
@@ -37,7 +37,7 @@ function node(
   const asked: (Parameters<Peers["call"]>[1] & { readonly endpoint: string })[] = [];
   const changed: AccountRequest[] = [];
   const logged: string[] = [];
-  const calls = new UserCalls({
+  const methods = userMethods({
     self: "a",
     leader: () => leader,
     isWritable: () => open,
@@ -54,7 +54,7 @@ function node(
     } as Partial<Administration> as Administration,
     log: { write: (_level, message) => logged.push(message) },
   });
-  return { methods: calls.methods(), asked, changed, logged };
+  return { methods, asked, changed, logged };
 }
 
 Deno.test("the leader changes the account, and neither reply nor log contains the password", async () => {

@@ -6,10 +6,10 @@ import type { DeletedLogs } from "../../../mysql/binary_log/files.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { successorsOf } from "../../../raft/transfer.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Context } from "../context.ts";
 import { rebuildRemedy } from "../../shared/checks/remedies.ts";
+import { askToLead } from "../peer_calls.ts";
 
 export type BinaryLogCheckOptions = Pick<
   Context,
@@ -87,15 +87,8 @@ export class BinaryLogCheck {
     const target = able[attempts % able.length]?.id;
     if (target === undefined) return;
     log.write("warning", `Switching over to ${target}, because the binary log was deleted`, {});
-    const deadlineMs = 3 * protocol.transferMs;
-    const answer = await callPeer(peers, target, {
-      method: "raft.tryToLeader",
-      params: {},
-      deadlineMs,
-    });
-    if ("failed" in answer) {
-      log.write("warning", `The switchover failed: ${answer.failed.message}`, {});
-    }
+    const failure = await askToLead(peers, target, 3 * protocol.transferMs);
+    if (failure !== null) log.write("warning", `The switchover failed: ${failure}`, {});
     this.#retry = { at: clock.now() + firstRetryMs * 2 ** attempts, attempts: attempts + 1 };
   }
 }

@@ -1,5 +1,5 @@
 /** On the leader: makes the cluster read-only or writable. `raft/access.ts` has the rules. */
-import { wait } from "../../../lib/clock.ts";
+import { pollUntil } from "../../../lib/clock.ts";
 import { format, parse } from "../../../mysql/gtid.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import type { Event } from "../../../raft/event.ts";
@@ -61,16 +61,18 @@ export class ClusterAccess {
   ): Promise<Result<"cluster.setAccess">> {
     const { clock, protocol, exchanges, state, query, recordEvent } = this.#options;
     const wasReadOnly = isReadOnly(state().durable);
-    for (const giveUpAt = clock.now() + protocol.transferMs;; await wait(clock, retryMs)) {
+    let refused: string | null = null;
+    await pollUntil(clock, { everyMs: retryMs, limitMs: protocol.transferMs }, async () => {
       if (clock.now() > until) {
         throw new RpcError("refused", "The request has expired; nothing was changed");
       }
-      const { refused, temporary } = await refusing(() =>
+      const answer = await refusing(() =>
         exchanges.operator((request, at) => ({ kind: "setAccess", at, request, access, expected }))
       );
-      if (refused === null) break;
-      if (!temporary || clock.now() >= giveUpAt) throw new RpcError("refused", refused);
-    }
+      refused = answer.refused;
+      return refused === null || !answer.temporary;
+    });
+    if (refused !== null) throw new RpcError("refused", refused);
     if (access.readOnly && !wasReadOnly) {
       recordEvent(
         "read_only",

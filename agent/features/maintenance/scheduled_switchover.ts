@@ -12,6 +12,7 @@ import { serve } from "../../transport/rpc/serve.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { describeSchedule, isoOf, shownOrder } from "../status/notes.ts";
 import type { Context } from "../context.ts";
+import { askToLead } from "../peer_calls.ts";
 
 export type SwitchoverSchedulerOptions = Pick<
   Context,
@@ -165,8 +166,6 @@ export class SwitchoverScheduler {
       return reasons.join("; ") || "no other voter with a MySQL server matches";
     }
     log.write("info", `Starting the scheduled switchover to ${successor.id}`, {});
-    const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
-    const answer = await callPeer(peers, successor.id, call);
-    return "ok" in answer ? null : answer.failed.message;
+    return await askToLead(peers, successor.id, switchoverMs);
   }
 }

@@ -13,12 +13,12 @@ import { Periodic } from "../../../lib/periodic.ts";
 import { restartingNote } from "../status/notes.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import type { Report } from "../../base/schemas/methods.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Context, RestartSteps, StopOptions } from "../context.ts";
 import { pollUntil } from "../../../lib/clock.ts";
 import { ServerWork, type WorkPage } from "./long_operation.ts";
 import type { ServerProcess } from "../../../mysql/server/server_process.ts";
+import { askToLead } from "../peer_calls.ts";
 
 /** The node's leadership, as these commands need it. */
 export interface Leadership {
@@ -228,12 +228,11 @@ export class ServerCommands {
     let reason = "reason" in successor ? successor.reason : "";
     if ("id" in successor) {
       report(`Switching over to ${successor.id}`);
-      const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
-      const answer = await callPeer(peers, successor.id, call);
-      if ("ok" in answer) {
-        if (await this.#until(switchoverMs, () => !leadership.leads())) return true;
-        reason = "the switchover timed out";
-      } else reason = answer.failed.message;
+      const failure = await askToLead(peers, successor.id, switchoverMs);
+      if (failure === null && await this.#until(switchoverMs, () => !leadership.leads())) {
+        return true;
+      }
+      reason = failure ?? "the switchover timed out";
     }
     if (force) return false;
     throw new Error(

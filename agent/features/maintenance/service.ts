@@ -13,7 +13,7 @@ import { ServerCommands, type ServerCommandsOptions } from "./server_commands.ts
 import { leaderOf } from "../status/snapshot.ts";
 import { SwitchoverScheduler } from "./scheduled_switchover.ts";
 import { UnitStop } from "./unit_stop.ts";
-import { UserCalls } from "../accounts/user_calls.ts";
+import { userMethods } from "../accounts/user_calls.ts";
 import type { Watch } from "../watch/watch.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
 import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
@@ -59,11 +59,11 @@ export class Operations {
     });
     this.#methods = {
       ...this.server.methods(),
-      ...new UserCalls({
+      ...userMethods({
         ...options,
         leader: () => leaderOf(protocol, options.state()),
         member: () => memberOf(options.state().durable.membership, protocol.id) !== undefined,
-      }).methods(),
+      }),
       ...this.#switchover.methods(),
       ...holdMethods(options),
       ...switchMethods(options),
