@@ -56,7 +56,7 @@ export const checks = {
   // Logins.
   agent_login_failed: ["error", "The agent cannot log in to its MySQL"],
   replica_login_failed: ["error", "This node could not replicate from another member"],
-  login_slow: ["warning", "Logins are slow, usually because of DNS lookups"],
+  login_slow: ["warning", "Logins are slow, because of load or DNS lookups"],
   init_connect_unsafe: ["error", "init_connect fails for replication accounts"],
   // Replication and data.
   receiver_stopped: ["error", "The receiver thread is stopped, without an error"],

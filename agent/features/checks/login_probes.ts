@@ -53,6 +53,8 @@ export class LoginProbes {
       return cycleMs;
     }
     const login = await this.#probe(target);
+    // A server that has stopped responding meanwhile is reported elsewhere.
+    if (facts() === null) return await this.run(found);
     const before = this.#outcomes.find((outcome) => same(target)(outcome.target));
     const now = login === null ? [] : [record(before, { target, login, since: clock.now() })];
     this.#outcomes = [...this.#outcomes.filter((outcome) => outcome !== before), ...now];

@@ -58,6 +58,27 @@ Deno.test("login probes rotate, one at a time, and skip a member whose MySQL is 
   assert.deepEqual(seen, ["agent", member, "agent", "agent", member, "agent"]);
 });
 
+Deno.test("a slow login is not reported if the server has stopped responding meanwhile", async () => {
+  let responds = true;
+  let attempts = 0;
+  const login = () => {
+    responds = ++attempts < 2;
+    return Promise.resolve({ ...well, greetingMs: 40_000 });
+  };
+  const membership = { cluster: "c", epoch: 1, members: members.slice(0, 1) };
+  const probes = new LoginProbes({
+    protocol: { id: "a:1" as NodeId } as Config,
+    clock: new FakeClock(),
+    peers: {} as Peers,
+    logins: { agent: login, replica: login },
+    state: () => ({ durable: { membership } }) as unknown as State,
+    facts: () => responds ? followerFacts : null,
+  });
+  const reported: string[][] = [];
+  while (responds) await probes.run((findings) => reported.push(findings.map(({ name }) => name)));
+  assert.deepEqual(reported, [[], []]);
+});
+
 const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
 
 function introduction(id: string, held: string, purged: string): NodeInfo {

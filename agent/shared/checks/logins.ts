@@ -86,15 +86,12 @@ export function checkLogins(
 
 function findingOf({ target: { kind, id }, login, since }: Outcome): Finding {
   if (login.kind === "in") return { name: "login_slow", ...slowLogin(login.greetingMs, id) };
-  const { errorNumber, code = "" } = login;
+  const { errorNumber } = login;
   const error = errorText(login);
   if (kind === "agent") {
     const message =
       `a new login of the agent to its MySQL fails (${error}); open sessions still work`;
-    const fix = wrongPassword.has(errorNumber)
-      ? "correct the account or mysql.passwd, which the agent rereads immediately"
-      : loginAdvice({ errno: errorNumber, code });
-    return { name: "agent_login_failed", message, fix };
+    return { name: "agent_login_failed", message, fix: agentLoginFix(login) };
   }
   if (kind === "replica" || errorNumber === initConnectFailed) {
     const message = `MySQL on ${id} disconnects replicas because init_connect fails (${error})`;
@@ -115,6 +112,13 @@ function findingOf({ target: { kind, id }, login, since }: Outcome): Finding {
   };
 }
 
+function agentLoginFix({ reason, errorNumber, code }: Failed): string {
+  if (reason === "timeout") return remedies.slowLogins();
+  return wrongPassword.has(errorNumber)
+    ? "correct the account or mysql.passwd, which the agent rereads immediately"
+    : loginAdvice({ errno: errorNumber, code: code ?? "" });
+}
+
 /** MySQL's error without the connection number, so that repeated failures have the same text. */
 function errorText({ errorNumber, because, detail = because }: Failed): string {
   const text = detail.replace(/\bconnection \d+/, "connection");
@@ -122,8 +126,10 @@ function errorText({ errorNumber, because, detail = because }: Failed): string {
 }
 
 /** The fix for a failed replication login at `node`, if the error alone determines it. */
-function fixOfError(node: string, { errorNumber, code = "" }: Failed): string | undefined {
+function fixOfError(node: string, login: Failed): string | undefined {
+  const { reason, connected, errorNumber, code = "" } = login;
   if (wrongPassword.has(errorNumber)) return remedies.replicationPassword;
+  if (reason === "timeout" && connected) return remedies.slowLogins(node);
   if (code === tlsFailed) {
     return `check the certificate of MySQL on ${node}, and replication.ssl-mode and replication.ssl-ca`;
   }
@@ -195,7 +201,6 @@ function loginProblem(node: ProbedNode, login: LoginProbeResult): string | null 
 /** Suggests a network problem only if the server's own settings are correct. */
 function connectionFix({ id, host, port, listenAddress }: ProbedNode, login: Failed): string {
   if (login.greetingMs !== null) return `fix that error on ${id}`;
-  if (login.reason === "timeout" && login.connected) return remedies.nameLookups(id);
   const cause = listenAddress && (networkingOff(listenAddress, id) ??
     (isLoopback(host) ? null : loopbackOnly(listenAddress, id)) ??
     wrongPort(listenAddress, port, id));

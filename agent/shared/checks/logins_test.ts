@@ -13,7 +13,7 @@ const well: LoginProbeResult = {
 
 function failed(
   errorNumber: number,
-  reason: "denied" | "refused" | "lost" = "denied",
+  reason: "denied" | "refused" | "lost" | "timeout" = "denied",
 ): LoginProbeResult {
   const detail = `error ${errorNumber}`;
   const message = `Cannot connect to b:3306: ${detail}`;
@@ -23,7 +23,7 @@ function failed(
     errorNumber,
     because: message,
     detail,
-    connected: errorNumber !== 0,
+    connected: errorNumber !== 0 || reason === "timeout",
     greetingMs: 1,
   };
 }
@@ -84,6 +84,18 @@ for (const [what, outcome, wanted] of cases) {
     assert.deepEqual(checkLogins([outcome], scene).map(({ name }) => name).join(), wanted);
   });
 }
+
+Deno.test("late logins are not blamed on a password, the network or DNS before the load", () => {
+  for (const target of [agent, atLeader]) {
+    for (const late of [failed(0, "timeout"), { ...well, greetingMs: 12_000 }]) {
+      const [found] = checkLogins([after(target, [1, 2, 3].map(() => ({ ...late })))], scene);
+      assert.match(
+        found?.fix ?? "",
+        /^check the load.*if it is normal and skip_name_resolve is OFF/,
+      );
+    }
+  }
+});
 
 Deno.test("a cached failure is not counted twice, and stays unconfirmed", () => {
   const refusal = failed(1045);

@@ -10,8 +10,10 @@ const on = (node?: string) => node === undefined ? "" : ` on ${node}`;
 
 export const remedies = {
   network: (node?: string) => `check the network, the firewall and bind_address${on(node)}`,
-  nameLookups: (node?: string) =>
-    `set skip_name_resolve = ON in my.cnf${on(node)} and restart MySQL, or fix DNS`,
+  /** The load comes first, because a restart would harm a server that is only busy. */
+  slowLogins: (node?: string) =>
+    `check the load${on(node)}; if it is normal and skip_name_resolve is OFF, fix DNS, or ` +
+    "set skip_name_resolve = ON in my.cnf and restart MySQL",
   replicationPassword: "set the same replication.passwd on every node and restart those agents",
   initConnect: (node: string) =>
     `on ${node}, run SET GLOBAL init_connect = '' and remove it from my.cnf, or exempt the ` +
@@ -38,8 +40,8 @@ export function diskFull(directory: string): Result {
 export function slowLogin(greetingMs: number, node?: string): Result {
   const seconds = (greetingMs / 1_000).toFixed(1);
   return {
-    message: `a new login waits ${seconds} s for MySQL${on(node)}, probably for a DNS lookup`,
-    fix: remedies.nameLookups(node),
+    message: `a new login waits ${seconds} s for MySQL${on(node)}`,
+    fix: remedies.slowLogins(node),
   };
 }
 

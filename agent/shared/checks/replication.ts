@@ -137,7 +137,7 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
   }
   if (number >= 2000 && number < 3000) {
     const noHandshake = /initial communication packet/.test(error);
-    const fix = noHandshake ? remedies.nameLookups(primary) : remedies.network(primary);
+    const fix = noHandshake ? remedies.slowLogins(primary) : remedies.network(primary);
     return found("receiver_unconnected", `the receiver cannot reach ${source}`, fix);
   }
   const fix = rebuildRemedy(sendingFailed.has(number) ? unlessSource : "fix that error, or ");

@@ -89,7 +89,7 @@ const messages: readonly (readonly [string, Partial<ServerFacts>, RegExp])[] = [
   [
     "receiver_unconnected",
     { replication: { ...replication, ...failing(2013, unanswered) } },
-    /\(2013: Lost connection.*set skip_name_resolve = ON in my\.cnf on b:1/,
+    /\(2013: Lost connection.*check the load on b:1;.*set skip_name_resolve = ON in my\.cnf/,
   ],
   [
     "receiver_unconnected",
