@@ -367,4 +367,5 @@ Deno.test("nearestName() corrects typos, and suggests nothing for unrelated word
     ["", null],
   ];
   for (const [word, name] of cases) assert.equal(nearestName(word, known), name, word);
+  assert.equal(nearestName("sql_mdoe", ["sql_mode", "gtid_mode"]), "sql_mode");
 });

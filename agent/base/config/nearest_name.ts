@@ -5,10 +5,15 @@ export function nearestName(word: string, known: readonly string[]): string | nu
   let best: string | null = null;
   let bestDistance = Math.max(2, Math.ceil(word.length / 4)) + 1;
   for (const name of known) {
-    const distance = distanceOf(word.toLowerCase().replaceAll("_", "-"), name);
+    const distance = distanceOf(normalized(word), normalized(name));
     if (distance < bestDistance) [best, bestDistance] = [name, distance];
   }
   return best;
+}
+
+/** Configuration keys have dashes, and MySQL's variables underscores. */
+function normalized(name: string): string {
+  return name.toLowerCase().replaceAll("_", "-");
 }
 
 /** The Levenshtein distance. */
