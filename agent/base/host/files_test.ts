@@ -89,10 +89,10 @@ Deno.test("lockStateDirectory() keeps a second agent out and names the first", a
 Deno.test("lockStateDirectory() is free again after its holder was killed", async () => {
   await withDirectory(async (directory) => {
     const source = `
-      const { lockDirectory } = await import(${
+      const { lockStateDirectory } = await import(${
       JSON.stringify(import.meta.resolve("../state/lock.ts"))
     });
-      const lock = await lockDirectory(${JSON.stringify(directory)});
+      const lock = await lockStateDirectory(${JSON.stringify(directory)});
       console.log("locked", lock.path);
       await new Promise(() => setInterval(() => {}, 1000));
     `;
