@@ -51,7 +51,8 @@ export class Stalls {
   #binlogBase: string | null = null;
   #slowestPollMs = 0;
   #slowAt = -Infinity;
-  readonly #disk = { probing: false, workedAt: -Infinity };
+  /** `testedSince` is the start of the first probe of this stall that has not succeeded. */
+  readonly #disk = { probing: false, workedAt: -Infinity, testedSince: Infinity };
 
   constructor(options: StallsOptions) {
     this.#options = options;
@@ -97,6 +98,7 @@ export class Stalls {
   restart(): void {
     this.answered();
     this.#binlog = new BinlogProgress();
+    this.#disk.testedSince = Infinity;
   }
 
   answered(): void {
@@ -123,7 +125,9 @@ export class Stalls {
     const { clock, config, state, log } = this.#options;
     const [now, timeoutMs] = [clock.now(), this.timeoutMs];
     this.#binlogBase = poll.facts.binlogBase;
-    const diskWorks = now - this.#disk.workedAt < timeoutMs;
+    // Only a poll starts a probe, so with slow polls a working disk may have no recent success.
+    const { workedAt, testedSince } = this.#disk;
+    const diskWorks = now - workedAt < timeoutMs || now - testedSince < timeoutMs / 2;
     // During a pause no node would take over, and a restarted server would wait for the same disk.
     const stallMs = state().paused
       ? Infinity
@@ -136,7 +140,8 @@ export class Stalls {
       stallMs,
     });
     if (news !== null) log.write("warning", news, {});
-    if (this.#binlog.stalledMs > 0) void this.#probeDisk(poll.facts.binlogBase);
+    if (stuck || this.#binlog.stalledMs > 0) void this.#probeDisk(poll.facts.binlogBase);
+    else this.#disk.testedSince = Infinity;
     if (stuck) return diskWorks ? "busy" : "frozen";
     const latencyMs = poll.stalled || waitedMs > timeoutMs ? 0 : waitedMs;
     this.#slowestPollMs = Math.max(latencyMs, this.#slowestPollMs * 0.98);
@@ -173,9 +178,12 @@ export class Stalls {
   async #probeDisk(binlogBase: string): Promise<void> {
     const { clock, server } = this.#options;
     const disk = this.#disk;
-    if (disk.probing || clock.now() - disk.workedAt < this.timeoutMs / 4) return;
+    if (clock.now() - disk.workedAt < this.timeoutMs / 4) return;
+    disk.testedSince = Math.min(disk.testedSince, clock.now());
+    if (disk.probing) return;
     disk.probing = true;
-    if (await server.disksWork(binlogBase).catch(() => false)) disk.workedAt = clock.now();
+    const works = await server.disksWork(binlogBase).catch(() => false);
+    if (works) [disk.workedAt, disk.testedSince] = [clock.now(), Infinity];
     disk.probing = false;
   }
 }

@@ -208,6 +208,37 @@ Deno.test("a binary log that stalls on a working disk gets busy-timeout", async 
   watch.stop();
 });
 
+for (const lookMs of [600, 900, 2_500]) {
+  Deno.test(`polls of ${lookMs} ms do not make a working disk look frozen`, async () => {
+    const stage = await changedTo({ look: blockedPoll("100"), lookMs, disksWork: true });
+    const { watch, clock } = stage;
+    for (let seconds = 0; seconds < 25; seconds += 0.5) {
+      await clock.advance(500);
+      assert.deepEqual([watch.condition, watch.frozen], ["alive", false]);
+    }
+    watch.stop();
+  });
+
+  Deno.test(`a failed disk is found with polls of ${lookMs} ms`, async () => {
+    const { watch, clock } = await changedTo({ look: blockedPoll("100"), lookMs });
+    await clock.advance(1_000 + 3 * lookMs);
+    assert.deepEqual([watch.condition, watch.frozen], [stuck, true]);
+    watch.stop();
+  });
+}
+
+Deno.test("a disk that failed in an earlier stall is tested again", async () => {
+  const stage = await changedTo({ look: blockedPoll("100") });
+  const { watch, clock } = stage;
+  await clock.advance(2_000);
+  Object.assign(stage, { look: { kind: "seen", facts: followerFacts }, disksWork: true });
+  await clock.advance(600_000);
+  Object.assign(stage, { look: blockedPoll("200"), lookMs: 2_500 });
+  await clock.advance(3_000);
+  assert.deepEqual([watch.condition, watch.frozen], ["alive", false]);
+  watch.stop();
+});
+
 Deno.test("the shutdown of a stalled server is reported with its duration", async () => {
   const stage = await changedTo({});
   await stage.clock.advance(2_000);
