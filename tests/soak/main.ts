@@ -91,7 +91,7 @@ async function soak(
   try {
     await runEvents(run, minutes, chosen);
     const own = run.samples.filter(({ id }) => id === deployment.longLived.name);
-    agentProcesses = new Set(own.map(({ pid }) => pid)).size;
+    agentProcesses = new Set(own.map(({ invocation }) => invocation)).size;
     await runEvent(run, powerFailure, (await deployment.primary()).host);
   } finally {
     await load[Symbol.asyncDispose]();
@@ -206,11 +206,12 @@ async function collectKills({ deployment, kills }: Run): Promise<number> {
 }
 
 async function sampleAgent(host: DebianHost): Promise<Sample> {
-  const pid = Number(await host.must("systemctl show --property=MainPID --value xenon"));
+  const property = (name: string) => host.must(`systemctl show --property=${name} --value xenon`);
+  const pid = Number(await property("MainPID"));
   const read = (name: string) => Deno.readTextFileSync(host.systemd.path(`/proc/${pid}/${name}`));
   return {
     id: host.name,
-    pid,
+    invocation: await property("InvocationID"),
     at: performance.now(),
     statusText: read("status"),
     statText: read("stat"),

@@ -5,7 +5,8 @@ import { median } from "../../lab/ledger.ts";
 /** One sample of an agent process; see proc_pid_status(5) and proc_pid_stat(5). */
 export interface Sample {
   readonly id: string;
-  readonly pid: number;
+  /** systemd's ID of this start of the agent. A pid can repeat after a reboot. */
+  readonly invocation: string;
   /** Monotonic milliseconds. */
   readonly at: number;
   readonly statusText: string;
@@ -30,7 +31,7 @@ const growthMax = 1.25;
 
 /** One result per process that lived long enough, longest-lived first. */
 export function usesOf(samples: readonly Sample[]): readonly Use[] {
-  const byProcess = Map.groupBy(samples, ({ id, pid }) => `${id} ${pid}`);
+  const byProcess = Map.groupBy(samples, ({ invocation }) => invocation);
   return [...byProcess.values()].map(useOf).filter(({ minutes }) => minutes >= leastMinutes)
     .sort((left, right) => right.minutes - left.minutes);
 }

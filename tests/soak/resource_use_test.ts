@@ -5,7 +5,7 @@ function sample(minute: number, kb: number): Sample {
   const ticks = 60 * minute;
   return {
     id: "a:1",
-    pid: 7,
+    invocation: "first",
     at: 60_000 * minute,
     statusText: `Name:\tdeno\nVmRSS:\t  ${kb} kB\n`,
     statText: `7 (a (b) c) S 1 7 7 0 -1 0 0 0 0 0 ${ticks} ${ticks} 0 0 20 0 9 0 42`,
