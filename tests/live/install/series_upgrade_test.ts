@@ -20,6 +20,8 @@ await testWithSeries(
   async (_, [mysqld = "", next = ""]) => {
     await using cluster = await startUnderLoad({
       mysqld,
+      // The builds have different default collations, which status would report.
+      serverLines: ["character_set_server=utf8mb4", "collation_server=utf8mb4_0900_ai_ci"],
       edit: (config) => ownProgram(config, mysqld),
       // What a server missed during its upgrade is soon applied.
       everyMs: 500,
