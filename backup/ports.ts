@@ -67,7 +67,7 @@ export interface LocalNode {
   readonly running: boolean;
   /** Both replication threads are running against the primary. */
   readonly follows: boolean;
-  /** Its receiver acknowledges commits, which it also does while the applier is stopped. */
+  /** Its receiver acknowledges commits, or will when it is needed, even with a stopped applier. */
   readonly acknowledges?: boolean;
   /** It has everything that the primary had when the receiver connected. */
   readonly caughtUp: boolean;

@@ -5,6 +5,7 @@ import { createCopyCalls } from "./copy_calls.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type CopyControl, DamagedPages } from "../../../backup/copy_method.ts";
+import { canAcknowledge } from "../../shared/cluster/conditions.ts";
 import { candidateOf } from "../../shared/cluster/donor_candidate.ts";
 import { statusOrNull } from "../peer_calls.ts";
 import { type AgentContext, nodeOf } from "../context.ts";
@@ -77,7 +78,7 @@ function localOf(status: NodeStatus, state: State): LocalNode {
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
-    acknowledges: alive && role === "FOLLOWER" && mysql.receiverRunning && mysql.semiSync.replica,
+    acknowledges: alive && canAcknowledge(status),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
       state.durable.uncertain === null,
     position: alive ? position() : null,

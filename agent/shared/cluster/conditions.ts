@@ -8,6 +8,7 @@ import {
   type StatusResult,
 } from "./gather.ts";
 import { downOrStarting, oneLine } from "./text.ts";
+import { isHeldName } from "../../../raft/held.ts";
 import { isNeverWritable } from "../../../raft/priority.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 
@@ -111,6 +112,12 @@ export function hasWarning({ troubles }: NodeStatus, name: string): boolean {
 
 export function isDelayed({ unfit }: NodeStatus): boolean {
   return unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false;
+}
+
+/** Includes a member that does not apply, which starts to acknowledge when too few others do. */
+export function canAcknowledge({ role, mysql, unfit }: NodeStatus): boolean {
+  const isHeld = unfit?.reasons.some(({ name }) => isHeldName(name)) ?? false;
+  return role === "FOLLOWER" && mysql.receiverRunning && (mysql.semiSync.replica || isHeld);
 }
 
 /** Whether an operator has chosen this reason against a promotion. */

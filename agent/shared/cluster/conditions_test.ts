@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import {
+  canAcknowledge,
   clusterIsHealthy,
   healthyAndCaughtUp,
   nodesAreGone,
@@ -81,4 +82,17 @@ Deno.test("healthyAndCaughtUp() waits for lag, also for lag that MySQL does not 
   assert.equal(check(100, 10, "108"), `${first} is 108 s behind`);
   assert.equal(check(200, 20), `${first} has not caught up with the primary yet`);
   assert.equal(check(210, 200, "1"), null);
+});
+
+Deno.test("canAcknowledge() counts a replica with a failed applier before it is needed", () => {
+  const { mysql } = statusOf(first);
+  const quiet = { ...mysql, semiSync: { ...mysql.semiSync, replica: false } };
+  const unfit = { sentence: "", reasons: [{ name: "applier_failed" }] } as NodeStatus["unfit"];
+  const statuses = [
+    statusOf(first),
+    statusOf(first, { mysql: quiet, unfit }),
+    statusOf(first, { mysql: quiet }),
+    statusOf(first, { mysql: { ...quiet, receiverRunning: false }, unfit }),
+  ];
+  assert.deepEqual(statuses.map(canAcknowledge), [true, true, false, false]);
 });

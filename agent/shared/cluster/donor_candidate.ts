@@ -3,7 +3,7 @@ import type { DonorCandidate } from "../../../backup/donor.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { hasWarning, isDelayed } from "./conditions.ts";
+import { canAcknowledge, hasWarning, isDelayed } from "./conditions.ts";
 
 /** Agents up to 0.2.0 report an IPv6 endpoint without brackets. */
 function bracketed(endpoint: string): string {
@@ -21,7 +21,7 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       role,
       alive: mysql.state === "ALIVE",
       replicates: mysql.receiverRunning && mysql.applierRunning,
-      acknowledges: mysql.receiverRunning && mysql.semiSync.replica,
+      acknowledges: canAcknowledge(status),
       delayed: isDelayed(status),
       suspect: Boolean(status.suspect),
       damaged: status.suspect?.damaged !== undefined,

@@ -1,9 +1,8 @@
 /**
  * Predicts how the failure of each reachable voter, or of each zone, would affect writes and data.
  */
-import { isHeldName } from "../../../raft/held.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
-import { hasServingPrimary, isIntended } from "./conditions.ts";
+import { canAcknowledge, hasServingPrimary, isIntended } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 import { listed } from "./text.ts";
 import type { Advice } from "./advice.ts";
@@ -77,13 +76,8 @@ export function unavailableVoters(gathered: Gathered): number {
   return gathered.view.voters.length - nextLeader(gathered).votes;
 }
 
-/** A member that does not apply starts to acknowledge when too few others do. */
 function acknowledges(node: StatusResult, leader: string): boolean {
-  if ("failed" in node) return false;
-  const { role, mysql, unfit, leader: followed } = node.ok;
-  const spare = unfit?.reasons.some(({ name }) => isHeldName(name)) ?? false;
-  return role === "FOLLOWER" && followed === leader && mysql.receiverRunning &&
-    (mysql.semiSync.replica || spare);
+  return "ok" in node && node.ok.leader === leader && canAcknowledge(node.ok);
 }
 
 /** The keys appear in JSON output and must not change. */

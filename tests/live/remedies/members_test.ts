@@ -21,11 +21,15 @@ const steps: Steps = {
   async "the last acknowledging replica is not rebuilt"(scene) {
     const { primary, replica, other, advised, follow, write } = scene;
     await breakApplier(replica, primary);
+    await replica.waitForStatus(({ mysql }) => mysql.receiverRunning && !mysql.semiSync.replica);
     await other.kill();
+    // The first refusal comes before the replica has resumed acknowledging.
+    const refused = () => assert.rejects(replica.xenonOk("mysql", "rebuildme"), /bring .* back/);
+    await refused();
     await write();
     const { fix, message } = await advised(replica, "applier_stopped");
     assert.deepEqual([fix, /would block all writes/.test(message)], [undefined, true]);
-    await assert.rejects(replica.xenonOk("mysql", "rebuildme"), /bring .* back/);
+    await refused();
     await write();
 
     const rebuild = replica.xenon(["mysql", "rebuildme", "--force"]);
