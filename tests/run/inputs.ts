@@ -2,9 +2,12 @@
 import { dirname, join } from "node:path";
 import type { Job } from "./suite.ts";
 
+/** Files that affect a test only if it imports them. */
+const separate = /_test\.ts$|^(tests\/soak|bench)\/.*\.ts$/;
+
 /**
- * Live tests and simulations depend on no other test file, and on the manual only if they read or
- * package it. The other jobs are short, and depend on everything.
+ * Live tests and simulations depend on no other test or benchmark, and on the manual only if they
+ * read or package it. The other jobs are short, and depend on everything.
  */
 export function inputsOf(
   job: Job,
@@ -19,10 +22,10 @@ export function inputsOf(
     usesManual ||= /\.md["`]|\/docs\//.test(text);
     for (const [, relative = ""] of text.matchAll(/"(\.[^"]*\.ts)"/g)) {
       const target = join(dirname(path), relative);
-      if (target.startsWith("tests/") && files.includes(target)) used.add(target);
+      if (/^(tests|bench)\//.test(target) && files.includes(target)) used.add(target);
     }
   }
   return files.filter((path) =>
-    path.endsWith("_test.ts") ? used.has(path) : usesManual || !path.endsWith(".md")
+    separate.test(path) ? used.has(path) : usesManual || !path.endsWith(".md")
   );
 }
