@@ -6,6 +6,7 @@
 import type { Connection, QueryOptions } from "../client/client.ts";
 import { DatabaseError, secretReason } from "../client/client_error.ts";
 import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "../plans/plan.ts";
+import { superReadOnlyOn } from "../plans/statements.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { after, stopwatch } from "../../lib/real_clock.ts";
@@ -70,11 +71,19 @@ export class StatementRunner implements AsyncDisposable {
   /**
    * Runs statements one after the other.
    *
-   * @throws {Error} "Cannot <what>: <why>". The remaining statements are not sent.
+   * @throws {Error} "Cannot <what>: <why>". The remaining statements are not sent, except that
+   * super_read_only is turned back on after an SQL error.
    */
   async run(statements: readonly Statement[]): Promise<void> {
     for (const [index, next] of statements.entries()) {
-      await this.#runOne(next);
+      try {
+        await this.#runOne(next);
+      } catch (error) {
+        const restores = sqlErrnoOf(error) !== null &&
+          statements.includes(superReadOnlyOn, index + 1);
+        if (restores) await this.#runOne(superReadOnlyOn);
+        throw error;
+      }
       const lastOfMarker = statements[index + 1]?.connection !== "marker";
       if (next.connection === "marker" && lastOfMarker) await this.#releaseMarker();
     }
@@ -199,6 +208,12 @@ export class StatementRunner implements AsyncDisposable {
     if (opened.status === "rejected") return;
     this.#options.sessions.abandon(opened.value, waits ? "waits" : "runs");
   }
+}
+
+/** The server's error number if it rejected a statement of `run`; otherwise null. */
+export function sqlErrnoOf(error: unknown): number | null {
+  const cause = error instanceof Error ? error.cause : null;
+  return cause instanceof DatabaseError && cause.kind === "sql" ? cause.errno : null;
 }
 
 function canceledError(what: string, signal: AbortSignal): Error {

@@ -34,6 +34,9 @@ export const disableBinaryLog: Statement = statement(
 /** Errors of INSTALL PLUGIN that mean the plugin is already loaded. */
 export const alreadyInstalled: readonly number[] = [1125, 1968];
 
+/** The error of INSTALL PLUGIN for a missing or unusable library. */
+export const cannotOpenLibrary = 1126;
+
 /** super_read_only must be off. */
 export function installPlugin(
   { plugin, library }: { readonly plugin: string; readonly library: string },

@@ -4,6 +4,8 @@
  */
 import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
+import { sqlErrnoOf } from "../../../mysql/operations/statement_runner.ts";
+import { cannotOpenLibrary } from "../../../mysql/plans/statements.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { hasMarker, isLeading, isManaged, type Leader } from "../../../raft/state.ts";
 import { quorum, replicas } from "../../../raft/quorum.ts";
@@ -28,6 +30,8 @@ const noopCommitMs = 2_000;
 const raisesMax = 8;
 /** The retry interval for an applier that stopped on a temporary error. */
 const resumeMs = 10_000;
+/** The retry interval for a plugin without its library. Each attempt turns super_read_only off. */
+const reinstallMs = 30_000;
 
 export interface ReconcilerOptions extends
   Pick<
@@ -62,6 +66,7 @@ export class Reconciler {
   #raised = false;
   #raises = 0;
   #resumedAt = -Infinity;
+  #libraryMissing: { readonly run: string; readonly at: number } | null = null;
   #lastBlocker = "";
   #lastRepair = "";
 
@@ -90,6 +95,9 @@ export class Reconciler {
     if (this.#running || !managed && facts.commitDelayMicros === 0) return;
     this.#running = true;
     this.#round(view, facts).then((reason) => this.#logBlocker(reason ?? ""), (error) => {
+      if (sqlErrnoOf(error) === cannotOpenLibrary) {
+        this.#libraryMissing = { run: runOf(view), at: this.#options.clock.now() };
+      }
       this.#logBlocker(messageOf(error));
     }).finally(() => {
       this.#running = false;
@@ -108,7 +116,10 @@ export class Reconciler {
     const { following = null } = this.#options.interpreter;
     if (this.#source.isGone(state, following, facts)) return await this.#stopReceiver(facts);
     if (state.role !== "follower") return null;
-    const run = view.incarnation?.process ?? "";
+    const [run, missing] = [runOf(view), this.#libraryMissing];
+    if (missing?.run === run && this.#options.clock.now() - missing.at < reinstallMs) {
+      return this.#lastBlocker;
+    }
     if (run !== this.#prepared) {
       await this.#options.database.prepare();
       this.#prepared = run;
@@ -184,7 +195,7 @@ export class Reconciler {
     // This also runs during a promotion, because the term marker's acknowledgement can be lost too.
     await this.#unblock(state, poll);
     if (interpreter.busy || state.transfer !== null) return null;
-    const run = poll.view.incarnation?.process ?? "";
+    const run = runOf(poll.view);
     if (run !== this.#prepared) {
       // The server was writable when this agent started, and the previous agent's statement may
       // still be running.
@@ -287,6 +298,11 @@ export class Reconciler {
       this.#options.log.write("warning", `Cannot reconcile MySQL yet: ${reason}`, {});
     }
   }
+}
+
+/** Identifies the mysqld process. */
+function runOf({ incarnation }: ServerView): string {
+  return incarnation?.process ?? "";
 }
 
 /**

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { followerWith } from "../../../tests/fakes/mysql_server.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import { dependsOnReconnecting, Reconciler, type ReconcilerOptions } from "./reconciler.ts";
+import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { UNSEEN_SERVER } from "../../../raft/types.ts";
 import { fakeStore, memberState } from "../../../tests/fakes/context.ts";
@@ -185,6 +186,40 @@ Deno.test("a voter does not reconnect to an unreachable primary while its term i
     await settle();
   }
   assert.deepEqual(sources, [following.source, null, null]);
+});
+
+Deno.test("a plugin without its library is installed every 30 s, and after a restart", async () => {
+  const clock = new FakeClock();
+  const cause = new DatabaseError("", { kind: "sql", code: "ER_CANT_OPEN_LIBRARY", errno: 1126 });
+  const [attempts, lines]: [number[], string[]] = [[], []];
+  const startedAt = clock.now();
+  const reconciler = new Reconciler({
+    clock,
+    protocol: { heartbeatMs: 200 },
+    database: {
+      prepare: () => {
+        attempts.push((clock.now() - startedAt) / 1_000);
+        return Promise.reject(new Error("Cannot install the plugin", { cause }));
+      },
+    },
+    log: { write: (_: string, message: string) => void lines.push(message) },
+    reportFindings: () => {},
+    throttle: { adjust: () => null },
+    interpreter: { busy: false, following: null },
+    state: () => ({ ...memberState({ members: [] }), role: "follower", following: null }),
+  } as unknown as ReconcilerOptions);
+  for (let second = 0; second < 50; second++) {
+    const incarnation = { process: second < 40 ? "first" : "second" };
+    const view = { ...UNSEEN_SERVER, superWritable: false, incarnation };
+    reconciler.observe(
+      view as Parameters<Reconciler["observe"]>[0],
+      followerWith({ replication: null }),
+    );
+    await settle();
+    await clock.advance(1_000);
+  }
+  assert.deepEqual(attempts, [0, 30, 40]);
+  assert.deepEqual(lines, ["Cannot reconcile MySQL yet: Cannot install the plugin"]);
 });
 
 Deno.test("disabled events are a health warning only on a writable primary", async () => {

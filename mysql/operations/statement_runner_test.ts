@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { DatabaseError } from "../client/client_error.ts";
+import type { Sessions } from "../client/sessions.ts";
+import { statement } from "../plans/plan.ts";
+import { superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
+import { sqlErrnoOf, StatementRunner } from "./statement_runner.ts";
+
+Deno.test("a rejected statement ends a plan, but super_read_only is turned back on", async () => {
+  const sent: string[] = [];
+  const rejection = new DatabaseError("no file", { kind: "sql", code: "", errno: 1126 });
+  const query = (sql: string) => {
+    sent.push(sql);
+    return sql === "FAIL" ? Promise.reject(rejection) : Promise.resolve([]);
+  };
+  const runner = new StatementRunner({
+    sessions: { get: () => Promise.resolve({ query }) } as unknown as Sessions,
+    signal: new AbortController().signal,
+    statementMs: 1_000,
+    commitTimeout: { kind: "bounded", deadlineMs: 1_000 },
+    warn: () => {},
+  });
+  const [failing, later] = [statement("FAIL", "fail"), statement("DO 1", "continue")];
+  await assert.rejects(
+    runner.run([superReadOnlyOff, failing, later, superReadOnlyOn, later]),
+    (error) => sqlErrnoOf(error) === 1126,
+  );
+  assert.deepEqual(sent.splice(0), [superReadOnlyOff.sql, "FAIL", superReadOnlyOn.sql]);
+  await assert.rejects(runner.run([failing, later]), /Cannot fail: no file/);
+  assert.deepEqual(sent, ["FAIL"]);
+});
