@@ -115,9 +115,10 @@ export function isDelayed({ unfit }: NodeStatus): boolean {
 }
 
 /** Includes a member that does not apply, which starts to acknowledge when too few others do. */
-export function canAcknowledge({ role, mysql, unfit }: NodeStatus): boolean {
-  const isHeld = unfit?.reasons.some(({ name }) => isHeldName(name)) ?? false;
-  return role === "FOLLOWER" && mysql.receiverRunning && (mysql.semiSync.replica || isHeld);
+export function canAcknowledge({ role, mysql, unfit, quorum }: NodeStatus): boolean {
+  const isSpare = quorum.k > 0 && unfit !== null &&
+    unfit.reasons.some(({ name }) => isHeldName(name));
+  return role === "FOLLOWER" && mysql.receiverRunning && (mysql.semiSync.replica || isSpare);
 }
 
 /** Whether an operator has chosen this reason against a promotion. */

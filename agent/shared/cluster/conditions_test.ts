@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { quorumOf } from "../../../raft/quorum.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import {
   canAcknowledge,
@@ -93,6 +94,7 @@ Deno.test("canAcknowledge() counts a replica with a failed applier before it is 
     statusOf(first, { mysql: quiet, unfit }),
     statusOf(first, { mysql: quiet }),
     statusOf(first, { mysql: { ...quiet, receiverRunning: false }, unfit }),
+    statusOf(first, { mysql: quiet, unfit, quorum: quorumOf(2) }),
   ];
-  assert.deepEqual(statuses.map(canAcknowledge), [true, true, false, false]);
+  assert.deepEqual(statuses.map(canAcknowledge), [true, true, false, false, false]);
 });
