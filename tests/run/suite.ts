@@ -82,11 +82,11 @@ export const heavy: readonly string[] = ["failover/load", "failover/slow_server"
 
 /**
  * Files that run last and alone. The upgrade tests run released versions, which fail over or time out
- * when other clusters delay them for a second or two.
+ * when other clusters delay them for a second or two. The flood takes a core, and times health checks.
  */
 export const exclusive: readonly string[] = [
   ...heavy,
-  ...["install/upgrade", "install/upgrade_tls"].map(livePath),
+  ...["install/upgrade", "install/upgrade_tls", "security/flood"].map(livePath),
 ];
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
