@@ -86,7 +86,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #events: EventScheduler;
   readonly #executor: Executor;
   readonly #pendingLogins = new PendingLoginCheck(
-    (sql) => this.#sessions.diagnose(sql),
+    (sql) => this.#sessions.diagnose(sql, "logins"),
     (user) => isReplicationAccount(this.#settings.replication.user, user),
   );
   /** The last facts that `poll` returned to the agent. */

@@ -21,6 +21,7 @@ import { ConnectionLimit, tooManyConnections } from "./connection_limit.ts";
  * while "fence" polls and kills. "spare" is the next connection that `fresh` returns. Only
  * "request" accepts several statements in one query. "diagnostics" runs every other query that
  * must work without a new login, so that neither its duration nor its timeout affects a poll.
+ * "logins" detects an account change that blocks logins, which can block "diagnostics" too.
  */
 export type SessionName = typeof names[number];
 
@@ -52,6 +53,7 @@ const names = [
   "poll",
   "log",
   "diagnostics",
+  "logins",
   "spare",
 ] as const;
 /** More at once indicate a missing `release`. */
@@ -183,8 +185,8 @@ export class Sessions implements AsyncDisposable {
   }
 
   /** Runs a query that may take long on a server with many sessions. */
-  async diagnose(sql: string): Promise<readonly Row[]> {
-    return await (await this.get("diagnostics")).query(sql, { deadlineMs: diagnosticsMs });
+  async diagnose(sql: string, name: SessionName = "diagnostics"): Promise<readonly Row[]> {
+    return await (await this.get(name)).query(sql, { deadlineMs: diagnosticsMs });
   }
 
   /** Opens missing connections in the background. */
