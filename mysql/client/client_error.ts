@@ -45,6 +45,12 @@ export class DatabaseError extends Error {
   }
 }
 
+/** The server's error number if a rejected statement caused this error; otherwise null. */
+export function sqlErrnoOf(error: unknown): number | null {
+  const cause = error instanceof Error ? error.cause : null;
+  return cause instanceof DatabaseError && cause.kind === "sql" ? cause.errno : null;
+}
+
 /** `what` completes "Cannot ...". */
 export function timeoutError(what: string, ms: number): DatabaseError {
   const detail = `no answer within ${Math.round(ms)} ms`;

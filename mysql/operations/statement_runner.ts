@@ -4,7 +4,7 @@
  */
 
 import type { Connection, QueryOptions } from "../client/client.ts";
-import { DatabaseError, secretReason } from "../client/client_error.ts";
+import { DatabaseError, secretReason, sqlErrnoOf } from "../client/client_error.ts";
 import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "../plans/plan.ts";
 import { superReadOnlyOn } from "../plans/statements.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -208,12 +208,6 @@ export class StatementRunner implements AsyncDisposable {
     if (opened.status === "rejected") return;
     this.#options.sessions.abandon(opened.value, waits ? "waits" : "runs");
   }
-}
-
-/** The server's error number if it rejected a statement of `run`; otherwise null. */
-export function sqlErrnoOf(error: unknown): number | null {
-  const cause = error instanceof Error ? error.cause : null;
-  return cause instanceof DatabaseError && cause.kind === "sql" ? cause.errno : null;
 }
 
 function canceledError(what: string, signal: AbortSignal): Error {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { DatabaseError } from "../client/client_error.ts";
+import { DatabaseError, sqlErrnoOf } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { statement } from "../plans/plan.ts";
 import { superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
-import { sqlErrnoOf, StatementRunner } from "./statement_runner.ts";
+import { StatementRunner } from "./statement_runner.ts";
 
 Deno.test("a rejected statement ends a plan, but super_read_only is turned back on", async () => {
   const sent: string[] = [];

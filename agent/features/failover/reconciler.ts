@@ -4,7 +4,7 @@
  */
 import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
-import { sqlErrnoOf } from "../../../mysql/operations/statement_runner.ts";
+import { sqlErrnoOf } from "../../../mysql/client/client_error.ts";
 import { cannotOpenLibrary } from "../../../mysql/plans/statements.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { hasMarker, isLeading, isManaged, type Leader } from "../../../raft/state.ts";
