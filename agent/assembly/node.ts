@@ -97,6 +97,10 @@ export class Node implements RunningNode {
     return this.#parts.suspicion.recordPages(damaged);
   }
 
+  get facts(): ServerFacts | null {
+    return this.#parts.watch.facts;
+  }
+
   get serverProcess(): ServerProcess | null {
     return this.#parts.watch.identity;
   }

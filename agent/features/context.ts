@@ -91,6 +91,8 @@ export interface Context extends AgentContext {
 /** The node as jobs and services see it. */
 export interface RunningNode {
   readonly state: State;
+  /** The latest poll of the local server; null while it is not responding. */
+  readonly facts: ServerFacts | null;
   /** The status behind `node.status` and the health check endpoints. */
   status(): NodeStatus;
   /** The known leader, with the `host:port` of its agent and of its MySQL server. */

@@ -186,6 +186,16 @@ function acknowledgesWrongly(facts: ServerFacts, acknowledge: boolean): boolean 
   return facts.replication?.receiver === "running" && facts.semiSyncReplica.status !== acknowledge;
 }
 
+/** Whether the receiver reads from `source`, or will in a moment, as after a change of its settings. */
+export function receivesOrRestarts(
+  facts: ServerFacts,
+  source: Pick<SourceAddress, "host" | "port">,
+): boolean {
+  const { replication } = facts;
+  return replication?.sourceHost === source.host && replication.sourcePort === source.port &&
+    replication.receiverErrorNumber === 0 && !isReceiverHeld(facts);
+}
+
 function usesSource(replication: ReplicationFacts, goal: FollowGoal): boolean {
   const { host, port, user } = goal.source;
   return replication.sourceHost === host && replication.sourcePort === port &&

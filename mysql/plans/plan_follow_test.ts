@@ -9,7 +9,7 @@ import {
   sourceUuid,
   statementsOf,
 } from "../../tests/fakes/mysql_server.ts";
-import { discardRelayLog, follow, type FollowGoal } from "./plan_follow.ts";
+import { discardRelayLog, follow, type FollowGoal, receivesOrRestarts } from "./plan_follow.ts";
 import { stopForVote } from "./plan_apply.ts";
 import { hasStep } from "./plan.ts";
 
@@ -172,6 +172,30 @@ const failed = {
   applierErrorNumber: 1062,
   applierError: "Duplicate\nentry",
 } as const;
+
+Deno.test("receivesOrRestarts() is true at each step of a change to acknowledging", () => {
+  const goal = { ...same, acknowledge: false };
+  let { server } = runFollow(modelServer(followerWith({ replication: failed })), goal);
+  const receivers = new Set<string | undefined>();
+  for (let finished = false; !finished;) {
+    ({ server, finished } = runFollow(server, same, 1));
+    receivers.add(server.facts.replication?.receiver);
+    assert.equal(receivesOrRestarts(server.facts, source), true);
+  }
+  assert.deepEqual([...receivers], ["stopped", "running"]);
+});
+
+Deno.test("receivesOrRestarts() is false for a receiver that stays stopped", () => {
+  const replication = { ...failed, receiver: "stopped" } as const;
+  const operator = { receiver: true, applier: false, hold: null, delaySeconds: 0 };
+  const stopped = [
+    followerWith({ replication, operator }),
+    followerWith({ replication: { ...replication, receiverErrorNumber: 13114 } }),
+    followerWith({ replication: { ...replication, sourceHost: elsewhere.source.host } }),
+    followerWith({ replication: null }),
+  ];
+  for (const facts of stopped) assert.equal(receivesOrRestarts(facts, source), false);
+});
 
 const refusals: readonly (readonly [string, ServerFacts, FollowGoal, RegExp])[] = [
   ["a writable server", followerWith({ readOnly: false, superReadOnly: false }), same, /fence/],

@@ -1,6 +1,7 @@
 /** Gives a rebuild this node's status and that of the other members. */
 import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
+import { receivesOrRestarts } from "../../../mysql/plans/plan_follow.ts";
 import { createCopyCalls } from "./copy_calls.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
@@ -8,8 +9,7 @@ import { type CopyControl, DamagedPages } from "../../../backup/copy_method.ts";
 import { canAcknowledge } from "../../shared/cluster/conditions.ts";
 import { candidateOf } from "../../shared/cluster/donor_candidate.ts";
 import { statusOrNull } from "../peer_calls.ts";
-import { type AgentContext, nodeOf } from "../context.ts";
-import type { State } from "../../../raft/state.ts";
+import { type AgentContext, nodeOf, type RunningNode } from "../context.ts";
 
 /** Operations on the local server and its files. */
 export type RebuildTools = Pick<
@@ -43,7 +43,7 @@ export function createRebuildHost(
     ...tools,
     self: node.status().id,
     pollNow: () => node.pollNow(),
-    local: () => localOf(node.status(), node.state),
+    local: () => localOf(node),
     cluster: (from) => readCluster(context.peers, node.status(), from),
     dataBytes: calls.size,
     fixedSettings: calls.settings,
@@ -67,7 +67,8 @@ export function createRebuildHost(
   };
 }
 
-function localOf(status: NodeStatus, state: State): LocalNode {
+function localOf(node: RunningNode): LocalNode {
+  const [status, state] = [node.status(), node.state];
   const { mysql, role } = status;
   const alive = mysql.state === "ALIVE";
   const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&
@@ -78,7 +79,7 @@ function localOf(status: NodeStatus, state: State): LocalNode {
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
-    acknowledges: alive && canAcknowledge(status),
+    acknowledges: alive && (canAcknowledge(status) || isAboutToAcknowledge(node, status)),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
       state.durable.uncertain === null,
     position: alive ? position() : null,
@@ -88,6 +89,15 @@ function localOf(status: NodeStatus, state: State): LocalNode {
     reusedGtids: status.unfit?.reasons.some(({ name }) => name === "gtids_reset") ?? false,
     message: status.sentence,
   };
+}
+
+/** A receiver is restarted to make it acknowledge, and the status shows it as stopped meanwhile. */
+function isAboutToAcknowledge(
+  { state: { following }, facts }: RunningNode,
+  { role, leader, quorum }: NodeStatus,
+): boolean {
+  if (role !== "FOLLOWER" || leader === "" || quorum.k === 0 || facts === null) return false;
+  return following?.acknowledge === true && receivesOrRestarts(facts, following.source);
 }
 
 /** Gets the members from the leader if one is known, otherwise from the named donor. */
