@@ -45,10 +45,9 @@ export class DatabaseError extends Error {
   }
 }
 
-/** The server's error number if a rejected statement caused this error; otherwise null. */
-export function sqlErrnoOf(error: unknown): number | null {
-  const cause = error instanceof Error ? error.cause : null;
-  return cause instanceof DatabaseError && cause.kind === "sql" ? cause.errno : null;
+/** The connection or statement error that caused this error; otherwise null. */
+export function databaseCauseOf(error: unknown): DatabaseError | null {
+  return error instanceof Error && error.cause instanceof DatabaseError ? error.cause : null;
 }
 
 /** `what` completes "Cannot ...". */

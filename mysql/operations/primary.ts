@@ -2,7 +2,8 @@
  * The operations on a running primary: reconcile it, change its wait count, and release commits
  * that are stuck.
  */
-import { DatabaseError } from "../client/client_error.ts";
+import { messageOf } from "../../lib/text.ts";
+import { databaseCauseOf } from "../client/client_error.ts";
 import type { PrimaryGoal, Round } from "../database_types.ts";
 import type { EventScheduler } from "./event_scheduler.ts";
 import { isAgentChannel, type ServerFacts } from "../facts/facts.ts";
@@ -99,11 +100,12 @@ async function restoreSettings(
     await runner.run(plan.statements);
   } catch (error) {
     // A lost connection says nothing about the server; the next round reconnects.
-    const isAnswer = error instanceof Error && error.cause instanceof DatabaseError &&
-      (error.cause.kind === "sql" || error.cause.kind === "timeout");
+    const kind = databaseCauseOf(error)?.kind;
+    const isAnswer = kind === "sql" || kind === "timeout";
     if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, goal.k)) throw error;
-    const corrected =
-      `Fencing the primary because it commits without replica acknowledgements: ${error.message}`;
+    const corrected = `Fencing the primary because it commits without replica acknowledgements: ${
+      messageOf(error)
+    }`;
     return unsettled({ corrected, mustFence: true });
   }
   const all = plan.statements.map(({ what }) => what).join(", ");

@@ -4,7 +4,7 @@
  */
 
 import type { Connection, QueryOptions } from "../client/client.ts";
-import { DatabaseError, secretReason, sqlErrnoOf } from "../client/client_error.ts";
+import { databaseCauseOf, DatabaseError, secretReason } from "../client/client_error.ts";
 import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "../plans/plan.ts";
 import { superReadOnlyOn } from "../plans/statements.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -79,7 +79,7 @@ export class StatementRunner implements AsyncDisposable {
       try {
         await this.#runOne(next);
       } catch (error) {
-        const restores = sqlErrnoOf(error) !== null &&
+        const restores = databaseCauseOf(error)?.kind === "sql" &&
           statements.includes(superReadOnlyOn, index + 1);
         if (restores) await this.#runOne(superReadOnlyOn);
         throw error;

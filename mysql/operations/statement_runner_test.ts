@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DatabaseError, sqlErrnoOf } from "../client/client_error.ts";
+import { databaseCauseOf, DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { statement } from "../plans/plan.ts";
 import { superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
@@ -22,7 +22,7 @@ Deno.test("a rejected statement ends a plan, but super_read_only is turned back 
   const [failing, later] = [statement("FAIL", "fail"), statement("DO 1", "continue")];
   await assert.rejects(
     runner.run([superReadOnlyOff, failing, later, superReadOnlyOn, later]),
-    (error) => sqlErrnoOf(error) === 1126,
+    (error) => databaseCauseOf(error)?.errno === 1126,
   );
   assert.deepEqual(sent.splice(0), [superReadOnlyOff.sql, "FAIL", superReadOnlyOn.sql]);
   await assert.rejects(runner.run([failing, later]), /Cannot fail: no file/);

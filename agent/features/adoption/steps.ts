@@ -1,6 +1,6 @@
 /** One node's steps of `cluster add`, before it is in a cluster. `adopt_cluster.ts` decides their order. */
 import type { AdoptingPrimary, AdoptingReplica } from "../../../mysql/operations/adopt.ts";
-import { DatabaseError } from "../../../mysql/client/client_error.ts";
+import { databaseCauseOf } from "../../../mysql/client/client_error.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { withStoppedHeld } from "../../../mysql/replication/threads.ts";
 import { messageOf } from "../../../lib/text.ts";
@@ -217,6 +217,5 @@ export class AdoptionSteps {
 }
 
 function isTimeout(error: unknown): error is Error {
-  return error instanceof Error && error.cause instanceof DatabaseError &&
-    error.cause.kind === "timeout";
+  return databaseCauseOf(error)?.kind === "timeout";
 }

@@ -4,7 +4,7 @@
  */
 import { enoughNoopCommits, purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../mysql/facts/facts.ts";
-import { sqlErrnoOf } from "../../../mysql/client/client_error.ts";
+import { databaseCauseOf } from "../../../mysql/client/client_error.ts";
 import { cannotOpenLibrary } from "../../../mysql/plans/statements.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { hasMarker, isLeading, isManaged, type Leader } from "../../../raft/state.ts";
@@ -95,7 +95,7 @@ export class Reconciler {
     if (this.#running || !managed && facts.commitDelayMicros === 0) return;
     this.#running = true;
     this.#round(view, facts).then((reason) => this.#logBlocker(reason ?? ""), (error) => {
-      if (sqlErrnoOf(error) === cannotOpenLibrary) {
+      if (databaseCauseOf(error)?.errno === cannotOpenLibrary) {
         this.#libraryMissing = { run: runOf(view), at: this.#options.clock.now() };
       }
       this.#logBlocker(messageOf(error));
