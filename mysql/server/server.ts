@@ -14,7 +14,7 @@ import { killReason } from "./kill_decision.ts";
 import { ServerFinder } from "./server_finder.ts";
 import { makeDirectories } from "./server_directories.ts";
 import { explainEnd, logSize, startPhase } from "./server_log.ts";
-import type { ServerPaths } from "./server_paths.ts";
+import { binaryLogBaseOf, type ServerPaths } from "./server_paths.ts";
 import type { OptionError } from "./option_files.ts";
 import {
   findOptionErrors,
@@ -137,6 +137,13 @@ export class MysqlServer {
     return writtenDirectories(
       new Map([...values, ["datadir", (await this.paths()).dataDirectory]]),
     );
+  }
+
+  /** log_bin_basename according to the option files. This may run systemctl. */
+  async binaryLogBase(): Promise<string> {
+    const { options } = readWritten((await startOf(this.#settings)).args);
+    const { dataDirectory } = await this.paths();
+    return binaryLogBaseOf(options, { dataDirectory, hostname: Deno.hostname() });
   }
 
   /** See `realIndex`. This may run systemctl, so callers keep the result while the server runs. */

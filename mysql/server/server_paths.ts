@@ -37,6 +37,16 @@ export function pathsOf(options: ServerOptions, host: ServerHost): ServerPaths {
   };
 }
 
+/** `@@log_bin_basename` of a server that starts with these options. mysqld drops an extension. */
+export function binaryLogBaseOf(
+  options: ServerOptions,
+  { dataDirectory, hostname }: Pick<ServerHost, "dataDirectory" | "hostname">,
+): string {
+  const written = options.get("log-bin");
+  const name = written === undefined ? "binlog" : written || `${hostname.split(".")[0]}-bin`;
+  return below(dataDirectory, name).replace(/\.[^./]*$/, "");
+}
+
 /** Resolves `@@log_error`, which is "stderr" or a possibly relative path. */
 export function errorLogBelow(dataDirectory: string, written: string): string | null {
   return written === "" || written === "stderr" ? null : below(dataDirectory, written);

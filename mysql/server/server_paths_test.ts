@@ -1,6 +1,6 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
 import { readServerOptions } from "./option_files.ts";
-import { errorLogBelow, pathsOf } from "./server_paths.ts";
+import { binaryLogBaseOf, errorLogBelow, pathsOf } from "./server_paths.ts";
 import { serverArguments } from "./choose_process.ts";
 
 const host = { hostname: "db1.example.com", dataDirectory: "/var/lib/mysql/", basedir: "/usr/" };
@@ -144,6 +144,14 @@ Deno.test("pathsOf() resolves relative and incomplete paths as mysqld does", () 
   equal(of({ "pid-file": "bar", datadir: "/d//" }).pidFile, "/d/bar");
   equal(of({ datadir: "data", basedir: "/opt/mysql" }).dataDirectory, "/opt/mysql/data");
   equal(of({ socket: "s.sock" }).socket, "/var/lib/mysql/s.sock");
+});
+
+Deno.test("binaryLogBaseOf() names the binary log as mysqld does", () => {
+  const of = (written: string | null) => binaryLogBaseOf(new Map([["log-bin", written]]), host);
+  equal(binaryLogBaseOf(new Map(), host), "/var/lib/mysql/binlog");
+  equal(of(null), "/var/lib/mysql/db1-bin");
+  equal(of("mysql-bin"), "/var/lib/mysql/mysql-bin");
+  equal(of("/logs.d/mysql-bin.log"), "/logs.d/mysql-bin");
 });
 
 Deno.test("errorLogBelow() resolves @@log_error", () => {

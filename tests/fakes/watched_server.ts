@@ -64,6 +64,7 @@ export class Stage {
         this.runs = false;
       },
       readUse: () => ({ cpuMs: this.cpuShare * this.clock.now(), diskBytes: 0 }),
+      configuredBinlogBase: () => Promise.resolve("/data/binlog"),
       newestBinlog: () => Promise.resolve(this.commits ? String(this.clock.now()) : ""),
       disksWork: () => Promise.resolve(this.disksWork),
       startProgress: () => ({ ms: this.clock.now(), phase: this.startPhase }),

@@ -165,14 +165,22 @@ export class Stalls {
 
   /** A client sends its next transaction only after a commit, so a growing log shows commits. */
   async #readBinlog(silence: Silence): Promise<void> {
-    const { clock, server } = this.#options;
-    if (this.#binlogBase === null || silence.readsBinlog) return;
+    const { clock } = this.#options;
+    if (silence.readsBinlog) return;
     silence.readsBinlog = true;
-    const binlog = await server.newestBinlog(this.#binlogBase).catch(() => null);
+    const binlog = await this.#newestBinlog().catch(() => null);
     silence.readsBinlog = false;
     if (binlog === null) return;
     if (binlog !== (silence.binlog ?? binlog)) silence.workedAt = silence.committedAt = clock.now();
     silence.binlog = binlog;
+  }
+
+  /** An agent that starts during an overload has no poll to locate the log. */
+  async #newestBinlog(): Promise<string> {
+    const { server } = this.#options;
+    const base = this.#binlogBase ?? await server.configuredBinlogBase();
+    // A poll may have reported the location meanwhile.
+    return await server.newestBinlog(this.#binlogBase ??= base);
   }
 
   async #probeDisk(binlogBase: string): Promise<void> {

@@ -196,6 +196,15 @@ Deno.test("a silent server is not hung while it commits, and gets busy-timeout a
   watch.stop();
 });
 
+Deno.test("commits are seen on a server that has not answered since the agent started", async () => {
+  const { watch, clock } = Object.assign(new Stage(), { commits: true, cpuShare: 1 });
+  watch.start();
+  await clock.advance(120_000);
+  assert.doesNotMatch(watch.condition, /^hung/);
+  assert.equal(watch.note, "MySQL is overloaded: it still commits, but has not answered for 2 min");
+  watch.stop();
+});
+
 Deno.test("a binary log that stalls on a working disk gets busy-timeout", async () => {
   const { watch, clock } = await changedTo({ look: blockedPoll("100"), disksWork: true });
   await clock.advance(29_000);
