@@ -80,8 +80,8 @@ export interface Server {
   readExit?(): Promise<ExitReport>;
   /** The age of a starting server, and the step that its error log last announced. */
   startProgress(identity: ServerProcess): { readonly ms: number; readonly phase: string | null };
-  /** log_bin_basename according to the option files. */
-  configuredBinlogBase(): Promise<string>;
+  /** log_bin_basename according to its command line and option files. */
+  configuredBinlogBase(identity: ServerProcess): Promise<string>;
   /** The name and size of the newest binary log file. `base` is log_bin_basename. */
   newestBinlog(base: string): Promise<string>;
   /** Whether the disks of the data and the binary log have free space and complete writes. */

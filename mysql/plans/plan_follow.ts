@@ -193,7 +193,8 @@ export function receivesOrRestarts(
 ): boolean {
   const { replication } = facts;
   return replication?.sourceHost === source.host && replication.sourcePort === source.port &&
-    replication.receiverErrorNumber === 0 && !isReceiverHeld(facts);
+    replication.receiverErrorNumber === 0 && replication.relayLogSpace !== 0 &&
+    !isReceiverHeld(facts);
 }
 
 function usesSource(replication: ReplicationFacts, goal: FollowGoal): boolean {

@@ -192,6 +192,7 @@ Deno.test("receivesOrRestarts() is false for a receiver that stays stopped", () 
     followerWith({ replication, operator }),
     followerWith({ replication: { ...replication, receiverErrorNumber: 13114 } }),
     followerWith({ replication: { ...replication, sourceHost: elsewhere.source.host } }),
+    followerWith({ replication: { ...replication, relayLogSpace: 0 } }),
     followerWith({ replication: null }),
   ];
   for (const facts of stopped) assert.equal(receivesOrRestarts(facts, source), false);

@@ -10,6 +10,7 @@
 import { isEnding, isReleased, type Liveness, livenessOf } from "./process_stat.ts";
 import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
 import { realIndex } from "../binary_log/files.ts";
+import { serverArguments } from "./choose_process.ts";
 import { killReason } from "./kill_decision.ts";
 import { ServerFinder } from "./server_finder.ts";
 import { makeDirectories } from "./server_directories.ts";
@@ -26,6 +27,7 @@ import {
 import { type ServerVariables, writtenDirectories } from "./server_variables.ts";
 import { readOnlyStartOptions } from "./start_options.ts";
 import {
+  argumentsOf,
   isBelow,
   livingProcess,
   readPidFile,
@@ -139,9 +141,9 @@ export class MysqlServer {
     );
   }
 
-  /** log_bin_basename according to the option files. This may run systemctl. */
-  async binaryLogBase(): Promise<string> {
-    const { options } = readWritten((await startOf(this.#settings)).args);
+  /** log_bin_basename according to the command line of this process and its option files. */
+  async binaryLogBase({ pid }: ServerProcess): Promise<string> {
+    const { options } = readWritten(serverArguments(argumentsOf(pid)) ?? []);
     const { dataDirectory } = await this.paths();
     return binaryLogBaseOf(options, { dataDirectory, hostname: Deno.hostname() });
   }

@@ -146,7 +146,7 @@ export function serverPort(server: MysqlServer): Server {
       ms: Math.max(0, 1_000 * Deno.osUptime() - 10 * Number(startTime)),
       phase: server.startPhase(),
     }),
-    configuredBinlogBase: () => server.binaryLogBase(),
+    configuredBinlogBase: (identity) => server.binaryLogBase(identity),
     newestBinlog: newestLogFile,
     disksWork: async (binlogBase) => {
       const directories = [dirname(binlogBase), (await server.paths()).dataDirectory];

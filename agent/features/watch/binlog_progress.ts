@@ -60,6 +60,8 @@ export function polledSince(
 export class BinlogProgress {
   #log: LogMemory | null = null;
   #stalled = false;
+  /** When the poll ended that first found the log as it is now. It may have grown until then. */
+  #measuredAt = 0;
   /** How long the log had been locked without growing at the last poll, unless commits waited. */
   stalledMs = 0;
 
@@ -78,8 +80,10 @@ export class BinlogProgress {
     const log = watchLog(sending && previous?.waiting ? null : previous, facts, begun);
     this.#log = log;
     this.stalledMs = log === null || log.waiting ? 0 : begun - log.since;
-    this.#stalled = isStuck(log, now, timeoutMs);
-    const stuck = isStuck(log, now, Math.max(timeoutMs, stallMs));
+    if (log !== previous) this.#measuredAt = now;
+    const measured = log && { ...log, since: this.#measuredAt };
+    this.#stalled = isStuck(measured, now, timeoutMs);
+    const stuck = isStuck(measured, now, Math.max(timeoutMs, stallMs));
     const news = this.#stalled && !wasStalled && !stuck
       ? "The binary log is stalled and all commits are waiting: its disk is slow, frozen or failing"
       : null;

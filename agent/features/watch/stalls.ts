@@ -160,15 +160,15 @@ export class Stalls {
     silence.measured ||= ms > 0;
     if (worked) silence.workedAt = at;
     if (worked || ms >= this.timeoutMs) silence.baseline = { at, use };
-    void this.#readBinlog(silence);
+    void this.#readBinlog(identity, silence);
   }
 
   /** A client sends its next transaction only after a commit, so a growing log shows commits. */
-  async #readBinlog(silence: Silence): Promise<void> {
+  async #readBinlog(identity: ServerProcess, silence: Silence): Promise<void> {
     const { clock } = this.#options;
     if (silence.readsBinlog) return;
     silence.readsBinlog = true;
-    const binlog = await this.#newestBinlog().catch(() => null);
+    const binlog = await this.#newestBinlog(identity).catch(() => null);
     silence.readsBinlog = false;
     if (binlog === null) return;
     if (binlog !== (silence.binlog ?? binlog)) silence.workedAt = silence.committedAt = clock.now();
@@ -176,9 +176,9 @@ export class Stalls {
   }
 
   /** An agent that starts during an overload has no poll to locate the log. */
-  async #newestBinlog(): Promise<string> {
+  async #newestBinlog(identity: ServerProcess): Promise<string> {
     const { server } = this.#options;
-    const base = this.#binlogBase ?? await server.configuredBinlogBase();
+    const base = this.#binlogBase ?? await server.configuredBinlogBase(identity);
     // A poll may have reported the location meanwhile.
     return await server.newestBinlog(this.#binlogBase ??= base);
   }

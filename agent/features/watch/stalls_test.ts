@@ -217,6 +217,16 @@ Deno.test("a binary log that stalls on a working disk gets busy-timeout", async 
   watch.stop();
 });
 
+Deno.test("a poll that outlasts busy-timeout does not make a growing log look stalled", async () => {
+  const stage = await changedTo({ lookMs: 35_000, disksWork: true });
+  for (let written = 100; written <= 600; written += 100) {
+    stage.look = blockedPoll(String(written));
+    await stage.clock.advance(20_000);
+    assert.equal(stage.watch.condition, "alive");
+  }
+  stage.watch.stop();
+});
+
 for (const lookMs of [600, 900, 2_500]) {
   Deno.test(`polls of ${lookMs} ms do not make a working disk look frozen`, async () => {
     const stage = await changedTo({ look: blockedPoll("100"), lookMs, disksWork: true });
