@@ -103,8 +103,8 @@ function merge(used: DetailedConfig, written: DetailedConfig, applied: ReadonlyS
 const transferMs = 5_000;
 /** Long enough for a switch to restart, and short enough not to delay a forced failover. */
 const graceMs = 10_000;
-/** An agent starts in about a second on a busy host. */
-const restartMs = 2_000;
+/** On a saturated host, an agent takes about this long from its exit to its first heartbeat. */
+const restartMs = 5_000;
 
 /** The settings of the Raft core. Those that a reload can change are getters. */
 export function protocolConfig(config: Config): ProtocolConfig {

@@ -8,11 +8,15 @@ import { runawayQuery } from "../../../lab/profile/overload.ts";
 import { delayStarts } from "../../../lab/profile/slow_start.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { defaultDeadlineMs } from "../../../lab/wait.ts";
+import { pause } from "../../../lib/real_clock.ts";
 
 const limits = { deadlineMs: 5 * defaultDeadlineMs };
+/** How much longer the start of an agent takes on a saturated host. */
+const agentStartMs = 5_000;
 
 const steps: Record<string, (cluster: Cluster) => Promise<void>> = {
   "1,000 runaway queries and an agent restart cause no failover": overload,
+  "an agent that is slow to restart causes no failover": slowAgentRestart,
   "a fence closes 2,000 connections": fenceManyConnections,
   "a stop of the agent fences a busy primary that cannot switch over": stopWithoutSwitchover,
   "an agent restart and a stop wait for a slow start": slowStart,
@@ -47,6 +51,16 @@ async function overload(cluster: Cluster): Promise<void> {
   await Promise.all(clients.map((client) => client.close()));
   assert.match(primary.log(), /resumed leading term/);
   assert.doesNotMatch(primary.log().split("resumed leading term").at(-1) ?? "", /fencing MySQL/);
+}
+
+async function slowAgentRestart(cluster: Cluster): Promise<void> {
+  const { primary } = await cluster.roles();
+  const { term } = await primary.waitForStatus(({ role }) => role === "LEADER");
+  await primary.stopAgent("SIGKILL");
+  await pause(agentStartMs);
+  await primary.startAgent();
+  await cluster.waitHealthy();
+  assert.equal((await primary.status())?.term, term);
 }
 
 async function fenceManyConnections(cluster: Cluster): Promise<void> {
