@@ -80,6 +80,12 @@ function isFailing(status: NodeStatus): boolean {
   return status.role !== "WITNESS" && (status.mysql.state !== "ALIVE" || isCrashing(status));
 }
 
+/** Whether its server is in an ordinary start, such as a crash recovery. */
+function isReturning(status: NodeStatus): boolean {
+  return status.mysqld.starting === true && !isStoppedByJob(status) && !isCrashing(status) &&
+    !cannotWriteState(status);
+}
+
 function hasFailedApplier({ unfit }: NodeStatus): boolean {
   return unfit?.reasons[0]?.name === "applier_failed";
 }
@@ -103,14 +109,15 @@ function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
 /** Only an operator can know that the other members will not return. */
 function lastResorts({ nodes }: Gathered, target: NodeStatus, name: string): readonly Advice[] {
   const others = nodes.filter(({ id }) => id !== target.id);
-  const evicted = others.filter((node) => "failed" in node || isFailing(node.ok))
-    .map(({ id }) => id);
+  const failing = others.filter((node) => "failed" in node || isFailing(node.ok));
+  const evicted = failing.map(({ id }) => id);
   const discards = hasFailedApplier(target);
   const ahead = statusesOf(others).filter((status) =>
     target.role !== "LEADER" && !isFailing(status) && !canStand(status) &&
     !gtidPositions.contains(votingPosition(target), votingPosition(status))
   ).map(({ id }) => id);
-  if (evicted.length + ahead.length === 0 && !discards) return [];
+  const allReturn = failing.every((node) => "ok" in node && isReturning(node.ok));
+  if (allReturn && ahead.length === 0 && !discards) return [];
   const lost = others.filter((node) => "failed" in node).map(({ id }) => id);
   const costs = [
     evicted.length > 0 && `evicts ${listed(evicted, "and")}`,

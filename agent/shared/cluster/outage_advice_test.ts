@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
+import { assessWithAdvice } from "./assessment.ts";
+
+const [first = "", second = "", leader = ""] = guideNodes;
+
+/** Whether a forced failover is advised while both replicas' servers are down. */
+function advisesForce(starting: readonly string[]): boolean {
+  const replicas = [first, second].map((id) => {
+    const status = statusOf(id);
+    const mysqld = { ...status.mysqld, ...starting.includes(id) && { starting: true } };
+    return { ...status, mysql: { ...status.mysql, state: "DEAD" as const }, mysqld };
+  });
+  const view = statusOf(leader);
+  const nodes = [...replicas, view].map((ok) => ({ id: ok.id, ok }));
+  return assessWithAdvice({ nodes, view }).advice.some(({ fix }) =>
+    fix?.includes("--allow-data-loss")
+  );
+}
+
+Deno.test("a forced failover is not advised if it would only evict starting servers", () => {
+  assert.equal(advisesForce([]), true);
+  assert.equal(advisesForce([first, second]), false);
+});
