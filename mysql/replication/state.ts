@@ -144,7 +144,7 @@ const announced = (...names: readonly string[]) =>
     names.join("', '")
   }'))`;
 
-const readersQuery = "SELECT session.HOST AS host, session.USER AS user, " +
+const readersQuery = "SELECT session.ID AS id, session.HOST AS host, session.USER AS user, " +
   `session.COMMAND AS command, ${announced("replica_uuid", "slave_uuid")} AS uuid, ` +
   `${announced("rpl_semi_sync_replica", "rpl_semi_sync_slave")} AS semi_sync ` +
   "FROM information_schema.PROCESSLIST AS session WHERE session.COMMAND LIKE 'Binlog Dump%' " +
@@ -163,8 +163,7 @@ export async function readReaders(
   query: Query,
   version: Version,
 ): Promise<readonly BinlogReader[]> {
-  const sessions = (await query(readersQuery))
-    .filter((row) => text(row, "semi_sync", "") !== guardMarker);
+  const sessions = await readDumpSessions(query);
   if (sessions.length === 0) return [];
   const registered = (await query(showReplicas(version))).map(renamed);
   // Without performance_schema no session shows its UUID, and the registered replicas are paired in order.
@@ -184,6 +183,20 @@ export async function readReaders(
       semiSync: text(row, "semi_sync", "") === "1",
     };
   });
+}
+
+/**
+ * All except those of the shutdown guard. A session that ends during the query has lost its
+ * variables, so one without a UUID counts only if a second query finds it too.
+ */
+async function readDumpSessions(query: Query): Promise<readonly Row[]> {
+  const list = async () =>
+    (await query(readersQuery)).filter((row) => text(row, "semi_sync", "") !== guardMarker);
+  const hasUuid = (row: Row) => text(row, "uuid", "") !== "";
+  const sessions = await list();
+  if (sessions.every(hasUuid)) return sessions;
+  const remaining = new Set((await list()).map((row) => integer(row, "id")));
+  return sessions.filter((row) => hasUuid(row) || remaining.has(integer(row, "id")));
 }
 
 function oneLine(set: string): string {
