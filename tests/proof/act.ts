@@ -59,7 +59,6 @@ export async function act(
     ghosts,
     said: [...seen.said, ...missing],
     fault: fault.name,
-    faultMs,
     acknowledged: ledger.acknowledged.length - counts.acknowledged,
     failed: ledger.failed.length - counts.failed,
     unknown: ledger.unknown.length - counts.unknown,
@@ -79,6 +78,7 @@ export async function verifyAllNodes(cluster: Cluster, first = 0): Promise<Verdi
 
 type Seen = Pick<
   Outcome,
+  | "faultMs"
   | "outageMs"
   | "patientMs"
   | "foretoldMs"
@@ -126,6 +126,7 @@ async function watch(
     if (fault.expect.writes !== "afterwards") await workload.waitForWrites();
     await fault.heal(scene);
     if (fault.lasts === "a while") endedAt = performance.now();
+    const lastedMs = fault.expect.crashRecovery ? await serversUpAt(cluster) - faultAt : faultMs;
     await workload.waitForWrites();
     const { invalid, wholeAt } = await converge(cluster);
     await heavy.stop();
@@ -137,6 +138,7 @@ async function watch(
     const ofPatient = ledger.acknowledged.filter((one) => one.patient === true);
     const lines = readLogs(cluster.nodes, wallAt);
     return {
+      faultMs: lastedMs,
       outageMs: gap.ms,
       patientMs: longestGap(ofPatient, time).ms,
       foretoldMs,
@@ -152,6 +154,12 @@ async function watch(
   } finally {
     await supervision.end();
   }
+}
+
+/** The duration of a boot and a crash recovery depends on the machine, not on the agent. */
+async function serversUpAt({ nodes }: Cluster): Promise<number> {
+  await Promise.all(nodes.map((node) => node.waitForServer()));
+  return performance.now();
 }
 
 function during(

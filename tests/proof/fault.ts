@@ -38,6 +38,8 @@ export interface Expectation {
    * primary.
    */
   readonly writes: "stay" | "return" | "afterwards";
+  /** Servers crash, and the fault ends only when all of them accept connections again. */
+  readonly crashRecovery?: boolean;
   /** How long two hosts may both have the virtual IP, in milliseconds. Default: 0. */
   readonly holdersMsMax?: number;
   /** Maximum number of leader changes. All must be switchovers, none caused by a timeout. */

@@ -27,7 +27,7 @@ export const hostFaults: readonly Fault[] = [
     hosts: 3,
     needs: "disk",
     lasts: "a moment",
-    expect: { leader: "any", writes: "afterwards" },
+    expect: { leader: "any", writes: "afterwards", crashRecovery: true },
     make: async ({ cluster }) =>
       void await Promise.all(cluster.nodes.map((node) => node.losePower())),
     heal: async ({ cluster }) => {
@@ -79,7 +79,7 @@ export const hostFaults: readonly Fault[] = [
     healed: "the leader's agent is started again",
     hosts: 3,
     lasts: "a while",
-    expect: { leader: "any", writes: "afterwards" },
+    expect: { leader: "any", writes: "afterwards", crashRecovery: true },
     make: loseRelayLog,
     heal: ({ leader }) => leader.startAgent(),
   },

@@ -141,7 +141,7 @@ async function occasion(options: Options): Promise<Occasion> {
 }
 
 function complaints(outcome: Outcome): readonly string[] {
-  return complaintsOf(outcome, faultNamed(outcome.fault).expect, outcome.faultMs);
+  return complaintsOf(outcome, faultNamed(outcome.fault).expect);
 }
 
 function describe(outcome: Outcome): readonly string[] {

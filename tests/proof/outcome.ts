@@ -4,7 +4,7 @@ import { SafetyError } from "../../lab/safety.ts";
 
 export interface Outcome {
   readonly fault: string;
-  /** Duration of the fault, unless it was instantaneous. */
+  /** The planned duration of the fault, or the measured one if it includes a crash recovery. */
   readonly faultMs: number;
   /** The longest time between two acknowledged writes. */
   readonly outageMs: number;
@@ -58,13 +58,9 @@ export function isBroken(outcome: Outcome, expect: Expectation): boolean {
 }
 
 /** One message per violated expectation. Empty for a good outcome. */
-export function complaintsOf(
-  outcome: Outcome,
-  expect: Expectation,
-  faultMs: number,
-): readonly string[] {
+export function complaintsOf(outcome: Outcome, expect: Expectation): readonly string[] {
   const { outageMs, lost, ghosts, twoAcknowledgingMs, twoHoldersMs, leader, invalid } = outcome;
-  const { terms, timeouts, abortReason } = outcome;
+  const { faultMs, terms, timeouts, abortReason } = outcome;
   if (abortReason !== null && lost === 0) return [abortReason];
   if (abortReason !== null) return [abortReason, `its leader lacks ${lost} acknowledged writes`];
   const limit = {
@@ -95,7 +91,7 @@ export function complaintsOf(
 
 /** Throws if there is any complaint: a SafetyError if the outcome is broken. */
 export function assertOutcome(outcome: Outcome, expect: Expectation): void {
-  const complaints = complaintsOf(outcome, expect, outcome.faultMs);
+  const complaints = complaintsOf(outcome, expect);
   if (complaints.length === 0) return;
   const Failure = isBroken(outcome, expect) ? SafetyError : Error;
   throw new Failure([...complaints, ...outcome.said].join("\n"));

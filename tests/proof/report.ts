@@ -112,6 +112,5 @@ function wholeOf(fault: Fault, all: readonly Outcome[]): string {
 }
 
 function wrongOf({ expect }: Fault, all: readonly Outcome[]): number {
-  return all.filter((outcome) => complaintsOf(outcome, expect, outcome.faultMs).length > 0)
-    .length;
+  return all.filter((outcome) => complaintsOf(outcome, expect).length > 0).length;
 }

@@ -61,7 +61,7 @@ Deno.test("insertReport() replaces the text between the markers and requires the
 
 Deno.test("complaintsOf() reports every violated expectation", () => {
   const { expect } = faultNamed("power");
-  assert.deepEqual(complaintsOf(good, expect, good.faultMs), []);
+  assert.deepEqual(complaintsOf(good, expect), []);
   const bad: readonly (readonly [Partial<Outcome>, RegExp])[] = [
     [{ lost: 1 }, /1 acknowledged writes are lost/],
     [{ ghosts: 1 }, /refused writes are there/],
@@ -77,8 +77,16 @@ Deno.test("complaintsOf() reports every violated expectation", () => {
     ],
   ];
   for (const [change, message] of bad) {
-    assert.match(complaintsOf({ ...good, ...change }, expect, good.faultMs).join("; "), message);
+    assert.match(complaintsOf({ ...good, ...change }, expect).join("; "), message);
   }
+});
+
+Deno.test("complaintsOf() counts the downtime limit from the end of a crash recovery", () => {
+  const { expect } = faultNamed("all-power");
+  const complaints = (faultMs: number) =>
+    complaintsOf({ ...good, faultMs, outageMs: 26_000 }, expect);
+  assert.deepEqual(complaints(22_000), []);
+  assert.deepEqual(complaints(4_000), ["writes were down for 26000 ms"]);
 });
 
 Deno.test("isBroken() distinguishes a lost write from a slow machine", () => {
