@@ -1,4 +1,8 @@
 /** Runs with the standard timing, whose faults must not change the primary. */
+import assert from "node:assert/strict";
+import { parseConfig } from "../../agent/base/config/config.ts";
+import { protocolConfig } from "../../agent/base/config/running_config.ts";
+import { standardTiming } from "../../agent/base/config/timing.ts";
 import type { Fault } from "./faults.ts";
 import { fault, passing } from "./injected_faults.ts";
 import type { Random } from "./random.ts";
@@ -6,15 +10,20 @@ import type { RunOptions } from "./world.ts";
 
 /** The first election is over by then. */
 const stableFromMs = 6_500;
+/** Leaves room for the slowest restart. */
+const faultsEndMs = 15_000;
 
-const standardTiming = {
-  heartbeatMs: 200,
-  electionMs: 3_000,
-  leaseMs: 2_450,
-  graceMs: 10_000,
-  restartMs: 2_000,
-  requestMs: 500,
-};
+const timing = standardTimers();
+
+/** The timers that an agent derives from the standard election timeout. */
+function standardTimers() {
+  const read = parseConfig(`[raft]\nelection-timeout = ${standardTiming.electionMs}`);
+  assert.ok(read.kind === "config");
+  const { heartbeatMs, electionMs, leaseMs, graceMs, restartMs, requestMs } = protocolConfig(
+    read.config,
+  );
+  return { heartbeatMs, electionMs, leaseMs, graceMs, restartMs, requestMs };
+}
 
 type Disturbance = (random: Random, nodes: readonly number[]) => readonly Fault[];
 
@@ -24,8 +33,9 @@ export function stableRun(disturbance: Disturbance, voters = 3): RunOptions {
     shape: { hosts: voters, founders: voters, idle: [] },
     priorities: false,
     forcesFailover: false,
-    timing: standardTiming,
+    timing,
     stableFromMs,
+    faultsEndMs,
     aim: (random) => disturbance(random, nodes),
   };
 }
@@ -42,7 +52,11 @@ export const shortDisturbances: Disturbance = (random, nodes) =>
 
 /** The leader's agent needs longer than the election timeout to return. */
 export const slowRestart: Disturbance = (random) => [
-  fault(random.pick(["restart", "agentCrash"]), { at: stableFromMs, node: "leader", forMs: 4_000 }),
+  fault(random.pick(["restart", "agentCrash"]), {
+    at: stableFromMs,
+    node: "leader",
+    forMs: random.between(4_000, 7_000),
+  }),
 ];
 
 /** No two agents have contact for longer than the election timeout, so none can be elected. */
@@ -55,5 +69,5 @@ export const totalOutage: Disturbance = (random, nodes) => {
 /** The leader is frozen during a renewal of the virtual IP, until just after its lease has ended. */
 export const lateRenewal: Disturbance = (random) => {
   const when = { on: "address", at: stableFromMs, count: 1 } as const;
-  return [passing("agentPause", when, standardTiming.leaseMs + random.between(0, 200))];
+  return [passing("agentPause", when, timing.leaseMs + random.between(0, 200))];
 };
