@@ -155,11 +155,13 @@ export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDis
     const statuses = await Promise.all(this.nodes.map((node) => node.status()));
     const leader = statuses.find((status) => status?.role === "LEADER");
     if (!leader) return false;
+    const { voters, margin, quorum } = leader;
     const replicating = statuses.every((status) =>
       status === leader || status?.role === "FOLLOWER" && status.leader === leader.id &&
-        status.mysql.receiverRunning && status.mysql.applierRunning
+        status.mysql.receiverRunning && status.mysql.applierRunning &&
+        // A new voter has yet to restart its receiver in order to acknowledge.
+        (quorum.k === 0 || status.unfit !== null || status.mysql.semiSync.replica)
     );
-    const { voters, margin, quorum } = leader;
     return replicating && voters.length >= this.nodes.length &&
       margin.losses === quorum.n - quorum.q &&
       margin.reasons.every(({ name }) => name !== "list_unsettled") &&
