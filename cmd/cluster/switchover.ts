@@ -63,7 +63,7 @@ export const switchoverCommand = command({
         context,
       );
     }
-    let plan = await planSwitchover(cluster, gathered, options.to);
+    let plan = await planSwitchover(cluster, gathered, { target: options.to, timing: env });
     if (options.dryRun) {
       await askTarget(cluster, plan);
       const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
@@ -79,7 +79,7 @@ export const switchoverCommand = command({
         const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
         throw new CommandError(message, { next: "run xenon status" });
       }
-      plan = await planSwitchover(cluster, now, plan.to);
+      plan = await planSwitchover(cluster, now, { target: plan.to, timing: env });
     }
     const { message, downtimeMs } = await runSwitchover(cluster, plan, {
       deadlineMs,

@@ -25,6 +25,8 @@ interface Place {
   /** What the doctor finds on each host. */
   readonly findings?: readonly unknown[];
   readonly successors?: readonly unknown[];
+  /** The leader's first answers, before a heartbeat brings `successors`. */
+  readonly outdated?: readonly (readonly unknown[])[];
   /** The reply to the confirmation prompt; null without a terminal. */
   readonly typed?: string | null;
   /** What the next leader answers when it refuses. */
@@ -50,11 +52,14 @@ async function switchover(words: string, place: Place = {}) {
     },
   });
   const fake = createFakeCluster(Object.fromEntries(guideNodes.map((id) => [id, up(id)])));
+  const outdated = [...place.outdated ?? []];
   const cluster: Cluster = {
     local: first,
     call: (endpoint, question, deadline) =>
       question.method === "raft.tryToLeader" && refusal !== undefined
         ? Promise.resolve(errorResult("refused", refusal))
+        : question.method === "raft.successors" && outdated.length > 0
+        ? Promise.resolve({ ok: { successors: outdated.shift() } })
         : question.method.startsWith("warm.") && !place.warming
         ? Promise.resolve(errorResult("methodNotFound", "unknown method"))
         : fake.call(endpoint, question, deadline),
@@ -75,6 +80,18 @@ Deno.test("cluster switchover promotes the best candidate, from any member", asy
   const { code, stdout, asked } = await switchover("--yes");
   assert.deepEqual([code, asked], [0, [first]]);
   assert.equal(stdout, `Switchover complete: ${first} is the primary.\n`);
+});
+
+Deno.test("cluster switchover waits for the leader to learn that a replica is eligible", async () => {
+  const refused = { sentence: "MySQL is starting", reasons: [{ name: "successor_unfit" }] };
+  const starting = [{ ...able(first), refused }, behind];
+  for (const words of ["--yes", `--yes --to ${first}`]) {
+    const { code, asked } = await switchover(words, { outdated: [starting, starting] });
+    assert.deepEqual([code, asked], [0, [first]]);
+  }
+  const { code, stderr, asked } = await switchover("--yes", { successors: starting });
+  assert.deepEqual([code, asked], [1, []]);
+  assert.match(stderr, /MySQL is starting/);
 });
 
 Deno.test("cluster switchover --dry-run names every reason and changes nothing", async () => {

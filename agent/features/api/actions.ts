@@ -1,5 +1,5 @@
 /** The handlers of the API's routes that change something. */
-import { pollUntil, wait } from "../../../lib/clock.ts";
+import { pollUntil } from "../../../lib/clock.ts";
 import type { BackupStatus, RepositoryJobKind } from "../../base/schemas/backup.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs } from "../../shared/cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../../shared/cluster/pause.ts";
@@ -51,7 +51,7 @@ export const actions = {
     act(context, dryRun, async (gathered) => {
       const { cluster, clock } = context;
       if (to !== undefined) requireMember(gathered, to);
-      const plan = await planSwitchover(cluster, gathered, to);
+      const plan = await planSwitchover(cluster, gathered, { target: to, timing: clock });
       const warnings = plan.warnings.map(({ message }) => `Warning for ${plan.to}: ${message}`);
       if (dryRun) {
         await askTarget(cluster, plan);
@@ -65,8 +65,7 @@ export const actions = {
           ],
         };
       }
-      const timing = { now: () => clock.now(), sleep: (ms: number) => wait(clock, ms) };
-      const { message } = await runSwitchover(cluster, plan, { deadlineMs, timing });
+      const { message } = await runSwitchover(cluster, plan, { deadlineMs, timing: clock });
       return { messages: [message, ...warnings] };
     }),
 

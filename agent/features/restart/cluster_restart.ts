@@ -178,7 +178,7 @@ class ClusterRestart {
     const { plan } = await this.#retry(async (gathered) => {
       if (gathered.view.leader !== from) return { plan: null };
       try {
-        const best = await planSwitchover(cluster, gathered, undefined);
+        const best = await planSwitchover(cluster, gathered, { timing: clock });
         const warmed = best.successors.find(({ id, refused }) => id === this.#warmed && !refused);
         return { plan: { ...best, to: warmed?.id ?? best.to } };
       } catch (error) {
@@ -194,9 +194,9 @@ class ClusterRestart {
       if (await warmTarget(cluster, plan.to, this.#task)) return;
     }
     report(`Switching over from ${from} to ${plan.to}`);
-    const timing = { now: () => clock.now(), sleep: (ms: number) => wait(clock, ms) };
+    const limits = { deadlineMs: switchoverMs, timing: clock };
     try {
-      report((await runSwitchover(cluster, plan, { deadlineMs: switchoverMs, timing })).message);
+      report((await runSwitchover(cluster, plan, limits)).message);
     } catch (error) {
       if (!(error instanceof Refusal) || ++this.#failedSwitchovers >= switchoversMax) throw error;
       report(messageOf(error));

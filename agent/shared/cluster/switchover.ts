@@ -30,16 +30,16 @@ export interface SwitchoverPlan extends Candidates {
   readonly warnings: readonly SuccessorWarning[];
 }
 
-export interface Timing {
-  now(): number;
-  sleep(ms: number): Promise<void>;
-}
+/** An agent's clock, or a command's environment. */
+export type Timing = Parameters<typeof pollUntil>[0];
 
 /** How long to wait for the former primary to report the write downtime. */
 const downtimeWaitMs = 2_000;
 const pollMs = 100;
 /** The leader has just responded, so a late answer means a busy host. */
 const candidatesMs = 10_000;
+/** How long the leader may take to learn from a heartbeat that a member is eligible again. */
+const heartbeatWaitMs = 3_000;
 
 /** Only the leader knows how far each replica is. */
 export async function askCandidates(cluster: Cluster, gathered: ClusterView): Promise<Candidates> {
@@ -62,13 +62,37 @@ export async function askCandidates(cluster: Cluster, gathered: ClusterView): Pr
   });
 }
 
-/** Without a `target` the leader's first choice is used. Changes nothing. */
+interface PlanOptions {
+  /** The leader's first choice by default. */
+  readonly target?: string | undefined;
+  readonly timing: Timing;
+}
+
+/** Asks again while the leader refuses a member for a reason that the member no longer reports. */
+async function askCurrentCandidates(
+  cluster: Cluster,
+  gathered: ClusterView,
+  { target, timing }: PlanOptions,
+): Promise<Candidates> {
+  const statuses = statusesOf(gathered.nodes);
+  const isOutdated = ({ id, refused }: Candidates["successors"][number]) =>
+    id === (target ?? id) && refused?.reasons[0]?.name === "successor_unfit" &&
+    statuses.some((status) => status.id === id && status.unfit === null);
+  const polling = { everyMs: pollMs, limitMs: heartbeatWaitMs };
+  const current = await pollUntil(timing, polling, async () => {
+    const answer = await askCandidates(cluster, gathered);
+    return !answer.successors.some(isOutdated) && answer;
+  });
+  return current ?? await askCandidates(cluster, gathered);
+}
+
+/** Changes nothing. */
 export async function planSwitchover(
   cluster: Cluster,
   gathered: ClusterView,
-  target: string | undefined,
+  { target, timing }: PlanOptions,
 ): Promise<SwitchoverPlan> {
-  const answer = await askCandidates(cluster, gathered);
+  const answer = await askCurrentCandidates(cluster, gathered, { target, timing });
   const warnings = new Map<string, readonly SuccessorWarning[]>();
   const successors = await Promise.all(answer.successors.map(async (successor) => {
     const { id, refused } = successor;
@@ -202,9 +226,9 @@ export async function runSwitchover(
 async function measuredDowntime(
   cluster: Cluster,
   { term }: SwitchoverPlan,
-  { now, sleep }: Timing,
+  timing: Timing,
 ): Promise<number | null> {
-  return await pollUntil({ now, sleep }, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
+  return await pollUntil(timing, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
     const gathered = await gatherCluster(cluster, roundDeadlineMs);
     const { changes: [last] } = await askHistory(cluster, gathered, roundDeadlineMs);
     const downtime = last !== undefined && last.term > term ? last.downtime : null;
