@@ -93,7 +93,10 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   assert.match(printed, new RegExp(`${primary.id} needs a restart later`));
   await assertAdopted(topology, writer);
   assert.equal((await channelOf(db1))?.applier, "stopped");
+  // The receiver restarts for each of these changes, and a restart of the primary needs it.
+  await db1.waitForStatus(({ mysql }) => mysql.receiverRunning && !mysql.semiSync.replica);
   await db1.sql("START REPLICA SQL_THREAD");
+  await db1.waitForStatus(({ mysql }) => mysql.receiverRunning && mysql.semiSync.replica);
   await topology.cluster.waitHealthy();
   const steps = /Run (".*") there/.exec(printed)?.[1]?.matchAll(/"xenon (.*?)"/g) ?? [];
   Deno.writeTextFileSync(primary.sandbox.myCnfPath, "log_replica_updates=ON\n", { append: true });
