@@ -78,7 +78,8 @@ export class ReplicaReconciler {
     this.#settings = settings;
     this.#executor = executor;
     this.#accounts = accounts;
-    this.#channel = new Channel({ replication: settings.replication, sessions, accounts });
+    const { replication, now } = settings;
+    this.#channel = new Channel({ replication, sessions, accounts, now });
   }
 
   /** A promotion, a fence or a restart may have changed the operator's replica settings. */

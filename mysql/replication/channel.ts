@@ -14,7 +14,11 @@ export interface ChannelParts {
   readonly replication: Omit<DatabaseSettings["replication"], "user">;
   readonly sessions: Pick<Sessions, "offersTls">;
   readonly accounts: Pick<ReplicaAccounts, "renews" | "pointed">;
+  readonly now: DatabaseSettings["now"];
 }
+
+/** A stopping receiver turns its semi-sync status off a few milliseconds before it ends. */
+const stoppingMsMax = 1_000;
 
 /** The default channel of one server. */
 export class Channel {
@@ -22,6 +26,8 @@ export class Channel {
   readonly #tls: SourceTls;
   /** replica_net_timeout was raised for a slow source. */
   #timeoutRaised = false;
+  /** Since when the receiver has run with semi-sync enabled, but not in effect. */
+  #semiSyncOffSince: number | null = null;
 
   constructor(parts: ChannelParts) {
     this.#parts = parts;
@@ -29,7 +35,10 @@ export class Channel {
   }
 
   /** The next statements toward the requested state. */
-  plan(request: Following, facts: ServerFacts, user: string): Plan {
+  plan(request: Following, polled: ServerFacts, user: string): Plan {
+    const facts = this.#mayBeStopping(polled) && request.acknowledge
+      ? { ...polled, semiSyncReplica: { ...polled.semiSyncReplica, status: true } }
+      : polled;
     if (request.replaceRelayLog === "diverged") return discardRelayLog(facts, "diverged");
     if (request.source === null) return planStopReceiver(facts) ?? { kind: "done" };
     const longer = this.#timeoutRaised ? null : waitLonger(facts);
@@ -57,5 +66,19 @@ export class Channel {
   /** Called after `prepare` has reset replica_net_timeout. */
   prepared(): void {
     this.#timeoutRaised = false;
+  }
+
+  /**
+   * During an operator's STOP REPLICA, a poll can show a running receiver without semi-sync.
+   * Restarting it to make it acknowledge would undo that STOP.
+   */
+  #mayBeStopping({ replication, semiSyncReplica: { enabled, status } }: ServerFacts): boolean {
+    if (replication?.receiver !== "running" || !enabled || status) {
+      this.#semiSyncOffSince = null;
+      return false;
+    }
+    const now = this.#parts.now();
+    this.#semiSyncOffSince ??= now;
+    return now - this.#semiSyncOffSince < stoppingMsMax;
   }
 }
