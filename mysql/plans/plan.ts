@@ -103,6 +103,9 @@ export function statement(
 /** The plan that has reached its goal. */
 export const done: Plan = { kind: "done" };
 
+/** Not done, but nothing is sent until newer facts are read. */
+export const pollAgain: Plan = { kind: "run", statements: [] };
+
 /** Runs the statements; done if there are none. */
 export function run(...statements: readonly Statement[]): Plan {
   return statements.length === 0 ? done : { kind: "run", statements };

@@ -4,8 +4,8 @@
  *
  * Received but unapplied transactions are never discarded by accident. Changing the source deletes
  * the relay log if the applier is stopped, so it is done only while the applier runs or when
- * nothing is left to apply. Stopping the receiver ends a statement list, so that the caller can
- * record the retrieved set before the source changes.
+ * nothing is left to apply. Before the source changes, stopping the receiver ends a statement list,
+ * so that the caller can record the retrieved set.
  *
  * A thread that an operator stopped is never started, and a delayed replica keeps its delay.
  */
@@ -21,7 +21,7 @@ import {
 } from "../facts/facts.ts";
 import { isEmpty } from "../gtid.ts";
 import { crashSafeSettings, sourceOff } from "./primary_settings.ts";
-import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
+import { type Plan, pollAgain, refuse, run, type Statement, statement } from "./plan.ts";
 import { applierFailed, applyReceived, planStopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
@@ -53,6 +53,8 @@ export interface FollowGoal {
   readonly mayForget?: boolean;
   /** Retry an applier that stopped on a transient error: disk space, memory or a lock. */
   readonly mayResume?: boolean;
+  /** An operator's STOP may be ending the receiver, so it is not restarted to make it acknowledge. */
+  readonly mayBeStopping?: boolean;
   /** Set when the source can send the unapplied relay log again; see `raft/held.ts`. */
   readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
@@ -89,10 +91,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   if (!usesSource(replication, goal) && !keepsChannel(facts, replication, goal)) {
     return point(facts, replication, { goal, settings });
   }
-  if (acknowledgesWrongly(facts, goal.acknowledge)) {
-    // The receiver reads the semi-sync setting only when it starts, so it is restarted.
-    return planStopReceiver(facts) ?? run(...settings, ...startStopped(facts, replication));
-  }
+  if (acknowledgesWrongly(facts, goal.acknowledge)) return restartReceiver(facts, goal, settings);
   return run(...settings, ...startStopped(facts, replication));
 }
 
@@ -107,12 +106,11 @@ function followWithoutApplier(
 ): Plan {
   const { goal, settings } = by;
   if (usesSource(replication, goal) || keepsChannel(facts, replication, goal)) {
-    const stop = acknowledgesWrongly(facts, goal.acknowledge) ? planStopReceiver(facts) : undefined;
-    return stop ??
-      run(
-        ...settings,
-        ...replication.receiver === "stopped" ? [threadStatement(facts, "startReceiver")] : [],
-      );
+    if (acknowledgesWrongly(facts, goal.acknowledge)) return restartReceiver(facts, goal, settings);
+    return run(
+      ...settings,
+      ...replication.receiver === "stopped" ? [threadStatement(facts, "startReceiver")] : [],
+    );
   }
   if (isEmpty(unapplied(facts)) && relayLogLost(facts) === null) {
     return point(facts, replication, by);
@@ -184,6 +182,20 @@ function replicaSettings(facts: ServerFacts, acknowledge: boolean): readonly Sta
 /** `enabled` is what the next receiver will do, `status` what the running one does. */
 function acknowledgesWrongly(facts: ServerFacts, acknowledge: boolean): boolean {
   return facts.replication?.receiver === "running" && facts.semiSyncReplica.status !== acknowledge;
+}
+
+/**
+ * The receiver reads the semi-sync setting only when it starts. It is started in the same statement
+ * list, because an operator's STOP leaves no trace while it is stopped.
+ */
+function restartReceiver(
+  facts: ServerFacts,
+  goal: FollowGoal,
+  settings: readonly Statement[],
+): Plan {
+  if (goal.acknowledge && goal.mayBeStopping === true) return pollAgain;
+  const stop = threadStatement(facts, "stopReceiver");
+  return run(stop, ...settings, threadStatement(facts, "startReceiver"));
 }
 
 /** Whether the receiver reads from `source`, or will in a moment, as after a change of its settings. */

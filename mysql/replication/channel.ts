@@ -35,10 +35,8 @@ export class Channel {
   }
 
   /** The next statements toward the requested state. */
-  plan(request: Following, polled: ServerFacts, user: string): Plan {
-    const facts = this.#mayBeStopping(polled) && request.acknowledge
-      ? { ...polled, semiSyncReplica: { ...polled.semiSyncReplica, status: true } }
-      : polled;
+  plan(request: Following, facts: ServerFacts, user: string): Plan {
+    const mayBeStopping = this.#mayBeStopping(facts);
     if (request.replaceRelayLog === "diverged") return discardRelayLog(facts, "diverged");
     if (request.source === null) return planStopReceiver(facts) ?? { kind: "done" };
     const longer = this.#timeoutRaised ? null : waitLonger(facts);
@@ -49,7 +47,7 @@ export class Channel {
     // First, because the receiver's error may show whether the source supports TLS.
     const renewTls = this.#tls.renews(facts, known);
     const source = { ...known, ...this.#tls.options(known, sessions.offersTls) };
-    return follow(facts, { ...request, source, renew: renew || renewTls });
+    return follow(facts, { ...request, source, renew: renew || renewTls, mayBeStopping });
   }
 
   /** Records the settings that a completed plan gave the channel. */

@@ -9,7 +9,7 @@ const semiSyncOff = followerWith({
   semiSyncReplica: { installed: true, enabled: true, status: false },
 });
 
-/** Returns a function that plans at a given time, and lists the steps. */
+/** Returns a function that plans at a given time, and lists the steps unless the plan is done. */
 function planner() {
   let nowMs = 0;
   const channel = new Channel({
@@ -21,22 +21,23 @@ function planner() {
   return (atMs: number, facts: ServerFacts, to = source) => {
     nowMs = atMs;
     const request = { source: to, acknowledge: true, replica: { id: "a", since: 0 } };
-    return statementsOf(channel.plan(request, facts, "repl")).map(({ what }) => what);
+    const plan = channel.plan(request, facts, "repl");
+    return plan.kind === "done" ? "done" : statementsOf(plan).map(({ what }) => what);
   };
 }
 
-Deno.test("a receiver that an operator may be stopping is not restarted", () => {
+Deno.test("a receiver that an operator may be stopping is not restarted, and not reported as configured", () => {
   const plan = planner();
   assert.deepEqual(plan(0, semiSyncOff), []);
   assert.deepEqual(plan(200, semiSyncOff), []);
-  assert.deepEqual(plan(400, followerFacts), []);
+  assert.deepEqual(plan(400, followerFacts), "done");
   assert.deepEqual(plan(60_000, semiSyncOff), [], "a later STOP");
 });
 
 Deno.test("a receiver that keeps running without semi-sync is restarted", () => {
   const plan = planner();
   plan(0, semiSyncOff);
-  assert.deepEqual(plan(1_000, semiSyncOff), ["stop the receiver"]);
+  assert.deepEqual(plan(1_000, semiSyncOff), ["stop the receiver", "start the receiver"]);
 });
 
 Deno.test("a change of the source does not wait for the semi-sync status", () => {
