@@ -13,18 +13,17 @@ import { probeLogin } from "../../../mysql/client/login_probe.ts";
 const patienceMs = 30_000;
 const quick = { deadlineMs: patienceMs } as const;
 
-/** Awaits a failure of one kind, and returns it with the elapsed time. */
+/** Awaits a failure of one kind, and returns it with its time. */
 async function failure(
   promise: Promise<unknown>,
   kind: DatabaseErrorKind,
-): Promise<{ readonly error: DatabaseError; readonly afterMs: number }> {
-  const startedAt = performance.now();
+): Promise<{ readonly error: DatabaseError; readonly at: number }> {
   try {
     await promise;
   } catch (error) {
     assert.ok(error instanceof DatabaseError, String(error));
     assert.equal(error.kind, kind, error.message);
-    return { error, afterMs: performance.now() - startedAt };
+    return { error, at: performance.now() };
   }
   throw new assert.AssertionError({ message: `Expected a failure of kind "${kind}"` });
 }
@@ -157,22 +156,23 @@ Deno.test("a frozen server cannot block a call beyond its timeout", async () => 
   const server = await lab.sandbox.server.identify();
   assert.ok(server !== null);
   await using connection = await connectAsRoot(lab.sandbox, patienceMs);
+  const assertTimeout = (ms: number) => assert.ok(ms >= 290 && ms < patienceMs, `${ms}`);
   Deno.kill(server.pid, "SIGSTOP");
   try {
     // The threads stop one by one, so a statement sent too early is still answered.
     await untilAllStopped(server.pid);
+    const sentAt = performance.now();
     const first = failure(connection.query("SELECT 1", { deadlineMs: 300 }), "timeout");
     const second = failure(
       connection.query("SELECT 2", { deadlineMs: 10 * patienceMs }),
       "timeout",
     );
-    for (const { afterMs } of await Promise.all([first, second])) {
-      assert.ok(afterMs >= 290 && afterMs < patienceMs, `${afterMs}`);
-    }
+    for (const { at } of await Promise.all([first, second])) assertTimeout(at - sentAt);
     assert.equal(connection.usable, false);
     await failure(connection.query("SELECT 3", quick), "lost");
-    const { afterMs } = await failure(connectAsRoot(lab.sandbox, 300), "timeout");
-    assert.ok(afterMs >= 290 && afterMs < patienceMs, `${afterMs}`);
+    const connectingAt = performance.now();
+    const { at } = await failure(connectAsRoot(lab.sandbox, 300), "timeout");
+    assertTimeout(at - connectingAt);
   } finally {
     Deno.kill(server.pid, "SIGCONT");
   }
