@@ -185,8 +185,8 @@ function acknowledgesWrongly(facts: ServerFacts, acknowledge: boolean): boolean 
 }
 
 /**
- * The receiver reads the semi-sync setting only when it starts. It is started in the same statement
- * list, because an operator's STOP leaves no trace while it is stopped.
+ * A connected receiver ignores a change of the semi-sync setting. It is started again in the same
+ * statement list, because an operator's STOP leaves no trace while it is stopped.
  */
 function restartReceiver(
   facts: ServerFacts,

@@ -17,7 +17,7 @@ export interface ChannelParts {
   readonly now: DatabaseSettings["now"];
 }
 
-/** A stopping receiver turns its semi-sync status off a few milliseconds before it ends. */
+/** A stopping receiver turns its semi-sync status off shortly before it ends. */
 const stoppingMsMax = 1_000;
 
 /** The default channel of one server. */
@@ -53,6 +53,7 @@ export class Channel {
   /** Records the settings that a completed plan gave the channel. */
   recordApplied(plan: Plan, source: SourceName): void {
     if (hasStep(plan, "raiseNetTimeout")) this.#timeoutRaised = true;
+    if (hasStep(plan, "stopReceiver")) this.#semiSyncOffSince = null;
     if (!hasStep(plan, "changeSource")) return;
     this.#parts.accounts.pointed(source);
     this.#tls.recordApplied({

@@ -22,6 +22,7 @@ function planner() {
     nowMs = atMs;
     const request = { source: to, acknowledge: true, replica: { id: "a", since: 0 } };
     const plan = channel.plan(request, facts, "repl");
+    channel.recordApplied(plan, { ...to, user: "repl" });
     return plan.kind === "done" ? "done" : statementsOf(plan).map(({ what }) => what);
   };
 }
@@ -38,6 +39,7 @@ Deno.test("a receiver that keeps running without semi-sync is restarted", () => 
   const plan = planner();
   plan(0, semiSyncOff);
   assert.deepEqual(plan(1_000, semiSyncOff), ["stop the receiver", "start the receiver"]);
+  assert.deepEqual(plan(1_200, semiSyncOff), [], "the source may lack the plugin");
 });
 
 Deno.test("a change of the source does not wait for the semi-sync status", () => {
