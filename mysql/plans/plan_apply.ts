@@ -7,12 +7,24 @@ import {
   unapplied,
 } from "../facts/facts.ts";
 import { count, format, isEmpty } from "../gtid.ts";
-import { done, type Plan, refuse, run, statement, waitSliceSeconds } from "./plan.ts";
+import {
+  done,
+  type Plan,
+  refuse,
+  run,
+  type Statement,
+  statement,
+  waitSliceSeconds,
+} from "./plan.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
 import { threadStatement } from "./statements.ts";
 
 /** Errors from stopping the receiver on a server that has no source. */
 const notConfigured = [1200, 3084];
+
+export function stopReceiver(facts: ServerFacts): Statement {
+  return { ...threadStatement(facts, "stopReceiver"), allowedErrors: notConfigured };
+}
 
 /**
  * Stops the receiver; undefined if it is stopped. The caller must then read fresh facts, because
@@ -20,7 +32,7 @@ const notConfigured = [1200, 3084];
  */
 export function planStopReceiver(facts: ServerFacts): Plan | undefined {
   if (facts.replication === null || facts.replication.receiver === "stopped") return undefined;
-  return run({ ...threadStatement(facts, "stopReceiver"), allowedErrors: notConfigured });
+  return run(stopReceiver(facts));
 }
 
 /** Waits for the applier to execute everything received, in short slices that show progress. */

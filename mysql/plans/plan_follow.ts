@@ -22,7 +22,7 @@ import {
 import { isEmpty } from "../gtid.ts";
 import { crashSafeSettings, sourceOff } from "./primary_settings.ts";
 import { type Plan, pollAgain, refuse, run, type Statement, statement } from "./plan.ts";
-import { applierFailed, applyReceived, planStopReceiver } from "./plan_apply.ts";
+import { applierFailed, applyReceived, planStopReceiver, stopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { loginWasRejected } from "../replication/receiver_errors.ts";
@@ -194,8 +194,7 @@ function restartReceiver(
   settings: readonly Statement[],
 ): Plan {
   if (goal.acknowledge && goal.mayBeStopping === true) return pollAgain;
-  const stop = threadStatement(facts, "stopReceiver");
-  return run(stop, ...settings, threadStatement(facts, "startReceiver"));
+  return run(stopReceiver(facts), ...settings, threadStatement(facts, "startReceiver"));
 }
 
 /** Whether the receiver reads from `source`, or will in a moment, as after a change of its settings. */
