@@ -2,6 +2,7 @@
 import type { Config } from "../../base/config/config_shape.ts";
 import { followCaFile } from "../../base/credentials/ca_file.ts";
 import { loadPasswords } from "../../base/credentials/secrets.ts";
+import { agentAccount } from "../../../mysql/accounts/agent_account.ts";
 import { ReplicationThreads, type ThreadMemory } from "../../../mysql/replication/threads.ts";
 import { Connection, type ConnectOptions, type Endpoint } from "../../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../../mysql/database.ts";
@@ -32,7 +33,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
     endpoint: {
       user: mysql.admin,
       get preferredUser() {
-        return store.current.memory.agentAccount;
+        return preferredUserOf(store.current);
       },
       // Read at each login, because the password may have changed.
       get password() {
@@ -135,9 +136,17 @@ export async function readStored({ raft }: Config): Promise<Stored> {
   return (await Store.open(readOnly, `${raft.stateDirectory}/state.json`, { member: "" })).current;
 }
 
+/**
+ * The agents' own account, from the moment the cluster becomes a standby. The node's memory is
+ * written later, and keeps the name after a promotion.
+ */
+export function preferredUserOf({ durable: { membership }, memory }: Stored): string | undefined {
+  return membership?.access?.upstream ? agentAccount(membership.cluster) : memory.agentAccount;
+}
+
 /** Undefined too if this user cannot read the state file. */
 export function readPreferredUser(config: Config): Promise<string | undefined> {
-  return readStored(config).then(({ memory }) => memory.agentAccount, () => undefined);
+  return readStored(config).then(preferredUserOf, () => undefined);
 }
 
 /** The agent's account as the files define it now, for a login outside the agent's own sessions. */
