@@ -96,6 +96,8 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   // The receiver restarts for each of these changes, and a restart of the primary needs it.
   await db1.waitForStatus(({ mysql }) => mysql.receiverRunning && !mysql.semiSync.replica);
   await db1.sql("START REPLICA SQL_THREAD");
+  const hasOwnAccount = async () => (await channelOf(db1))?.user.startsWith("repl_") === true;
+  await waitFor(hasOwnAccount, `${db1.id} replicates with its own account`);
   await db1.waitForStatus(({ mysql }) => mysql.receiverRunning && mysql.semiSync.replica);
   await topology.cluster.waitHealthy();
   const steps = /Run (".*") there/.exec(printed)?.[1]?.matchAll(/"xenon (.*?)"/g) ?? [];
