@@ -77,6 +77,8 @@ const changes: Readonly<Record<string, Change>> = {
   },
   async "a forced failover, which locks accounts"(cluster, primary) {
     const last = cluster.nodes.find((node) => node !== primary)!;
+    const locked = "SELECT 1 FROM mysql.user WHERE account_locked = 'Y' AND Host = '%'";
+    const lockedBefore = (await last.sql(locked)).length;
     await Promise.all(cluster.nodes.filter((node) => node !== last).map((node) => node.kill()));
     const { cluster: id } = await last.waitForStatus(({ leader }) => leader === "");
     await last.xenonOk(
@@ -88,8 +90,7 @@ const changes: Readonly<Record<string, Change>> = {
       "--cluster",
       id!,
     );
-    const locked = "SELECT 1 FROM mysql.user WHERE account_locked = 'Y' AND Host = '%'";
-    await cluster.waitFor(async () => (await last.sql(locked)).length === 2);
+    await cluster.waitFor(async () => (await last.sql(locked)).length === lockedBefore + 2);
   },
 };
 
