@@ -225,6 +225,9 @@ async function twoInARow(cluster: Cluster): Promise<void> {
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
   await former.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: former });
+  await former.waitForStatus(({ leader, mysqld }) =>
+    leader === next.id && mysqld.running === "RUNNING"
+  );
   await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
   await next.signalServer("SIGKILL");
   await followsAgain(cluster, next);
