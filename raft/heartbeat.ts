@@ -30,7 +30,6 @@ import {
   withTerm,
 } from "./common.ts";
 import { readinessFields } from "./downtime.ts";
-import { isHeld } from "./held.ts";
 import { invariant } from "./invariant.ts";
 import { lostOwn, markInvalid } from "./lost.ts";
 import { ineligibleReason } from "./eligibility.ts";
@@ -112,11 +111,8 @@ function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): S
     // Replication cannot deliver transactions that the server has skipped.
     return state.invalid === null ? followLeader(config, state, heard) : [state, []];
   }
-  // Once per term, stop the receiver and check for transactions that the leader lacks. Check again
-  // if a held replica has deleted the relay log that contained them.
-  const discarded = state.invalid?.kind === "extra" && isHeld(state.server) &&
-    !config.positions.contains(state.server.position, state.invalid.set);
-  if ((state.receiverStopped !== null && !discarded) || pointedAlready(config, state, heard)) {
+  // Once per term, stop the receiver and check for transactions that the leader lacks.
+  if (state.receiverStopped !== null || pointedAlready(config, state, heard)) {
     return checkAgainstLeader(config, state, heard);
   }
   if (state.server.health !== "alive") {

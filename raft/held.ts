@@ -123,3 +123,16 @@ export function relayLogReplacement(
   const unappliedOnly = unapplied !== EMPTY_POSITION && contains(unapplied, invalid.set);
   return invalid.kind === "extra" && unappliedOnly && !forced ? "diverged" : null;
 }
+
+/**
+ * Whether this poll shows that a held replica's relay log was deleted, which outdates the GTID set
+ * of its stopped receiver. The previous poll tells whether it is held, because the deletion clears
+ * the error of a failed applier.
+ */
+export function hasDeletedRelayLog(
+  { positions }: Config,
+  { server }: State,
+  view: ServerView,
+): boolean {
+  return isHeld(server) && !positions.contains(view.position, server.position);
+}

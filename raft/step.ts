@@ -17,7 +17,7 @@ import { followerTick, onBallotReceiverStopped, onLeaderGone } from "./follower.
 import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./candidate.ts";
 import { checkState, unreachable } from "./invariant.ts";
 import { failureOf, finishRequest, persisting, type Step, toFollower } from "./common.ts";
-import { withoutStaleAcknowledged } from "./held.ts";
+import { hasDeletedRelayLog, withoutStaleAcknowledged } from "./held.ts";
 import { onFetched } from "./fetch.ts";
 import { onGtidReset } from "./gtid_reset.ts";
 import { leaveDemoted } from "./transfer.ts";
@@ -195,7 +195,7 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
   const { view, at } = event;
   const durable = incarnationSeen(config, state, view);
   const receiverStopped = sameRun(state.receiverStopped?.incarnation ?? null, view.incarnation) &&
-      view.health === "alive" && !view.superWritable
+      view.health === "alive" && !view.superWritable && !hasDeletedRelayLog(config, state, view)
     ? state.receiverStopped
     : null;
   const [noticed, noticing] = noticeSkipped(config, { ...state, durable }, view);

@@ -46,6 +46,7 @@ export type OperatorAction =
   /** From here to "release": drawn only in profiles.ts. */
   | "holdApplier"
   | "delayApplier"
+  | "failApplier"
   | Slowness
   | "purgeLogs"
   | "serverShutdown"

@@ -248,6 +248,9 @@ export class Hosts {
         return this.#hold(server, "stopped", forMs);
       case "delayApplier":
         return this.#hold(server, "delayed", forMs);
+      case "failApplier":
+        server.applierFails = true;
+        return void this.#cluster.clock.after(forMs, () => server.applierFails = false);
       case "applierBusy":
       case "slowRepoint":
       case "longOperations":

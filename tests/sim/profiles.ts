@@ -270,6 +270,15 @@ export const profiles = {
     ...on([c], "isolate", [9000, 9200]),
     ...on([a], "powerLoss", [9150, forever]),
   ], { lost: [a] }),
+  /** As `heldAhead`, with a failed applier. Writes must return without a rebuild. */
+  failedAhead: {
+    ...scripted(() => [
+      ...on([b], "failApplier", [3500, forever]),
+      ...on([c], "isolate", [9000, 9200]),
+      ...on([a], "powerLoss", [9150, forever]),
+    ], { lost: [a] }),
+    rebuilds: false,
+  },
   /** The primary fails while the held replica acknowledges, or is about to. */
   heldAcknowledges: scripted((random) => {
     const failsAt = random.between(7050, 8000);

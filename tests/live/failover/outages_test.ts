@@ -1,5 +1,6 @@
 /** States in which a server has all the data, and writes must return or a printed command must work. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { succeeded } from "../../../lib/process.ts";
@@ -43,9 +44,8 @@ for (const role of ["primary", "replica"]) {
   });
 }
 
-Deno.test("a replica whose applier has failed acknowledges for the next primary", async () => {
-  await using cluster = await startCluster();
-  const { primary, replica, other } = await cluster.roles();
+/** Returns when the applier of `other` has failed, and its receiver runs without acknowledging. */
+async function failApplier(primary: ClusterNode, other: ClusterNode): Promise<void> {
   await primary.sql(...createTable, "INSERT shop.t VALUES (1, 0)");
   await other.catchUp(await primary.executed());
   // The agent would fence the server while it is writable.
@@ -57,11 +57,17 @@ Deno.test("a replica whose applier has failed acknowledges for the next primary"
     "SET GLOBAL super_read_only = ON",
   );
   other.signalAgent("SIGCONT");
-  const workload = cluster.startWorkload({ everyMs: 20 });
   await primary.sql("UPDATE shop.t SET v = 1");
   await other.waitForStatus(({ unfit, mysql }) =>
     /1032/.test(unfit?.sentence ?? "") && !mysql.semiSync.replica && mysql.receiverRunning
   );
+}
+
+Deno.test("a replica whose applier has failed acknowledges for the next primary", async () => {
+  await using cluster = await startCluster();
+  const { primary, replica, other } = await cluster.roles();
+  await failApplier(primary, other);
+  const workload = cluster.startWorkload({ everyMs: 20 });
   await workload.waitForWrites();
   assert.match((await primary.xenon(["why"])).stdoutTail, new RegExp(`${replica.id} takes over`));
 
@@ -74,6 +80,33 @@ Deno.test("a replica whose applier has failed acknowledges for the next primary"
   await other.xenonOk("mysql", "rebuildme");
   await cluster.waitHealthy();
   await cluster.assertNothingLost();
+});
+
+Deno.test("writes return if only a replica whose applier has failed received the last commit", async () => {
+  await using cluster = await startCluster();
+  const { primary, replica, other } = await cluster.roles();
+  await failApplier(primary, other);
+  const received = async () => (await other.sql("SHOW REPLICA STATUS"))[0]?.Retrieved_Gtid_Set;
+  const before = await received();
+  // These agents would make it acknowledge in place of the disconnected replica.
+  for (const node of [primary, other]) node.signalAgent("SIGSTOP");
+  const user = (await replica.sql("SHOW REPLICA STATUS"))[0]?.Source_User;
+  await primary.sql("SET sql_log_bin = 0", `ALTER USER ${user} ACCOUNT LOCK`);
+  const dumps = `SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = '${user}'`;
+  for (const { id } of await primary.sql(dumps)) await primary.sql(`KILL ${id}`);
+  await cluster.waitFor(async () => (await primary.sql(dumps)).length === 0);
+  const commit = assert.rejects(primary.sql("INSERT shop.t VALUES (2, 0)"));
+  await cluster.waitFor(async () => await received() !== before, "the commit was not received");
+  await primary.kill();
+  await commit;
+  other.signalAgent("SIGCONT");
+
+  assert.equal(await cluster.waitForPrimary({ except: primary }), replica);
+  await replica.sql("INSERT shop.t VALUES (3, 0)");
+  // The commit is fetched if the suspended agent cannot rule out that its server acknowledged it.
+  const fetched = /Fetched \S+ from the logs/.test(replica.log());
+  assert.equal(/Deleting the relay log.*the primary lacks/.test(other.log()), !fetched);
+  assert.equal((await replica.sql("SELECT n FROM shop.t WHERE n = 2")).length, fetched ? 1 : 0);
 });
 
 Deno.test("rows that reused GTIDs after a reset on the primary are kept", async () => {
