@@ -129,10 +129,10 @@ export function relayLogReplacement(
  * of its stopped receiver. The previous poll tells whether it is held, because the deletion clears
  * the error of a failed applier.
  */
-export function hasDeletedRelayLog(
-  { positions }: Config,
-  { server }: State,
-  view: ServerView,
-): boolean {
-  return isHeld(server) && !positions.contains(view.position, server.position);
+export function hasDeletedRelayLog({ positions }: Config, state: State, view: ServerView): boolean {
+  if (!isHeld(state.server)) return false;
+  // The poll that first showed the deletion may have followed one in which it was not held.
+  const invalid = state.role === "follower" ? state.invalid : null;
+  const extra = invalid?.kind === "extra" ? invalid.set : EMPTY_POSITION;
+  return !positions.contains(view.position, positions.union(state.server.position, extra));
 }
