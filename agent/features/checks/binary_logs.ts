@@ -61,12 +61,19 @@ export class BinaryLogCheck {
       const kept = await administration.keepLogNumber(deleted.path).then(() => true, () => false);
       if (!kept) deleted = { ...deleted, kind: "index" };
     }
-    reportFindings("binary logs", deleted ? [findingOf(deleted, state().role === "leader")] : []);
+    this.#report(deleted);
     if (deleted === null) this.#retry = { at: 0, attempts: 0 };
     if (deleted === null || deleted.kind === "older") return;
     // The history takes the cause of the switchover from the next poll.
     if (state().server.healthWarning === null) return polledMs;
     await this.#switchOver();
+    // The advice for a primary would now cause a second switchover.
+    this.#report(deleted);
+  }
+
+  #report(deleted: DeletedLogs | null): void {
+    const { state, reportFindings } = this.#options;
+    reportFindings("binary logs", deleted ? [findingOf(deleted, state().role === "leader")] : []);
   }
 
   async #realIndex(reported: string): Promise<string> {

@@ -43,7 +43,7 @@ const steps: Steps = {
     const [row] = await primary.sql("SELECT @@log_bin_index AS path");
     for (const path of [...await logsOf(primary), String(row?.path)]) Deno.removeSync(path);
     await cluster.waitForPrimary({ except: primary });
-    await follow(primary, "binlog_missing");
+    assert.match((await follow(primary, "binlog_missing")).fix ?? "", /rebuildme/);
   },
   async "the replicas reconnect before a switchover"({ cluster, primary, replicas, follow }) {
     await cluster.startWorkload().waitForWrites();
