@@ -1,5 +1,6 @@
 /** Log files that are deleted while the server uses them. */
 import assert from "node:assert/strict";
+import { canAcknowledge } from "../../../agent/shared/cluster/conditions.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { dirname } from "node:path";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -13,6 +14,7 @@ const steps: Steps = {
     for (const path of await logsOf(primary)) Deno.removeSync(path);
     await cluster.waitForPrimary({ except: primary });
     await assert.rejects(primary.xenonOk("switchover", "--to", primary.id), /was deleted/);
+    await primary.waitForStatus(canAcknowledge);
     const why = await primary.xenonOk("why");
     assert.match(why, /because its binary log was deleted[^]*but only with the unhealthy/);
     await follow(primary, "binlog_missing");
