@@ -205,7 +205,18 @@ export class ReplicationThreads {
     this.#memory.log("warning", `${started}: ${cause} (restart ${count} for this error)`);
   }
 
+  /** A START may fail before a poll sees the receiver run. Its only trace is then a new error. */
+  #noticeFailedStart({ replication, startedAt }: ServerFacts): void {
+    const record = this.#memory.read();
+    if (record?.receiver !== "operator" || record.startedAt !== startedAt) return;
+    const wasIdle = this.#last?.receiver === "stopped" && this.#last.receiverErrorNumber === 0;
+    if (wasIdle && replication?.receiver === "stopped" && hasFailed(replication, "receiver")) {
+      this.#set(["receiver"], "stopped");
+    }
+  }
+
   #update(facts: ServerFacts): void {
+    this.#noticeFailedStart(facts);
     const before = this.#memory.read();
     const next = nextRecord(before, facts, this.#memory.isMember());
     const states = threadNames.map((name) => {

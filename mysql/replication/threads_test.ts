@@ -49,6 +49,17 @@ Deno.test("threads that a server restart or an error stopped are not held", () =
   assert.ok(!isReceiverHeld(running().poll({ receiver: "stopped", receiverErrorNumber: 13114 })));
 });
 
+Deno.test("a START that fails between two polls ends the hold of a receiver", () => {
+  const failed = { receiver: "stopped", receiverErrorNumber: 13114 } as const;
+  const [started, restarted] = [running(), running()];
+  for (const replica of [started, restarted]) {
+    assert.ok(isReceiverHeld(replica.poll({ receiver: "stopped" })));
+  }
+  assert.ok(!isReceiverHeld(started.poll(failed)));
+  assert.ok(isReceiverHeld(restarted.poll(failed, 200)), "a server restart is not a START");
+  assert.ok(isReceiverHeld(restarted.poll(failed, 200)), "the error is not new");
+});
+
 Deno.test("a thread that a shutdown ended is held only until the restart", async () => {
   const replica = running();
   replica.poll({ applier: "stopped" });
