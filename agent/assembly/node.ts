@@ -253,9 +253,9 @@ export class Node implements RunningNode {
 
   /** False after a reboot: only the first poll shows which received transactions the reboot lost. */
   #serverIsRestarting(): boolean {
-    const { run, identity, starting } = this.#parts.watch;
+    const { killed, identity, starting } = this.#parts.watch;
     const { incarnation } = this.state.durable;
-    const sameBoot = identity === null ? run.killed : identity.bootId === incarnation?.boot;
+    const sameBoot = identity === null ? killed : identity.bootId === incarnation?.boot;
     return sameBoot && (starting || this.#parts.rewind.busy);
   }
 

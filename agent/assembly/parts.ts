@@ -100,7 +100,7 @@ export class NodeParts {
       this.misdirectedWriters.wasPrimary();
     }
     const openBinlog = offlineBinlog(context);
-    this.rewind = new Rewind({ ...context, open: () => openBinlog(this.watch.run.killed) });
+    this.rewind = new Rewind({ ...context, open: () => openBinlog(this.watch.killed) });
     this.errants = new ErrantReconciler(context);
     this.watch = this.#createWatch(node);
     this.health = new Health(context);

@@ -88,7 +88,7 @@ export interface ServerFacts extends ServerStatus {
   readonly operator?: OperatorHolds;
 }
 
-/** What an operator did to replication; see `mysql/replication/threads.ts`. */
+/** What an operator did to replication; see `mysql/replication/thread_tracking.ts`. */
 export interface OperatorHolds {
   /** The thread was stopped by hand. */
   readonly receiver: boolean;

@@ -5,7 +5,8 @@ import { applierHasFailed, type ReplicationFacts } from "../facts/facts.ts";
 import { followerFacts, followerWith } from "../../tests/fakes/mysql_server.ts";
 import { isApplierHeld, isReceiverHeld } from "./operator_holds.ts";
 import { follow } from "../plans/plan_follow.ts";
-import { KilledAppliers, ReplicationThreads, type ThreadRecord } from "./threads.ts";
+import type { ThreadRecord } from "./thread_tracking.ts";
+import { KilledAppliers, ReplicationThreads } from "./threads.ts";
 
 const stopped = { receiver: "stopped", applier: "stopped" } as const;
 

@@ -2,7 +2,7 @@
 import type { AdoptingPrimary, AdoptingReplica } from "../../../mysql/operations/adopt.ts";
 import { databaseCauseOf } from "../../../mysql/client/client_error.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import { withStoppedHeld } from "../../../mysql/replication/threads.ts";
+import { withStoppedHeld } from "../../../mysql/replication/thread_tracking.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { semiSyncSettingsOf } from "../../../mysql/plans/plan_adopt.ts";
 import { ADOPTED_TERM } from "../../../raft/adoption.ts";

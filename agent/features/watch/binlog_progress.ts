@@ -1,4 +1,5 @@
 /** Detects a stalled binary log on a server that cannot report the log's end position. Pure. */
+import type { SuccessfulPoll } from "../../../mysql/database_types.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 
 /** State kept between polls. */
@@ -56,38 +57,45 @@ export function polledSince(
   return previous === null || previous === now ? Infinity : previous.since;
 }
 
-/** Tracks the binary log across polls. */
-export class BinlogProgress {
-  #log: LogMemory | null = null;
-  #stalled = false;
+/** The binary log as of the last poll. */
+export interface BinlogProgress {
+  readonly log: LogMemory | null;
   /** When the poll ended that first found the log as it is now. It may have grown until then. */
-  #measuredAt = 0;
-  /** How long the log had been locked without growing at the last poll, unless commits waited. */
-  stalledMs = 0;
+  readonly measuredAt: number;
+  /** How long the log had been locked without growing, unless commits waited. */
+  readonly stalledMs: number;
+  /** The stall has outlasted the usual timeout, so it counts as a freeze and not as latency. */
+  readonly overdue: boolean;
+  /** It has also outlasted the limit for disk stalls. */
+  readonly stuck: boolean;
+  /** The server's latency; see `polledSince`. */
+  readonly waitedMs: number;
+}
 
-  /**
-   * `waitedMs` is the server's latency; see `polledSince`. A stall longer than `timeoutMs`, which
-   * `stallMs` may allow, counts as a freeze and not as latency. `news` is a message for the log.
-   */
-  see(
-    facts: Parameters<typeof watchLog>[1],
-    { begun, now, timeoutMs, stallMs, sending }: Readonly<
-      Record<"begun" | "now" | "timeoutMs" | "stallMs", number> & { sending: boolean }
-    >,
-  ): { readonly stuck: boolean; readonly news: string | null; readonly waitedMs: number } {
-    const [previous, wasStalled] = [this.#log, this.#stalled];
-    // No acknowledgement is lost while a large transaction is still being sent.
-    const log = watchLog(sending && previous?.waiting ? null : previous, facts, begun);
-    this.#log = log;
-    this.stalledMs = log === null || log.waiting ? 0 : begun - log.since;
-    if (log !== previous) this.#measuredAt = now;
-    const measured = log && { ...log, since: this.#measuredAt };
-    this.#stalled = isStuck(measured, now, timeoutMs);
-    const stuck = isStuck(measured, now, Math.max(timeoutMs, stallMs));
-    const news = this.#stalled && !wasStalled && !stuck
-      ? "The binary log is stalled and all commits are waiting: its disk is slow, frozen or failing"
-      : null;
-    const waitedMs = now - polledSince(log, wasStalled ? null : previous, begun);
-    return { stuck, news, waitedMs };
-  }
+export const unlockedBinlog: BinlogProgress = {
+  log: null,
+  measuredAt: 0,
+  stalledMs: 0,
+  overdue: false,
+  stuck: false,
+  waitedMs: 0,
+};
+
+export function progressAfter(
+  before: BinlogProgress,
+  { facts, sendsBinlog }: SuccessfulPoll,
+  { begun, at, timeoutMs, stallMs }: Record<"begun" | "at" | "timeoutMs" | "stallMs", number>,
+): BinlogProgress {
+  // No acknowledgement is lost while a large transaction is still being sent.
+  const log = watchLog(sendsBinlog && before.log?.waiting ? null : before.log, facts, begun);
+  const measuredAt = log === before.log ? before.measuredAt : at;
+  const measured = log && { ...log, since: measuredAt };
+  return {
+    log,
+    measuredAt,
+    stalledMs: log === null || log.waiting ? 0 : begun - log.since,
+    overdue: isStuck(measured, at, timeoutMs),
+    stuck: isStuck(measured, at, Math.max(timeoutMs, stallMs)),
+    waitedMs: at - polledSince(log, before.overdue ? null : before.log, begun),
+  };
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { classifyPollFailure, ServerRun } from "./poll_failure.ts";
+import { classifyPollFailure } from "./poll_failure.ts";
 
 const known = { answered: true, unresponsiveMs: 200, timeoutMs: 1_000 };
 
@@ -30,29 +30,3 @@ Deno.test("a server that has not sent its greeting does not count as hung", () =
   assert.equal(judged?.health, "unknown");
   assert.match(judged?.reason ?? "", /skip_name_resolve=ON/);
 });
-
-const ends: readonly (readonly [string, boolean, (run: ServerRun) => void])[] = [
-  ["that answered until then was killed", true, (run) => run.answers()],
-  ["whose door had closed was asked to stop", false, (run) => {
-    run.answers();
-    run.refuses();
-  }],
-  ["that never answered may have been asked to stop", false, () => {}],
-  ["that still refuses at its start was killed later", true, (run) => {
-    run.refuses();
-    run.answers();
-  }],
-  ["that was left to a job is not known", false, (run) => {
-    run.answers();
-    run.forget();
-  }],
-];
-
-for (const [which, killed, happens] of ends) {
-  Deno.test(`a server ${which}`, () => {
-    const run = new ServerRun();
-    happens(run);
-    run.ended();
-    assert.deepEqual([run.killed, run.answered], [killed, false]);
-  });
-}

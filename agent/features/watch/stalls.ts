@@ -1,24 +1,51 @@
 /**
  * Decides when a slow server counts as hung. One that commits never does. One that works without
  * committing gets busy-timeout, and one that shows no activity gets only the usual timeout. The
- * process and its disk are examined only while a poll is late or the binary log is stalled.
+ * process and its disk are examined only while a poll is late or the binary log is stalled. Pure.
  */
 import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
 import { hasWorked, type ProcessUse } from "../../../mysql/server/process_use.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
-import type { Context } from "../context.ts";
-import { BinlogProgress } from "./binlog_progress.ts";
-import type { Cooldown } from "./cooldown.ts";
+import { type BinlogProgress, progressAfter, unlockedBinlog } from "./binlog_progress.ts";
 import { pollTimeoutMsMax } from "./poll_failure.ts";
-import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
-export interface StallsOptions
-  extends Pick<Context, "config" | "state" | "clock" | "log" | "server"> {
-  readonly cooldown: () => Cooldown | null;
+/** The monotonic time of an observation, and the timeouts that apply then. */
+export interface Timing {
+  readonly at: number;
+  readonly hungMs: number;
+  readonly busyMs: number;
+  readonly diskTimeoutMs: number;
+  /** Raises the usual timeout after repeated failovers. */
+  readonly patienceMs: number;
+  readonly paused: boolean;
 }
 
 /** A stall that has outlasted its limit. "frozen": neither the process nor its disk is working. */
 export type Stall = "busy" | "frozen";
+
+/** What was seen of the server since its last response. */
+interface Silence {
+  readonly since: number;
+  readonly sampledAt?: number;
+  /** The reading with which later ones are compared. */
+  readonly baseline?: { readonly at: number; readonly use: ProcessUse };
+  /** Two samples have been compared. */
+  readonly measured?: boolean;
+  readonly binlog?: string;
+  /** When the silence last had another cause, such as a slow login. */
+  readonly explainedAt: number;
+  readonly workedAt: number;
+  readonly committedAt: number;
+}
+
+export interface Stalls {
+  readonly silence: Silence;
+  readonly binlog: BinlogProgress;
+  readonly slowestPollMs: number;
+  readonly slowAt: number;
+  /** `testedSince` is the start of the first probe of this stall that has not succeeded. */
+  readonly disk: Readonly<{ probing: boolean; workedAt: number; testedSince: number }>;
+}
 
 const sampleEveryMs = 400;
 /** The kernel rounds user and system time to 10 ms each. */
@@ -28,175 +55,117 @@ const workingCpuShare = 0.03;
 /** A poll that takes this long on a working server shows an overload. */
 const slowPollMs = 1_000;
 
-/** What was seen of the server since its last response. */
-interface Silence {
-  readonly since: number;
-  sampledAt?: number;
-  /** The reading with which later ones are compared. */
-  baseline?: { readonly at: number; readonly use: ProcessUse };
-  /** Two samples have been compared. */
-  measured?: boolean;
-  binlog?: string;
-  readsBinlog?: boolean;
-  /** When the silence last had another cause, such as a slow login. */
-  explainedAt: number;
-  workedAt: number;
-  committedAt: number;
+export function noStalls(at: number): Stalls {
+  const disk = { probing: false, workedAt: -Infinity, testedSince: Infinity };
+  const silence = silenceFrom(at);
+  return { silence, binlog: unlockedBinlog, slowestPollMs: 0, slowAt: -Infinity, disk };
 }
 
-export class Stalls {
-  readonly #options: StallsOptions;
-  #silence: Silence;
-  #binlog = new BinlogProgress();
-  #binlogBase: string | null = null;
-  #slowestPollMs = 0;
-  #slowAt = -Infinity;
-  /** `testedSince` is the start of the first probe of this stall that has not succeeded. */
-  readonly #disk = { probing: false, workedAt: -Infinity, testedSince: Infinity };
-
-  constructor(options: StallsOptions) {
-    this.#options = options;
-    this.#silence = silenceFrom(options.clock.now());
-  }
-
-  /** The limit for a server without activity. A slow poll raises it, and it then decays. */
-  get timeoutMs(): number {
-    const { config, cooldown } = this.#options;
-    const adaptedMs = Math.min(pollTimeoutMsMax, 20 * this.#slowestPollMs);
-    return Math.max(config.mysql.hungMs, cooldown()?.patienceMs ?? 0, adaptedMs);
-  }
-
-  get unresponsiveMs(): number {
-    return this.#options.clock.now() - this.#silence.since;
-  }
-
-  /** Whether the server was seen working since its last response. */
-  get working(): boolean {
-    return this.#silence.workedAt > this.#silence.since;
-  }
-
-  get overloaded(): boolean {
-    return this.#options.clock.now() - this.#slowAt < pollTimeoutMsMax;
-  }
-
-  /** Describes an overload or a stalled binary log that has outlasted the usual timeout. */
-  get note(): string | null {
-    const { config: { mysql: { hungMs } }, clock } = this.#options;
-    const { since, workedAt, committedAt } = this.#silence;
-    if (this.unresponsiveMs >= hungMs && clock.now() - workedAt < hungMs) {
-      const doing = committedAt > since ? "still commits" : "is working";
-      return `MySQL is overloaded: it ${doing}, but has not answered for ` +
-        formatDuration(this.unresponsiveMs);
-    }
-    const { stalledMs } = this.#binlog;
-    return stalledMs < hungMs
-      ? null
-      : `the binary log has been stalled for ${formatDuration(stalledMs)}`;
-  }
-
-  /** The time so far says nothing about the server. */
-  restart(): void {
-    this.answered();
-    this.#binlog = new BinlogProgress();
-    this.#disk.testedSince = Infinity;
-  }
-
-  answered(): void {
-    this.#silence = silenceFrom(this.#options.clock.now());
-  }
-
-  /** Call it several times a second while a poll is late. */
-  unanswered(identity: ServerProcess, { reason, pooled }: FailedPoll): Stall | null {
-    const { clock, config } = this.#options;
-    const [silence, now, timeoutMs] = [this.#silence, clock.now(), this.timeoutMs];
-    if (reason === "timeout" || reason === "loggingIn") this.#sample(identity);
-    if (reason !== "timeout") {
-      silence.explainedAt = now;
-      return null;
-    }
-    if (this.unresponsiveMs >= slowPollMs && this.working) this.#slowAt = now;
-    const msSince = (at: number) => now - Math.max(at, silence.explainedAt);
-    // A thread pool whose threads all wait for row locks shows no activity either.
-    if (!pooled && silence.measured && msSince(silence.workedAt) >= timeoutMs) return "frozen";
-    return msSince(silence.committedAt) >= Math.max(timeoutMs, config.mysql.busyMs) ? "busy" : null;
-  }
-
-  /** Checks the binary log of a server that responded. */
-  observe(poll: SuccessfulPoll, begun: number): Stall | null {
-    const { clock, config, state, log } = this.#options;
-    const [now, timeoutMs] = [clock.now(), this.timeoutMs];
-    this.#binlogBase = poll.facts.binlogBase;
-    // Only a poll starts a probe, so with slow polls a working disk may have no recent success.
-    const { workedAt, testedSince } = this.#disk;
-    const diskWorks = now - workedAt < timeoutMs || now - testedSince < timeoutMs / 2;
-    // During a pause no node would take over, and a restarted server would wait for the same disk.
-    const stallMs = state().paused
-      ? Infinity
-      : Math.max(config.mysql.diskTimeoutMs, diskWorks ? config.mysql.busyMs : 0);
-    const { stuck, news, waitedMs } = this.#binlog.see(poll.facts, {
-      sending: poll.sendsBinlog === true,
-      begun,
-      now,
-      timeoutMs,
-      stallMs,
-    });
-    if (news !== null) log.write("warning", news, {});
-    if (stuck || this.#binlog.stalledMs > 0) void this.#probeDisk(poll.facts.binlogBase);
-    else this.#disk.testedSince = Infinity;
-    if (stuck) return diskWorks ? "busy" : "frozen";
-    const latencyMs = poll.stalled || waitedMs > timeoutMs ? 0 : waitedMs;
-    this.#slowestPollMs = Math.max(latencyMs, this.#slowestPollMs * 0.98);
-    return null;
-  }
-
-  #sample(identity: ServerProcess): void {
-    const { clock, server } = this.#options;
-    const [silence, at] = [this.#silence, clock.now()];
-    if (at - (silence.sampledAt ?? -Infinity) < sampleEveryMs) return;
-    silence.sampledAt = at;
-    const use = server.readUse(identity);
-    const baseline = silence.baseline ??= { at, use };
-    const ms = at - baseline.at;
-    const worked = hasWorked(baseline.use, use, Math.max(workingCpuMsMin, workingCpuShare * ms));
-    silence.measured ||= ms > 0;
-    if (worked) silence.workedAt = at;
-    if (worked || ms >= this.timeoutMs) silence.baseline = { at, use };
-    void this.#readBinlog(identity, silence);
-  }
-
-  /** A client sends its next transaction only after a commit, so a growing log shows commits. */
-  async #readBinlog(identity: ServerProcess, silence: Silence): Promise<void> {
-    const { clock } = this.#options;
-    if (silence.readsBinlog) return;
-    silence.readsBinlog = true;
-    const binlog = await this.#newestBinlog(identity).catch(() => null);
-    silence.readsBinlog = false;
-    if (binlog === null) return;
-    if (binlog !== (silence.binlog ?? binlog)) silence.workedAt = silence.committedAt = clock.now();
-    silence.binlog = binlog;
-  }
-
-  /** An agent that starts during an overload has no poll to locate the log. */
-  async #newestBinlog(identity: ServerProcess): Promise<string> {
-    const { server } = this.#options;
-    const base = this.#binlogBase ?? await server.configuredBinlogBase(identity);
-    // A poll may have reported the location meanwhile.
-    return await server.newestBinlog(this.#binlogBase ??= base);
-  }
-
-  async #probeDisk(binlogBase: string): Promise<void> {
-    const { clock, server } = this.#options;
-    const disk = this.#disk;
-    if (clock.now() - disk.workedAt < this.timeoutMs / 4) return;
-    disk.testedSince = Math.min(disk.testedSince, clock.now());
-    if (disk.probing) return;
-    disk.probing = true;
-    const works = await server.disksWork(binlogBase).catch(() => false);
-    if (works) [disk.workedAt, disk.testedSince] = [clock.now(), Infinity];
-    disk.probing = false;
-  }
-}
-
-function silenceFrom(since: number): Silence {
+export function silenceFrom(since: number): Silence {
   return { since, explainedAt: since, workedAt: since, committedAt: since };
+}
+
+/** The time so far says nothing about the server. */
+export function restarted(stalls: Stalls, at: number): Stalls {
+  const disk = { ...stalls.disk, testedSince: Infinity };
+  return { ...stalls, silence: silenceFrom(at), binlog: unlockedBinlog, disk };
+}
+
+/** The limit for a server without activity. A slow poll raises it, and it then decays. */
+export function timeoutOf({ slowestPollMs }: Stalls, { hungMs, patienceMs }: Timing): number {
+  return Math.max(hungMs, patienceMs, Math.min(pollTimeoutMsMax, 20 * slowestPollMs));
+}
+
+/** Whether the server was seen working since its last response. */
+export function isWorking({ silence }: Stalls): boolean {
+  return silence.workedAt > silence.since;
+}
+
+export function isOverloaded({ slowAt }: Stalls, at: number): boolean {
+  return at - slowAt < pollTimeoutMsMax;
+}
+
+/** Describes an overload or a stalled binary log that has outlasted the usual timeout. */
+export function describeStall({ silence, binlog }: Stalls, { at, hungMs }: Timing): string | null {
+  if (at - silence.since >= hungMs && at - silence.workedAt < hungMs) {
+    const doing = silence.committedAt > silence.since ? "still commits" : "is working";
+    return `MySQL is overloaded: it ${doing}, but has not answered for ` +
+      formatDuration(at - silence.since);
+  }
+  if (binlog.stalledMs < hungMs) return null;
+  return `the binary log has been stalled for ${formatDuration(binlog.stalledMs)}`;
+}
+
+/** Whether the process and its newest binary log should be examined at this late poll. */
+export function needsSample({ silence }: Stalls, { reason }: FailedPoll, at: number): boolean {
+  const isDue = at - (silence.sampledAt ?? -Infinity) >= sampleEveryMs;
+  return isDue && (reason === "timeout" || reason === "loggingIn");
+}
+
+export function afterSample(stalls: Stalls, use: ProcessUse, now: Timing): Stalls {
+  const [{ silence }, { at }] = [stalls, now];
+  const baseline = silence.baseline ?? { at, use };
+  const ms = at - baseline.at;
+  const worked = hasWorked(baseline.use, use, Math.max(workingCpuMsMin, workingCpuShare * ms));
+  return withSilence(stalls, {
+    sampledAt: at,
+    baseline: worked || ms >= timeoutOf(stalls, now) ? { at, use } : baseline,
+    measured: silence.measured || ms > 0,
+    workedAt: worked ? at : silence.workedAt,
+  });
+}
+
+/** A client sends its next transaction only after a commit, so a growing log shows commits. */
+export function afterBinlogRead(stalls: Stalls, binlog: string, at: number): Stalls {
+  const grew = binlog !== (stalls.silence.binlog ?? binlog);
+  return withSilence(stalls, { binlog, ...grew && { workedAt: at, committedAt: at } });
+}
+
+export function afterDiskProbe(stalls: Stalls, works: boolean, at: number): Stalls {
+  const result = works && { workedAt: at, testedSince: Infinity };
+  return { ...stalls, disk: { ...stalls.disk, ...result, probing: false } };
+}
+
+/** Judges a server whose poll is late or has failed. */
+export function afterFailure(
+  stalls: Stalls,
+  { reason, pooled }: FailedPoll,
+  now: Timing,
+): readonly [Stalls, Stall | null] {
+  const [{ silence }, { at }, timeoutMs] = [stalls, now, timeoutOf(stalls, now)];
+  if (reason !== "timeout") return [withSilence(stalls, { explainedAt: at }), null];
+  const isSlow = at - silence.since >= slowPollMs && isWorking(stalls);
+  const next = isSlow ? { ...stalls, slowAt: at } : stalls;
+  const msSince = (time: number) => at - Math.max(time, silence.explainedAt);
+  // A thread pool whose threads all wait for row locks shows no activity either.
+  const frozen = !pooled && silence.measured && msSince(silence.workedAt) >= timeoutMs;
+  const busy = msSince(silence.committedAt) >= Math.max(timeoutMs, now.busyMs);
+  return [next, frozen ? "frozen" : busy ? "busy" : null];
+}
+
+/** Judges the binary log of a server that responded. */
+export function afterResponse(
+  stalls: Stalls,
+  { poll, begun }: { readonly poll: SuccessfulPoll; readonly begun: number },
+  now: Timing,
+): readonly [Stalls, Stall | null] {
+  const [{ disk }, { at }, timeoutMs] = [stalls, now, timeoutOf(stalls, now)];
+  // Only a poll starts a probe, so with slow polls a working disk may have no recent success.
+  const diskWorks = at - disk.workedAt < timeoutMs || at - disk.testedSince < timeoutMs / 2;
+  // During a pause no node would take over, and a restarted server would wait for the same disk.
+  const stallMs = now.paused ? Infinity : Math.max(now.diskTimeoutMs, diskWorks ? now.busyMs : 0);
+  const binlog = progressAfter(stalls.binlog, poll, { begun, at, timeoutMs, stallMs });
+  const probed = !binlog.stuck && binlog.stalledMs <= 0
+    ? { ...disk, testedSince: Infinity }
+    : at - disk.workedAt < timeoutMs / 4
+    ? disk
+    : { ...disk, probing: true, testedSince: Math.min(disk.testedSince, at) };
+  const next = { ...stalls, binlog, disk: probed };
+  if (binlog.stuck) return [next, diskWorks ? "busy" : "frozen"];
+  const latencyMs = poll.stalled || binlog.waitedMs > timeoutMs ? 0 : binlog.waitedMs;
+  return [{ ...next, slowestPollMs: Math.max(latencyMs, stalls.slowestPollMs * 0.98) }, null];
+}
+
+function withSilence(stalls: Stalls, change: Partial<Silence>): Stalls {
+  return { ...stalls, silence: { ...stalls.silence, ...change } };
 }

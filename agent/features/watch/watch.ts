@@ -1,6 +1,6 @@
 /**
  * Monitors the local MySQL: checks its process, polls it several times a second, and restarts it
- * after a crash. It reports views to the Raft core and makes no failover decisions.
+ * after a crash. detection.ts judges what it observes, and the Raft core gets the resulting views.
  */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { messageOf } from "../../../lib/text.ts";
@@ -12,18 +12,18 @@ import { sameRun } from "../../../raft/uncertain.ts";
 import { killReason } from "../../../mysql/server/kill_decision.ts";
 import { Starter, type StarterOptions } from "./starter.ts";
 import { Exits, type ExitsOptions } from "./exits.ts";
-import { Stalls, type StallsOptions } from "./stalls.ts";
+import { describeStall, needsSample } from "./stalls.ts";
 import {
-  classifyPollFailure,
-  gone,
-  loginDeadlock,
-  noData,
-  noSpace,
-  restartDelayed,
-  ServerRun,
-  type Unhealthy,
-} from "./poll_failure.ts";
-import type { FailedPoll, SuccessfulPoll } from "../../../mysql/database_types.ts";
+  detect,
+  type Detection,
+  hasStarted,
+  type Moment,
+  newDetection,
+  type Observation,
+} from "./detection.ts";
+import type { Cooldown } from "./cooldown.ts";
+import { gone, noData, noSpace, restartDelayed } from "./poll_failure.ts";
+import type { FailedPoll } from "../../../mysql/database_types.ts";
 import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
@@ -32,18 +32,12 @@ import {
   type LeaderEnd,
   serverViewOf,
   unreachableView,
-  type WaitMemory,
   watchCatchUp,
-  watchWaiting,
 } from "./view.ts";
 import { isLeading, isManaged } from "../../../raft/state.ts";
 import type { Context } from "../context.ts";
 import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 
-/** A longer interval between two process checks means that the agent itself did not run. */
-const suspendedMs = 500;
-/** How long replicas may take to log in before waiting commits count as blocked. */
-const replicaLoginMsMax = 60_000;
 /** How often to check that a running server's data files still exist. */
 const dataEveryMs = 1_000;
 /** A killed server's sockets can stay open for over 100 ms, but /proc shows its death at once. */
@@ -56,13 +50,12 @@ const searchEveryMs = 100;
 const pollEveryMsMax = 250;
 /** A late poll is not abandoned sooner, because an overloaded server is slower still at a login. */
 const pollMsMax = 120_000;
+const binlogStalled =
+  "The binary log is stalled and all commits are waiting: its disk is slow, frozen or failing";
 
 export interface WatchOptions
-  extends
-    ExitsOptions,
-    StallsOptions,
-    StarterOptions,
-    Pick<Context, "database" | "takesConnections"> {
+  extends ExitsOptions, StarterOptions, Pick<Context, "database" | "takesConnections"> {
+  readonly cooldown: () => Cooldown | null;
   /** Processes a poll and returns the errant transactions. */
   readonly errant: (facts: ServerFacts, following: boolean) => string;
   /** Whether this node is a follower with no operation in progress. */
@@ -74,28 +67,20 @@ export interface WatchOptions
 
 /** `stop` ends all of its tasks. */
 export class Watch {
-  readonly run = new ServerRun();
   readonly exits: Exits;
+  readonly starter: Starter;
   readonly #options: WatchOptions;
+  #detection: Detection;
   #identity: ServerProcess | null = null;
   /** Describes a foreign server found in place of this one. It is not polled. */
   #foreignServer: string | null = null;
   #view: ServerView = UNSEEN_SERVER;
   #facts: ServerFacts | null = null;
-  #factsAt = -Infinity;
   readonly #reach: SourceReach;
   #catchUp: CatchUpMemory = { runningSince: null, source: "" };
-  readonly #stalls: Stalls;
-  #frozen = false;
-  #refusingSince: number | null = null;
-  #waiting: WaitMemory = { since: null, executed: "" };
-  /** Incremented when the server is changed, so that earlier polls are discarded. */
-  #generation = 0;
-  #stoppedSince: number | null = null;
-  /** When the agent was last known to run, and when it last continued after a suspension. */
-  #runningAt = Infinity;
-  #continuedAt = -Infinity;
-  readonly starter: Starter;
+  #binlogBase: string | null = null;
+  /** The start of the silence for which the binary log is being read. */
+  #readsBinlogFor: number | null = null;
   #stopped = false;
   #ineligible = { reason: null as Reason | null, until: -Infinity };
   /** A pending operator request to start the server, even if monitoring is off. */
@@ -107,7 +92,7 @@ export class Watch {
     this.#options = options;
     this.exits = new Exits(options);
     this.#reach = new SourceReach(options);
-    this.#stalls = new Stalls(options);
+    this.#detection = newDetection(options.clock.now());
     this.starter = new Starter(options, (reason) => this.#reportDown(reason));
     const onError = (error: unknown) =>
       options.log.write("error", `Cannot monitor the server: ${messageOf(error)}`, {});
@@ -132,6 +117,11 @@ export class Watch {
     return this.#identity;
   }
 
+  /** Whether the previous process ended without a shutdown. False if this agent did not see it end. */
+  get killed(): boolean {
+    return this.#detection.killed;
+  }
+
   /** Whether the agent is starting the server and expects it to be up soon. */
   get starting(): boolean {
     const tookMs = this.#options.clock.now() - (this.starter.startingSince ?? -Infinity);
@@ -145,12 +135,12 @@ export class Watch {
 
   /** Monotonic time of the last successful poll. */
   get factsAt(): number {
-    return this.#factsAt;
+    return this.#detection.polledAt;
   }
 
   /** Like `factsAt`, but -Infinity while the server is not responding. */
   get answeredAt(): number {
-    return this.#facts === null ? -Infinity : this.#factsAt;
+    return this.#facts === null ? -Infinity : this.factsAt;
   }
 
   /** A short description of the server's health. */
@@ -162,7 +152,7 @@ export class Watch {
 
   /** Whether a server that has finished starting has stopped making progress. */
   get frozen(): boolean {
-    return this.#frozen && this.#hasStarted();
+    return this.#detection.frozen && hasStarted(this.#detection, this.#moment());
   }
 
   /** What a slow server is doing, and for how long. */
@@ -173,13 +163,13 @@ export class Watch {
       const { ms, phase } = server.startProgress(this.#identity);
       return `mysqld has been starting for ${formatDuration(ms)}${phase ? `: ${phase}` : ""}`;
     }
-    if (this.#refusingSince === null) return this.#stalls.note;
-    return `mysqld has been shutting down for ${formatDuration(clock.now() - this.#refusingSince)}`;
+    const { refusingSince, stalls } = this.#detection;
+    if (refusingSince === null) return describeStall(stalls, this.#moment());
+    return `mysqld has been shutting down for ${formatDuration(clock.now() - refusingSince)}`;
   }
 
   start(): void {
-    this.#stalls.restart();
-    this.#factsAt = this.#options.clock.now();
+    this.#see({ kind: "begin" });
     for (const task of Object.values(this.#tasks)) task.start();
   }
 
@@ -206,7 +196,7 @@ export class Watch {
 
   /** The agent has changed the server, so polls in progress are discarded. */
   changed(): void {
-    this.#generation++;
+    this.#see({ kind: "changed" });
   }
 
   /** Polls now. */
@@ -214,60 +204,78 @@ export class Watch {
     this.#tasks.poll.runNow();
   }
 
+  #moment(): Moment {
+    const { clock, config, cooldown, state } = this.#options;
+    const { hungMs, busyMs, diskTimeoutMs, stoppedMs } = config.mysql;
+    const node = state();
+    return {
+      ...{ at: clock.now(), hungMs, busyMs, diskTimeoutMs, stoppedMs, paused: node.paused },
+      // It searches the history, and most observations do not need it.
+      get patienceMs() {
+        return cooldown()?.patienceMs ?? 0;
+      },
+      isRecorded: sameRun(node.durable.incarnation, incarnationOf(this.#identity)),
+      isPrimary: this.#view.writable && isLeading(node),
+    };
+  }
+
+  /** Advances the failure detection, and reports each new verdict. */
+  #see(observation: Observation): void {
+    const before = this.#detection;
+    const { verdict, busy } = this.#detection = detect(before, observation, this.#moment());
+    if (verdict === before.verdict && busy === before.busy) return;
+    if (busy) this.#view = { ...this.#view, busy };
+    if (verdict.reason !== null) {
+      this.#view = unreachableView(this.#view, verdict.health, verdict.reason);
+      this.#facts = null;
+    } else if (observation.kind === "answered") {
+      this.#facts = observation.poll.facts;
+      this.starter.answered();
+      this.#view = this.#viewOf(this.#facts, observation.begun);
+    } else this.#view = { ...this.#view, health: verdict.health };
+    this.#options.report(this.#view, this.#facts);
+  }
+
+  #viewOf(facts: ServerFacts, at: number): ServerView {
+    const { errant, following, leaderEnd, store } = this.#options;
+    const timing = { at: this.factsAt, end: leaderEnd() };
+    const { memory, caughtUp } = watchCatchUp(this.#catchUp, facts, timing);
+    this.#catchUp = memory;
+    return serverViewOf(facts, {
+      at,
+      incarnation: incarnationOf(this.#identity),
+      errant: errant(facts, following()),
+      caughtUp,
+      sourceLost: this.#reach.lost(facts, leaderEnd()),
+      blocked: this.#detection.verdict.health === "blocked",
+      before: this.#view,
+      ineligible: store.current.memory.stopped
+        ? { name: "server_stopped" }
+        : (this.factsAt < this.#ineligible.until ? this.#ineligible.reason : null),
+    });
+  }
+
   #checkProcess(): void {
     if (this.#stopped) return;
-    const identity = this.#identity;
-    const { clock, server, config } = this.#options;
-    this.#noticeSuspension();
-    if (identity === null) {
+    const { clock, server } = this.#options;
+    this.#see({ kind: "awake" });
+    if (this.#identity === null) {
       if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
       return;
     }
-    const life = server.checkProcess(identity);
-    if (life === "dead") return this.#died();
-    if (life !== "stopped") {
-      this.#stoppedSince = null;
-      return;
-    }
-    this.#stoppedSince ??= clock.now();
-    if (clock.now() - this.#stoppedSince < config.mysql.stoppedMs) return;
-    this.#frozen = true;
-    this.#fail("slow", "the server process is stopped (SIGSTOP)");
-  }
-
-  /** Whether this process has responded, to this agent or to an earlier one. */
-  #hasStarted(): boolean {
-    const { incarnation } = this.#options.state().durable;
-    return this.run.answered || sameRun(incarnation, incarnationOf(this.#identity));
-  }
-
-  /**
-   * Time in which the agent was suspended says nothing about the server, so its timeouts start again.
-   * This happens once between two responses, so that a hung server on an overloaded host is detected.
-   */
-  #noticeSuspension(): void {
-    const now = this.#options.clock.now();
-    const suspended = now - this.#runningAt > suspendedMs;
-    this.#runningAt = now;
-    if (!suspended || this.#continuedAt > this.#factsAt) return;
-    this.#continuedAt = now;
-    this.#stoppedSince = null;
-    this.#stalls.restart();
-    this.changed();
+    const life = server.checkProcess(this.#identity);
+    if (life === "dead") this.#died();
+    else this.#see({ kind: "process", stopped: life === "stopped" });
   }
 
   #died(): void {
     this.#identity = null;
-    void this.exits.record(this.run.answered).then(() => {
+    void this.exits.record(this.#detection.run !== "new").then(() => {
       const due = !this.#stopped && this.#facts === null && this.exits.findings().length > 0;
       if (due) this.#options.report(this.#view, null);
     });
-    this.run.ended();
     this.starter.postpone();
-    this.#stoppedSince = this.#refusingSince = null;
-    this.#frozen = false;
-    this.changed();
-    this.#reportUnavailable("dead", this.starter.failure() ?? gone);
+    this.#see({ kind: "exited", reason: this.starter.failure() ?? gone });
   }
 
   /**
@@ -277,8 +285,8 @@ export class Watch {
   async #checkData(): Promise<void> {
     const { server, log, jobs, state } = this.#options;
     const identity = this.#identity;
-    if (identity === null || !this.run.answered || jobs().controlReason !== null) return;
-    if (!isManaged(state().durable)) return;
+    if (identity === null || this.#detection.run === "new") return;
+    if (jobs().controlReason !== null || !isManaged(state().durable)) return;
     const why = killReason({
       kind: "dataCheck",
       emptyDirectory: await server.emptyDataDirectory(),
@@ -286,13 +294,6 @@ export class Watch {
     if (why === null || identity !== this.#identity || jobs().controlReason !== null) return;
     log.write("error", `Killing the server because ${why}`, {});
     server.kill(identity);
-  }
-
-  #reportUnavailable(health: Unhealthy, reason: string | Reason): void {
-    this.#view = unreachableView(this.#view, health, reason);
-    this.#facts = null;
-    if (health === "dead") this.#stalls.restart();
-    this.#options.report(this.#view, null);
   }
 
   /** Finds the process, or starts it if it should be running. */
@@ -332,7 +333,7 @@ export class Watch {
     const failed = this.starter.failure();
     const foreignExited = wasForeign && this.#foreignServer === null;
     if (failed !== null || foreignExited || this.#view.health !== "dead") {
-      this.#reportUnavailable("dead", failed ?? "the server is not running");
+      this.#see({ kind: "down", reason: failed ?? "the server is not running" });
     }
     const controlReason = this.#options.jobs().controlReason;
     if (controlReason !== null) {
@@ -350,147 +351,83 @@ export class Watch {
   async #reportFound(): Promise<void> {
     const full = await noSpace(this.#options.server);
     if (this.#identity === null || this.#view.health !== "dead") return;
-    this.#reportUnavailable("dead", full ?? { name: "server_starting" });
+    this.#see({ kind: "down", reason: full ?? { name: "server_starting" } });
   }
 
   /** Reports each reason once. The restart backoff does not replace a more specific one. */
   #reportDown(reason: string | Reason): void {
     const shown = this.#view.ineligible;
     if (reason === shown || reason === restartDelayed && shown !== gone) return;
-    this.#reportUnavailable("dead", reason);
+    this.#see({ kind: "down", reason });
   }
 
   async #poll(): Promise<void> {
     const { clock, database, jobs } = this.#options;
     if (this.#leftToJob(jobs().controlReason ?? this.#foreignServer)) return;
-    const generation = this.#generation;
-    const begun = clock.now();
+    const [{ generation }, begun] = [this.#detection, clock.now()];
     const watching = () => {
-      this.#noticeSuspension();
+      this.#see({ kind: "awake" });
       return !this.#stopped && !this.#leftToJob(jobs().controlReason);
     };
     const poll = await database.poll(pollMsMax, (late) => {
       if (watching()) this.#pollFailed(late);
     });
-    if (poll.kind === "seen") this.#stalls.answered();
     if (!watching()) return;
-    if (generation !== this.#generation) {
-      // The result is outdated, but a server that was silent has responded.
-      this.#frozen &&= poll.kind !== "seen" || poll.facts.blockedBinlogToken !== null;
+    if (poll.kind === "failed") {
+      if (generation === this.#detection.generation) this.#pollFailed(poll);
       return;
     }
-    if (poll.kind === "failed") return this.#pollFailed(poll);
-    this.#refusingSince = null;
-    const stall = this.#stalls.observe(poll, begun);
-    this.#frozen = stall === "frozen" || poll.deadlocked === true;
-    if (poll.deadlocked) return this.#fail("hung", loginDeadlock);
-    if (stall !== null) return this.#fail("slow", "its binary log is stalled: check its disk");
-    this.#observe(poll, begun);
-  }
-
-  /** While a job controls the server, the Raft core sees it as down. */
-  #leftToJob(controlReason: string | null): boolean {
-    if (controlReason === null) return false;
-    if (this.#view.health !== "dead" || this.#view.ineligible !== controlReason) {
-      this.#reportUnavailable("dead", controlReason);
+    const before = this.#detection.stalls;
+    this.#binlogBase = poll.facts.binlogBase;
+    this.#see({ kind: "answered", poll, begun, generation, located: this.#identity !== null });
+    const { disk, binlog } = this.#detection.stalls;
+    if (disk.probing && !before.disk.probing) void this.#probeDisk(poll.facts.binlogBase);
+    if (binlog.overdue && !before.binlog.overdue && !binlog.stuck) {
+      this.#options.log.write("warning", binlogStalled, {});
     }
-    // Start afresh afterwards, so that a refused connection is not mistaken for a shutdown.
-    this.run.forget();
-    this.#stalls.restart();
-    this.#factsAt = this.#options.clock.now();
-    return true;
   }
 
-  #observe({ facts, replicasLoggingIn = false }: SuccessfulPoll, at: number): void {
-    const { clock, errant, following, leaderEnd, report } = this.#options;
-    this.#factsAt = clock.now();
-    this.#facts = facts;
-    if (this.#identity !== null) this.run.answers();
-    this.starter.answered();
-    const timing = { at: this.#factsAt, end: leaderEnd() };
-    const { memory, caughtUp } = watchCatchUp(this.#catchUp, facts, timing);
-    this.#catchUp = memory;
-    const waiting = watchWaiting(this.#waiting, facts, this.#factsAt);
-    this.#waiting = waiting.memory;
-    const waitedMs = this.#factsAt - (waiting.memory.since ?? this.#factsAt);
-    this.#view = serverViewOf(facts, {
-      at,
-      incarnation: incarnationOf(this.#identity),
-      errant: errant(facts, following()),
-      caughtUp,
-      sourceLost: this.#reach.lost(facts, leaderEnd()),
-      // Another primary would wait for the same logins.
-      blocked: waiting.blocked && !(replicasLoggingIn && waitedMs < replicaLoginMsMax) &&
-        !this.#overloadDelaysCommits(),
-      before: this.#view,
-      ineligible: this.#options.store.current.memory.stopped
-        ? { name: "server_stopped" }
-        : (this.#factsAt < this.#ineligible.until ? this.#ineligible.reason : null),
-    });
-    report(this.#view, facts);
+  #leftToJob(reason: string | null): boolean {
+    if (reason !== null) this.#see({ kind: "controlled", reason });
+    return reason !== null;
   }
 
   /** Also called repeatedly while a poll is late. */
   #pollFailed(poll: FailedPoll): void {
     const { server, clock } = this.#options;
-    const identity = this.#identity;
+    const [identity, detection] = [this.#identity, this.#detection];
     if (identity === null) return;
     // A killed process may close its sockets before the next process check.
     if (server.checkProcess(identity) === "dead") return this.#died();
-    if (poll.reason === "refused") {
-      this.run.refuses();
-      if (this.#hasStarted()) this.#refusingSince ??= clock.now();
-    }
-    const unknown = this.#view.health === "unknown" && !this.#hasStarted();
+    const unknown = this.#view.health === "unknown" && !hasStarted(detection, this.#moment());
     if (unknown && poll.reason !== "denied" && server.startProgress(identity).phase !== null) {
-      return this.#reportUnavailable("dead", { name: "server_starting" });
+      return this.#see({ kind: "down", reason: { name: "server_starting" } });
     }
-    const { unresponsiveMs, timeoutMs } = this.#stalls;
-    const stall = this.#stalls.unanswered(identity, poll);
-    if (unresponsiveMs >= timeoutMs && this.#stoppedSince === null) {
-      this.#frozen = stall === "frozen";
+    if (needsSample(detection.stalls, poll, clock.now())) {
+      this.#see({ kind: "sampled", use: server.readUse(identity) });
+      void this.#readBinlog(identity, detection.stalls.silence.since);
     }
-    this.#reportOverload();
-    const failure = classifyPollFailure(poll, {
-      answered: this.run.answered || this.#view.busy === true,
-      unresponsiveMs,
-      timeoutMs,
-      working: stall === null,
-    });
-    const { health } = this.#view;
-    if (failure === null || (health === "dead" && poll.reason !== "denied")) return;
-    // A hung server sends no greeting either.
-    if (health === "hung" && poll.reason === "loggingIn") return;
-    this.#fail(failure.health, failure.reason);
+    this.#see({ kind: "failed", poll });
   }
 
-  /** An overload also starves the dump threads, so the replicas reconnect and commits wait. */
-  #overloadDelaysCommits(): boolean {
-    const { clock, config } = this.#options;
-    const waitedMs = clock.now() - (this.#waiting.since ?? Infinity);
-    return this.#stalls.overloaded && waitedMs < config.mysql.busyMs;
+  async #readBinlog(identity: ServerProcess, since: number): Promise<void> {
+    if (this.#readsBinlogFor === since) return;
+    this.#readsBinlogFor = since;
+    const newest = await this.#newestBinlog(identity).catch(() => null);
+    if (this.#readsBinlogFor === since) this.#readsBinlogFor = null;
+    if (newest !== null) this.#see({ kind: "binlogRead", since, newest });
   }
 
-  /** Corrects the last view without waiting for a late poll. */
-  #reportOverload(): void {
-    const { state, report } = this.#options;
-    const view = this.#view;
-    if (
-      view.health === "blocked" && view.writable && isLeading(state()) &&
-      this.#overloadDelaysCommits()
-    ) {
-      this.#view = { ...view, health: "alive" };
-    } else if (!this.run.answered && !view.busy && this.#stalls.working && this.#hasStarted()) {
-      this.#view = { ...view, busy: true };
-    }
-    if (this.#view !== view) report(this.#view, this.#facts);
+  /** An agent that starts during an overload has no poll to locate the log. */
+  async #newestBinlog(identity: ServerProcess): Promise<string> {
+    const { server } = this.#options;
+    const base = this.#binlogBase ?? await server.configuredBinlogBase(identity);
+    // A poll may have reported the location meanwhile.
+    return await server.newestBinlog(this.#binlogBase ??= base);
   }
 
-  /** Reports each failure once. */
-  #fail(health: Unhealthy, reason: string): void {
-    const worsens = health === "hung" && this.#view.slow === true;
-    if (this.#view.health === "hung" && health !== "unknown" && !worsens) return;
-    if (this.#view.health === health && this.#view.ineligible === reason) return;
-    this.#reportUnavailable(health, reason);
+  async #probeDisk(binlogBase: string): Promise<void> {
+    const works = await this.#options.server.disksWork(binlogBase).catch(() => false);
+    this.#see({ kind: "diskProbed", works });
   }
 }
