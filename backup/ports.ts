@@ -115,6 +115,8 @@ export interface Host {
   /** Starts the server read-only and without replication. */
   startServer(): Promise<void>;
   serverRuns(): Promise<boolean>;
+  /** Records what the stopped server can have acknowledged, so that its vote counts after the rebuild. */
+  recordBound(): Promise<void>;
   /** Makes the agent poll the server now. */
   pollNow(): void;
   /** Ends the effect of "mysql shutdown", because a job has started the server on new data. */

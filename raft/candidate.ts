@@ -34,7 +34,7 @@ import { policyField } from "./priority.ts";
 import { isNewer, memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { electionTimer, retryTimer, staggerMs } from "./timing.ts";
-import { dataRefusal } from "./vote.ts";
+import { dataRefusal, grantOf, isElected } from "./vote.ts";
 import { isReceiverStopped } from "./uncertain.ts";
 import { errantField, withErrant } from "./errant.ts";
 
@@ -314,22 +314,18 @@ export function voteAnswered(
   return tally(config, { ...state, votes, why }, at);
 }
 
-/**
- * Counts the votes. A vote from an uncertain voter, or any vote for an uncertain candidate, is
- * conditional: it counts only if all voters have granted their votes.
- */
 function tally(config: Config, state: Candidate, at: Millis): Step {
-  const membership = state.durable.membership;
+  const { durable, receiverStopped, server } = state;
+  const { membership } = durable;
   if (membership === null) return [state, []];
-  const { n } = quorum(membership);
-  const needed = votesNeeded(membership);
-  const grants = Object.values(state.votes).filter((reply) => reply.granted !== "no");
-  const full = grants.filter((reply) => reply.granted === "yes");
-  const own = state.durable;
-  const certain = own.uncertain === null || own.lastLeader?.id === config.id;
-  const won = grants.length + 1 >= n || (certain && full.length + 1 >= needed);
-  if (!won) return [state, []];
-  return becomeLeader(config, state, at);
+  const position = receiverStopped?.position ?? EMPTY_POSITION;
+  const candidate = { ...durable, id: config.id, position, ...errantField(server) };
+  const own = grantOf(config, membership.cluster, { candidate, voter: durable });
+  const others = Object.values(state.votes).flatMap(({ granted }) =>
+    granted === "no" ? [] : granted
+  );
+  const sizes = { n: quorum(membership).n, needed: votesNeeded(membership) };
+  return isElected(sizes, own, others) ? becomeLeader(config, state, at) : [state, []];
 }
 
 /** Handles the timeout of the current phase. */

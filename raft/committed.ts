@@ -27,9 +27,9 @@ import { replaces } from "./seed.ts";
 type PositionConfig = Pick<Config, "positions">;
 
 /** A commit record and the member list under which it is evaluated. */
-interface Recorded {
+export interface Recorded {
   readonly committed?: Position;
-  readonly membership: Membership | null;
+  readonly membership: Pick<Membership, "cluster" | "override"> | null;
 }
 
 /** Updates the leader's commit record from a poll. The agent persists it in the background. */
@@ -82,7 +82,10 @@ export function committedPosition({ positions }: PositionConfig, state: State): 
 }
 
 /** The commit record, unless a forced failover has discarded it. */
-function inForce({ positions }: PositionConfig, { committed, membership }: Recorded): Position {
+export function inForce(
+  { positions }: PositionConfig,
+  { committed, membership }: Recorded,
+): Position {
   if (committed === undefined || membership === null) return EMPTY_POSITION;
   const term = positions.markerTerm(committed, membership.cluster);
   return term > (membership.override?.term ?? 0) ? committed : EMPTY_POSITION;

@@ -125,7 +125,8 @@ export function pointAt<S extends State>(
   state: S,
   to: { readonly source: Source; readonly term: number } & Pick<Following, "skip">,
 ): readonly [S, readonly Effect[]] {
-  const { membership, member, disabled } = state.durable;
+  const { membership, member, disabled, rebuilding } = state.durable;
+  if (rebuilding) return [state, []];
   const mine = memberOf(membership, config.id);
   const waits = membership !== null && willWait(membership);
   const counts = membership !== null && ackers(membership).some(({ id }) => id === config.id);

@@ -160,13 +160,14 @@ export function describeEffect(effect: Effect): string {
   switch (effect.kind) {
     case "persist": {
       const { term, votedFor, promised, membership, lastLeader } = effect.durable;
-      const { disabled, resigned, uncertain, forgets, pause } = effect.durable;
+      const { disabled, resigned, uncertain, bound, rebuilding, forgets, pause } = effect.durable;
       const last = lastLeader === null ? "-" : `${lastLeader.id}/${lastLeader.term}`;
       return `persist term=${term} votedFor=${votedFor ?? "-"} promised=${promised || "-"} ` +
         `epoch=${membership?.epoch ?? 0}${membership?.unsettled ? "?" : ""} lastLeader=${last}` +
         (resigned > 0 ? ` resigned=${resigned}` : "") + (disabled ? " disabled" : "") +
         (pause === null ? "" : ` pause=${pause.number}/${pause.until}`) +
         (uncertain === null ? "" : " uncertain") +
+        (bound === undefined ? "" : ` bound=${bound}`) + (rebuilding ? " rebuilding" : "") +
         (forgets.process === null && forgets.host === null ? "" : " loose") +
         (effect.background ? " background" : "");
     }

@@ -23,6 +23,8 @@ export type Event =
     readonly before: Position;
     readonly position: Position;
   }
+  /** A rebuild has stopped the server, which acknowledged nothing beyond `bound`. */
+  | { readonly kind: "rebuilding"; readonly at: Millis; readonly bound: Position }
   /** The agent has transactions of another member, and wants to apply them; see `fetch.ts`. */
   | { readonly kind: "fetched"; readonly at: Millis }
   /** The peer's host refuses connections, so the host is up and its agent is not. */

@@ -25,6 +25,9 @@ import { persisting, type Step, verdict, withTerm } from "./common.ts";
 import { committedLacking } from "./committed.ts";
 import { fenceServer } from "./leader.ts";
 import { isNewer, memberOf, quorum, replicaOf, voters, votesNeeded, wasEvicted } from "./quorum.ts";
+import { defeatOf } from "./election.ts";
+import { errantField } from "./errant.ts";
+import { requiredOfCandidate } from "./held.ts";
 import { campaignRefusal } from "./eligibility.ts";
 import type { Reason, ReasonName } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
@@ -42,6 +45,7 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
   const alive = config.witness || server.health === "alive";
   const votes = alive && voterRefusal(config, durable) === null;
   const hasVote = memberOf(durable.membership, config.id)?.kind === "voter";
+  const required = requiredOfCandidate(config, state, server.position);
   return {
     kind: "inventoryReply",
     term: durable.term,
@@ -51,7 +55,10 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
     lastLeader: durable.lastLeader,
     checked: durable.checked,
     ...durable.committed === undefined ? {} : { committed: durable.committed },
+    ...durable.bound === undefined ? {} : { bound: durable.bound },
     position: server.position,
+    ...errantField(server),
+    ...required === server.position ? {} : { required },
     promised: durable.promised,
     uncertain: durable.uncertain !== null,
     ready: hasVote ? votes : alive,
@@ -143,9 +150,21 @@ function canCommit({ membership, replies }: Known): boolean {
 
 function electableAmong(config: PositionConfig, known: Known): readonly NodeId[] {
   if (!canCommit(known)) return [];
-  return voters(known.membership).map(({ id }) => id).filter((id) =>
-    isElectable(config, id, known)
-  );
+  const { membership, replies } = known;
+  const electors = voters(membership).flatMap(({ id, kind }) => {
+    const reply = replies.get(id);
+    if (reply === undefined) return [];
+    const promised = config.positions.union(reply.promised, reply.required ?? reply.position);
+    return { ...reply, id, promised, stands: kind === "voter" && reply.ineligible === null };
+  });
+  const electorate = {
+    membership,
+    electors,
+    ...quorum(membership),
+    needed: votesNeeded(membership),
+  };
+  return electors.filter((one) => one.votes && one.stands && !defeatOf(config, one, electorate))
+    .map(({ id }) => id);
 }
 
 /** Its agent responds, but its server does not. */
@@ -182,28 +201,6 @@ function newestList(replies: InventoryResult): Membership | null {
       membership !== null && isNewer(membership, newest) ? membership : newest,
     null,
   );
-}
-
-/** Mirrors the rules of voters (`vote.ts`) and candidates (`candidate.ts`). */
-function isElectable(config: PositionConfig, id: NodeId, { membership, replies }: Known): boolean {
-  const own = replies.get(id);
-  const eligible = own?.votes === true && own.ineligible === null;
-  if (!eligible || memberOf(membership, id)?.kind !== "voter") return false;
-  if (committedLost(config, own.position, { membership, replies }) !== EMPTY_POSITION) return false;
-  const grants = voters(membership).flatMap((voter) => {
-    const reply = voter.id === id ? undefined : replies.get(voter.id);
-    if (reply?.votes !== true) return [];
-    const promised = config.positions.union(reply.promised, reply.position);
-    const copies = { candidate: own, voter: { ...reply, promised, position: promised } };
-    return divergedRefusal(config, membership.cluster, copies) === null ? [reply] : [];
-  });
-  const led = own.lastLeader?.id === id;
-  const full = grants.filter(({ uncertain, lastLeader }) =>
-    !uncertain || (led && lastLeader?.id === id)
-  );
-  const certain = !own.uncertain || led;
-  return grants.length + 1 >= quorum(membership).n ||
-    (certain && full.length + 1 >= votesNeeded(membership));
 }
 
 /** Transactions in any member's commit record that `position` lacks. */

@@ -12,7 +12,7 @@ import { persisting, type Step } from "./common.ts";
 import type { Event } from "./event.ts";
 import { fenceServer, resign } from "./leader.ts";
 import { otherVoters } from "./quorum.ts";
-import { sameRun } from "./uncertain.ts";
+import { sameRun, withoutBound } from "./uncertain.ts";
 import { gtidFault, type State } from "./state.ts";
 import type { Config, Durable } from "./types.ts";
 
@@ -39,7 +39,12 @@ export function onGtidReset(
   // Its vote no longer proves that a candidate has the writes that it committed.
   const uncertain = "its GTID history was reset";
   const { binlogClosed: _, ...rest } = state.durable;
-  const durable: Durable = { ...rest, resetOrigin: view.origin, uncertain, resigned: term };
+  const durable: Durable = {
+    ...withoutBound(rest),
+    resetOrigin: view.origin,
+    uncertain,
+    resigned: term,
+  };
   const why = { name: "gtids_reset" } as const;
   return stopLeading(config, { ...state, durable, server: view }, { at, why });
 }

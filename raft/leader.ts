@@ -43,7 +43,7 @@ import { pauseField, sincePause } from "./pause.ts";
 import { isNewer, memberOf, otherVoters, quorum, storedBy } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
-import { withUnsafeSettings } from "./uncertain.ts";
+import { withoutBound, withUnsafeSettings } from "./uncertain.ts";
 import { checkedBy } from "./diverged.ts";
 import { fenceDeadline, gracePeriodMs, successionMs } from "./timing.ts";
 import { checkReplicasConnected } from "./followable.ts";
@@ -61,7 +61,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const op = state.op + 1;
   const self = { term: state.term, id: config.id, origin: state.server.origin };
   const durable: Durable = {
-    ...state.durable,
+    ...withoutBound(state.durable),
     lastLeader: { term: state.term, id: config.id },
     checked: checkedBy(config, state.durable, { leader: self, position }),
     uncertain: null,

@@ -275,7 +275,7 @@ export interface Inventory {
   readonly kind: "inventory";
 }
 
-export interface InventoryReply extends Partial<Pick<Durable, "checked" | "committed">> {
+export interface InventoryReply extends Partial<Pick<Durable, "checked" | "committed" | "bound">> {
   readonly kind: "inventoryReply";
   readonly term: number;
   readonly membership: Membership | null;
@@ -285,6 +285,9 @@ export interface InventoryReply extends Partial<Pick<Durable, "checked" | "commi
   readonly leaderSilentMs: Millis | null;
   readonly lastLeader: Durable["lastLeader"];
   readonly position: Position;
+  readonly errantSet?: Position;
+  /** The part of `position` that a candidate needs, if that is less; see held.ts. */
+  readonly required?: Position;
   readonly promised: Position;
   readonly uncertain: boolean;
   /** Its server responds, so `position` is current. A voter must also be able to vote. */

@@ -33,7 +33,14 @@ import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } fro
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
 import { onOperatorRequest, onTransferFailed } from "./operator.ts";
 import { expirePause } from "./pause.ts";
-import { afterRewind, persistingPoll, sameRun, withProcess, withRelayLog } from "./uncertain.ts";
+import {
+  afterRewind,
+  persistingPoll,
+  sameRun,
+  withoutBound,
+  withProcess,
+  withRelayLog,
+} from "./uncertain.ts";
 import { onMessage } from "./dispatch.ts";
 import {
   beginResume,
@@ -43,6 +50,7 @@ import {
   withResumeSucceeded,
 } from "./resume.ts";
 import { successionReady, successionTick } from "./succession.ts";
+import { afterRebuild, onRebuilding } from "./rebuild.ts";
 import { afterSeed } from "./seed.ts";
 
 export { nextDeadline } from "./timing.ts";
@@ -147,6 +155,8 @@ function dispatch(config: Config, state: State, event: Event): Step {
     }
     case "fetched":
       return onFetched(state);
+    case "rebuilding":
+      return onRebuilding(config, state, event.bound);
     case "rewound": {
       const durable = afterRewind(config, state.durable, event);
       return durable === state.durable
@@ -248,14 +258,14 @@ function incarnationSeen(config: Config, state: State, view: ServerView): Durabl
   if (durable.membership === null) return run === durable ? run : { ...run, uncertain: null };
   const next = afterSeed(
     config,
-    withRelayLog(config, state, { durable: run, view }),
+    afterRebuild(withRelayLog(config, state, { durable: run, view }), view),
     view.position,
   );
   if (!caughtUpWithLeader(state, view)) return next;
   if (missingOf(config, state, view) !== EMPTY_POSITION) return next;
   const kept = config.positions.contains(view.position, next.promised);
   if (next.uncertain === null && kept) return next;
-  return { ...next, uncertain: null, promised: view.position };
+  return { ...withoutBound(next), uncertain: null, promised: view.position };
 }
 
 function operationDone(config: Config, state: State, event: OperationDone): Step {

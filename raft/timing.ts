@@ -126,16 +126,22 @@ function deferenceMs(config: Config, { durable, server, campaignsLater }: Common
  * answered, counting the leader itself. Infinity if no lease is needed.
  */
 export function leaseEnd(config: Config, state: Leader): Millis {
-  const { durable: { membership }, acks, resumed, paused } = state;
+  const { durable: { membership }, resumed, paused } = state;
+  if (membership === null) return Infinity;
+  const at = confirmedAt(config, state);
+  // An operator may have forced a failover while the agent was down.
+  const unconfirmed = resumed === true && !paused && at === -Infinity;
+  return othersCanElect(membership) || unconfirmed ? at + config.leaseMs : Infinity;
+}
+
+/** The send time of the last heartbeat that a quorum answered. Infinity for a single voter. */
+export function confirmedAt(config: Config, { durable: { membership }, acks }: Leader): Millis {
   if (membership === null) return Infinity;
   const { q } = quorum(membership);
   if (q === 1) return Infinity;
   const others = voters(membership).filter((voter) => voter.id !== config.id);
   const newestFirst = others.map((voter) => acks[voter.id] ?? -Infinity).sort((a, b) => b - a);
-  const confirmedAt = newestFirst[q - 2] ?? -Infinity;
-  // An operator may have forced a failover while the agent was down.
-  const unconfirmed = resumed === true && !paused && confirmedAt === -Infinity;
-  return othersCanElect(membership) || unconfirmed ? confirmedAt + config.leaseMs : Infinity;
+  return newestFirst[q - 2] ?? -Infinity;
 }
 
 /**

@@ -342,6 +342,10 @@ export interface Durable {
   readonly pause: Pause | null;
   /** Why received transactions may be missing here; null if the node is certain. */
   readonly uncertain: string | null;
+  /** Covers every acknowledged transaction that this uncertain node has lost; see rebuild.ts. */
+  readonly bound?: Position;
+  /** No server has answered a poll since `bound` was stored, and none may acknowledge. */
+  readonly rebuilding?: true;
   readonly incarnation: Incarnation | null;
   /** The risks of the next restart, from the least safe settings seen in this process or boot. */
   readonly forgets: Forgets;

@@ -29,7 +29,7 @@ export function withProcess(config: Config, durable: Durable, view: ServerView):
   }
   const reason = replaced ? "its server was replaced by another one" : forgotten(durable, view);
   return {
-    ...durable,
+    ...reason === null ? durable : withoutBound(durable),
     incarnation,
     origin: origin === "" ? durable.origin : origin,
     // A replaced server may lack what this node committed as the leader.
@@ -37,6 +37,12 @@ export function withProcess(config: Config, durable: Durable, view: ServerView):
     uncertain: durable.uncertain ?? reason,
     forgets: replaced ? seenNow(view) : seenSoFar(durable, view),
   };
+}
+
+/** A bound does not cover what the server lost after it could acknowledge again. */
+export function withoutBound(durable: Durable): Durable {
+  const { bound, ...rest } = durable;
+  return bound === undefined || durable.rebuilding ? durable : rest;
 }
 
 /**
@@ -143,7 +149,7 @@ export function withRelayLog(
     : config.positions.union(kept.promised, forgotten);
   const uncertain = kept.uncertain ?? reason;
   const known = uncertain === kept.uncertain && promised === kept.promised;
-  return known ? kept : { ...kept, uncertain, promised };
+  return withoutBound(known ? kept : { ...kept, uncertain, promised });
 }
 
 /**
@@ -155,7 +161,7 @@ export function persistingPoll(before: Durable, after: Durable): readonly Effect
   if (after === before) return [];
   const [was, now] = [before.relayLog, after.relayLog];
   const rotated = was !== null && now?.name === was.name && now.file > was.file;
-  const keys = Object.keys(after) as (keyof Durable)[];
+  const keys = Object.keys({ ...before, ...after }) as (keyof Durable)[];
   const nothingElse = keys.every((key) => key === "relayLog" || after[key] === before[key]);
   return rotated && nothingElse ? [persistingInBackground(after)] : [persisting(after)];
 }

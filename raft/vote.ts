@@ -1,5 +1,5 @@
 /** The rules for granting a vote. */
-import type { Vote } from "./message.ts";
+import { divergedRefusal, type ReplicaData } from "./diverged.ts";
 import type { Common, Follower, KnownLeader } from "./state.ts";
 import {
   addressOf,
@@ -86,13 +86,46 @@ export function primaryStillRuns({ writable, source }: KnownLeader, server: Serv
   return writable && server.receivingFrom === addressOf(source);
 }
 
+/** What decides the strength of a node's vote. */
+export interface Certainty
+  extends Pick<Durable, "lastLeader" | "bound">, Pick<ReplicaData, "checked"> {
+  readonly uncertain: string | boolean | null;
+}
+
+/** A candidate as its voters see it. */
+export interface Standing extends ReplicaData, Pick<Durable, "lastLeader"> {
+  readonly id: NodeId;
+}
+
+type Grant = "yes" | "conditional";
+
 /**
- * The strength of this node's vote. An uncertain voter's relay log may have lost acknowledged
- * transactions. Its vote counts fully only for the leader that it last followed, and only if that
- * node knows no later leader. Otherwise it counts only if all voters grant their votes.
+ * The strength of a vote, also of the candidate's own. An uncertain voter may have lost acknowledged
+ * transactions. Its vote counts fully only for the leader that it last followed, if that node knows no
+ * later leader, and for a candidate that has its bound (see rebuild.ts).
  */
-export function grantOf(durable: Durable, candidate: NodeId, vote: Vote): "yes" | "conditional" {
-  if (durable.uncertain === null) return "yes";
-  const followedIt = durable.lastLeader?.id === candidate;
-  return followedIt && vote.lastLeader?.id === candidate ? "yes" : "conditional";
+export function grantOf(
+  config: Pick<Config, "positions">,
+  cluster: string,
+  { candidate, voter }: { readonly candidate: Standing; readonly voter: Certainty },
+): Grant {
+  const { uncertain, lastLeader, bound } = voter;
+  if (uncertain === null || uncertain === false) return "yes";
+  if (lastLeader?.id === candidate.id && candidate.lastLeader?.id === candidate.id) return "yes";
+  if (bound === undefined) return "conditional";
+  const copies = { candidate, voter: { ...voter, position: bound, promised: bound } };
+  return divergedRefusal(config, cluster, copies) === null ? "yes" : "conditional";
+}
+
+/**
+ * Counts the granted votes. Conditional votes, and all votes for a candidate whose own is conditional,
+ * count only if every voter has granted its vote.
+ */
+export function isElected(
+  { n, needed }: { readonly n: number; readonly needed: number },
+  own: Grant,
+  others: readonly Grant[],
+): boolean {
+  const full = others.filter((granted) => granted === "yes");
+  return others.length + 1 >= n || (own === "yes" && full.length + 1 >= needed);
 }

@@ -224,7 +224,10 @@ function grant(
   },
 ): Step {
   const { vote, from, request, at, position, diverged } = ask;
-  const granted = grantOf(ask.durable, from, vote);
+  const granted = grantOf(config, vote.membership.cluster, {
+    candidate: { ...vote, id: from },
+    voter: ask.durable,
+  });
   // Uncertain votes count only while both sides know the last leader (see `grantOf`). This election
   // may fail, so neither side repoints its receiver before it has heard the winner.
   const { uncertain, lastLeader } = ask.durable;

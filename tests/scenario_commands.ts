@@ -55,6 +55,8 @@ export function toEvent(words: Words, state: State): Event {
       return { kind: "tick", at };
     case "server":
       return { kind: "server", at, view: view(words, state) };
+    case "rebuilding":
+      return { kind: name, at, bound: positionOf(words, "bound") };
     case "gone":
       return { kind: "peerGone", at, peer: id(words, "peer") };
     case "receiverStopped":

@@ -118,16 +118,20 @@ Deno.test("an ineligible candidate is refused with the reason", () => {
 });
 
 Deno.test("an uncertain voter votes fully only for the leader that it followed last", () => {
-  const vote = (lastLeader: Vote["lastLeader"]) => ({ lastLeader }) as Vote;
+  const grant = (voter: Durable, name: string, lastLeader: Vote["lastLeader"]) =>
+    grantOf({ positions: listPositions }, cluster, {
+      voter,
+      candidate: { id: id(name), lastLeader, position: "" as Position },
+    });
   const followed = { term: 3, id: id("b") };
   const uncertain = durable({ uncertain: "relay_log_recovery is ON", lastLeader: followed });
-  assert.equal(grantOf(durable(), id("c"), vote(null)), "yes");
-  assert.equal(grantOf(uncertain, id("b"), vote(followed)), "yes");
+  assert.equal(grant(durable(), "c", null), "yes");
+  assert.equal(grant(uncertain, "b", followed), "yes");
   // The candidate knows of a later leader, is a different node, or the voter's record is ambiguous.
-  assert.equal(grantOf(uncertain, id("b"), vote({ term: 4, id: id("c") })), "conditional");
-  assert.equal(grantOf(uncertain, id("c"), vote({ term: 4, id: id("c") })), "conditional");
+  assert.equal(grant(uncertain, "b", { term: 4, id: id("c") }), "conditional");
+  assert.equal(grant(uncertain, "c", { term: 4, id: id("c") }), "conditional");
   const ambiguous = durable({ uncertain: "this copy was just rebuilt", lastLeader: null });
-  assert.equal(grantOf(ambiguous, id("b"), vote(followed)), "conditional");
+  assert.equal(grant(ambiguous, "b", followed), "conditional");
 });
 
 Deno.test("a diverged replica gets no vote, and votes only if it acknowledged nothing", () => {

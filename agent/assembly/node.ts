@@ -6,7 +6,7 @@ import type { Finding } from "../base/schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isLeading, isReadOnlyPrimary, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
-import type { Durable, NodeId, ServerView } from "../../raft/types.ts";
+import type { Durable, NodeId, Position, ServerView } from "../../raft/types.ts";
 import type { Traffic } from "../features/clients/traffic.ts";
 import { formatEndpoint } from "../base/config/endpoint.ts";
 import { RepeatFilter } from "../features/log/repeats.ts";
@@ -93,6 +93,10 @@ export class Node implements RunningNode {
 
   markSuspect(serverUuid: string, donor: string): Promise<void> {
     return this.#parts.suspicion.inherit(serverUuid, donor);
+  }
+
+  recordBound(bound: Position): void {
+    this.#parts.post({ kind: "rebuilding", at: this.#services.clock.now(), bound });
   }
 
   recordPages(damaged: string | null): Promise<void> {

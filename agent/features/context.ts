@@ -8,7 +8,7 @@ import type { MysqlServer } from "../../mysql/server/server.ts";
 import type { Row } from "../../mysql/sql/rows.ts";
 import type { Event } from "../../raft/event.ts";
 import type { State } from "../../raft/state.ts";
-import type { Config as ProtocolConfig, Durable, NodeId } from "../../raft/types.ts";
+import type { Config as ProtocolConfig, Durable, NodeId, Position } from "../../raft/types.ts";
 import type { Config } from "../base/config/config_shape.ts";
 import type { LoadedSecrets } from "../base/credentials/secrets.ts";
 import type {
@@ -111,6 +111,8 @@ export interface RunningNode {
   reportFindings(source: string, findings: readonly Finding[]): void;
   /** Records that the rebuilt server is a copy of a suspect donor. */
   markSuspect(serverUuid: string, donor: string): Promise<void>;
+  /** Records what a server that a rebuild has stopped can have acknowledged; see `raft/rebuild.ts`. */
+  recordBound(bound: Position): void;
   /** Records the file with a wrong page checksum, or that there is none. */
   recordPages(damaged: string | null): Promise<void>;
   /** Leaves the cluster without a fence, if `decide` returns a state that has no member list. */

@@ -75,6 +75,7 @@ export async function replace(
   task.report(`Donor ${at.donor.id} is ready`);
   early.donorReady();
   await stopAgain(run);
+  await host.recordBound();
   at = await run.record.enter(at, "movingAside", "S8");
   const moved = await moveOld(directories, at);
   await ensureStopped(run);

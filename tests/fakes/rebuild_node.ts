@@ -75,6 +75,7 @@ export class FakeNode {
       startServer: () =>
         call("startServer", () => void (this.running = this.bootable || this.data === "old")),
       serverRuns: () => Promise.resolve(this.running),
+      recordBound: () => Promise.resolve(),
       pollNow: () => {},
       executed: () =>
         this.running

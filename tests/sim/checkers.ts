@@ -146,7 +146,8 @@ export class Checkers implements Observer {
       compactPositions.seeds(after.promised, "") > compactPositions.seeds(before.promised, "");
     const forcedFailover = (list?.override?.term ?? 0) > (former?.override?.term ?? 0);
     const shrank = !compactPositions.contains(after.promised, before.promised);
-    if (shrank && !healed && !forcedFailover && !this.#rewound.delete(index)) {
+    const bounded = after.rebuilding && after.bound !== before.bound;
+    if (shrank && !healed && !forcedFailover && !bounded && !this.#rewound.delete(index)) {
       went(`the promise shrank from ${before.promised} to ${after.promised}`);
     }
   };

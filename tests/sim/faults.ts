@@ -54,6 +54,8 @@ export type OperatorAction =
   | "revertSnapshot"
   /** One run of "cluster release --force" on this node. */
   | "release"
+  /** Drawn in rebuild.ts. The duration is that of the copy. */
+  | "rebuild"
   /** Operators pause failovers. */
   | "pause"
   | "takeover"

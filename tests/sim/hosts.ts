@@ -13,6 +13,7 @@ import { Operators } from "./operators.ts";
 import type { Replication } from "./replication.ts";
 import type { HookPoint } from "./environment.ts";
 import { extraMs, slowDown } from "./slowness.ts";
+import { rebuild } from "./rebuild.ts";
 import { errantFault } from "./errant.ts";
 
 export interface Cluster {
@@ -100,6 +101,12 @@ export class Hosts {
     for (const { index, alive } of this.#cluster.servers) {
       if (!alive && !this.down.has(index)) this.#wished.add(index);
     }
+  }
+
+  /** A job starts the server, without a rewind. */
+  startServer(index: number): void {
+    this.#wished.add(index);
+    this.#serverReturns(index, startAgainMs);
   }
 
   /** The host fails and does not return. */
@@ -265,6 +272,8 @@ export class Hosts {
         return this.#revertLater(server, forMs);
       case "giveUp":
         return this.onForcedFailover(index);
+      case "rebuild":
+        return rebuild({ ...this.#cluster, hosts: this }, index, forMs);
       case "release":
         return this.onRelease(index);
       default:

@@ -8,6 +8,7 @@ import { ruleBugs } from "./injected_rules.ts";
 import { divergenceBugs } from "./injected_diverged.ts";
 import { timingBugs } from "./injected_time.ts";
 import { profileBugs } from "./injected_profiles.ts";
+import { rebuildBugs } from "./injected_rebuild.ts";
 import { slownessBugs } from "./injected_slowness.ts";
 import { profiles } from "./profiles.ts";
 import { shortTrace } from "./trace.ts";
@@ -23,6 +24,7 @@ const bugs = [
   ...disturbanceBugs,
   ...profileBugs,
   ...slownessBugs,
+  ...rebuildBugs,
 ];
 
 for (const bug of bugs) {
@@ -76,6 +78,7 @@ const bugByFile = {
   operator: "a restart forgets that the node is disabled",
   pause: "a new leader forgets that the former leader was heard in a pause",
   quorum: "an election is won with one vote less than a majority",
+  rebuild: "the bound of a rebuilt voter is empty",
   release: "the quorum of a release counts members instead of voters",
   resume: "an unfinished promotion is resumed",
   seed: "voters demand the transactions that a seed discarded",
@@ -93,7 +96,7 @@ const bugByFile = {
 const withoutRules = {
   types: ["effect", "event", "message", "reason", "state", "types"],
   texts: ["describe", "reason_messages"],
-  helpers: ["dispatch", "invariant", "peer_status", "priority", "prng"],
+  helpers: ["dispatch", "election", "invariant", "peer_status", "priority", "prng"],
 };
 
 Deno.test("every file of raft/ with rules has an injected bug", () => {
@@ -109,6 +112,7 @@ Deno.test("every file of raft/ with rules has an injected bug", () => {
 const plain = {
   backgroundWrites: false,
   rewinds: false,
+  copies: false,
   forcesFailover: false,
   priorities: false,
   lateWitnesses: false,

@@ -10,7 +10,7 @@ import { nameOf } from "./view.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
 import { memberOf } from "../../raft/quorum.ts";
-import type { Member, NodeId } from "../../raft/types.ts";
+import type { Member, NodeId, Position } from "../../raft/types.ts";
 
 /** How fresh the newest acknowledged write must be at the end. */
 const freshMs = 2000;
@@ -31,6 +31,7 @@ export function demandLife(
   const states = agents.map((agent) => message(agent)).join("; ");
   if (leader === undefined && nobodyMayWrite(agents)) return;
   if (leader === undefined && onlyTheLeavingKnows(agents, servers)) return;
+  if (leader === undefined && agents.length < servers.length && isUnproven(agents, servers)) return;
   if (leader === undefined) {
     throw new Violation("liveness", `no leader after the faults: ${states}`);
   }
@@ -106,6 +107,15 @@ function onlyTheLeavingKnows(
       other.disk.uncertain !== null &&
       !compactPositions.contains(reportedPosition(other), reportedPosition(leaving))
     );
+}
+
+/** A rebuilt voter may have acknowledged writes that only a lost host has. */
+function isUnproven(agents: readonly SimAgent[], servers: readonly FakeServer[]): boolean {
+  const survives = (bound: Position) =>
+    agents.some(({ index }) => compactPositions.contains(servers[index]!.position.text(), bound));
+  return agents.some(({ index, disk: { uncertain, bound } }) =>
+    servers[index]!.origin.endsWith("r") && uncertain !== null && !(bound && survives(bound))
+  );
 }
 
 /** The node follows the leader, is a witness, or reports why it does not follow. */

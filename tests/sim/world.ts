@@ -20,6 +20,7 @@ import {
   type Fault,
 } from "./faults.ts";
 import { Adoption } from "./adoption.ts";
+import { drawRebuilds } from "./rebuild.ts";
 import { Release } from "./release.ts";
 import type { Flaws } from "./flaws.ts";
 import { Coordinator, type CoordinatorContext } from "./bootstrap.ts";
@@ -83,6 +84,8 @@ export interface RunOptions {
   readonly adopts?: boolean;
   /** False if operators rebuild no replica. */
   readonly rebuilds?: boolean;
+  /** Whether the general mix has rebuilds in progress. By default it does, unless it is extended. */
+  readonly copies?: boolean;
   /** The faults may leave no cluster, so only safety is checked. */
   readonly dissolves?: boolean;
   /** Continues the run once the cluster has recovered from its faults. */
@@ -130,18 +133,20 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     : drawnShape;
   const fates = random.fork();
   const faultWorld = { nodes: shape.hosts, changes: shape.changes, untilMs: faultsEndMs };
+  const majority = drawMajority(seed, shape, options.forcesFailover);
+  const copies = options.copies ?? !(options.extend || options.moreFaults || majority.length > 0);
   const drawn = options.aim?.(fates) ?? [
     ...drawFaults(fates, faultWorld),
     ...drawLateAnswers(Random.aside(seed, 7), faultWorld),
     ...drawPauses(Random.aside(seed, 23), faultWorld),
     ...drawRestarts(Random.aside(seed, 41), faultWorld),
     ...options.moreFaults?.(Random.aside(seed, 43)) ?? [],
+    ...copies ? drawRebuilds(Random.aside(seed, 59), faultWorld) : [],
     ...drawWitnessChanges(late, shape, faultsEndMs),
     ...shape.lost.length > 0 ? [] : drawLooseness(Random.aside(seed, 13), faultWorld),
     ...shape.lost.length > 0 ? [] : drawForgetting(Random.aside(seed, 17), faultWorld),
   ];
   const faults = options.faults ?? drawn;
-  const majority = drawMajority(seed, shape, options.forcesFailover);
   const world = build(random, shape, { ...options, faults, seed });
   const { clock, checkers, hosts, agents, servers } = world;
   const forcedFailover = new ForcedFailover(world, majority);

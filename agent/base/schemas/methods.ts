@@ -201,7 +201,10 @@ export const methods = {
   "copy.settings": internal(none, fixedSettingsSchema),
   "copy.inventory": internal(none, inventorySchema),
   "copy.tables": internal(none, v.object({ packed: v.string() })),
-  "copy.position": internal(none, v.object({ executed: v.string(), owned: v.string() })),
+  "copy.position": internal(
+    v.object({ bound: v.exactOptional(v.boolean()) }),
+    v.object({ executed: v.string(), owned: v.string(), bound: v.exactOptional(v.string()) }),
+  ),
   "copy.offer": site(none, offerSchema),
   "copy.checked": admin(verify.checkedParams, none),
   "copy.admit": admin(none, none),

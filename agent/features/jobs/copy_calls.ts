@@ -60,6 +60,8 @@ export interface CopyCalls {
   tables(donor: string, control: CopyControl): Promise<string | null>;
   /** The primary's GTID set, including commits that wait for acknowledgements. */
   position(leader: string): Promise<string>;
+  /** The same, once a quorum has confirmed the leader. Null if none does, or its agent is too old. */
+  bound(leader: string): Promise<string | null>;
   offer(donor: string): Promise<CloneOffer>;
   /** Creates the clone account through the leader of this member's cluster. */
   admit(member: string): Promise<void>;
@@ -67,7 +69,8 @@ export interface CopyCalls {
   checked(member: string, damaged: string | null): Promise<void>;
 }
 
-const positionSql = "SELECT @@GLOBAL.gtid_executed AS executed, @@GLOBAL.gtid_owned AS owned";
+/** `owned` is read first, so a commit that ends in between is in one of the two. */
+const positionSql = "SELECT @@GLOBAL.gtid_owned AS owned, @@GLOBAL.gtid_executed AS executed";
 
 const deadlineMs = 25_000;
 const queryMs = 20_000;
@@ -93,6 +96,8 @@ export interface CopyCallMethodsOptions {
   /** This agent's id. `leader` returns the leader's id, or an empty string. */
   readonly self: string;
   readonly leader: () => string;
+  /** Waits for `confirmedBound`. */
+  readonly confirm: (logged: string, since: number) => Promise<string | null>;
   readonly calls: CopyCalls;
   /** Whether crash recovery would read redo log blocks without checksums. */
   readonly hasUncheckedRedo: () => boolean;
@@ -135,9 +140,12 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
         blocked: await refusing(() => server.commitsAreBlocked()),
       };
     },
-    "copy.position": async () => {
+    "copy.position": async (params) => {
+      const since = clock.now();
       const [row = {}] = await refusing(() => server.ask(positionSql));
-      return { executed: text(row, "executed"), owned: ownedOf(text(row, "owned")) };
+      const sets = { executed: text(row, "executed"), owned: ownedOf(text(row, "owned")) };
+      const bound = params.bound ? await options.confirm(loggedOf(sets), since) : null;
+      return { ...sets, ...bound !== null && { bound } };
     },
     "copy.offer": async () => {
       checkRedo();
@@ -154,9 +162,13 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
 
 /** The client side of those methods. */
 export function createCopyCalls(peers: Peers): CopyCalls {
-  const call = <M extends "copy.position" | "copy.offer" | "copy.admit">(id: string, method: M) => {
+  const call = <M extends "copy.position" | "copy.offer" | "copy.admit">(
+    id: string,
+    method: M,
+    params = {} as Input<M>,
+  ) => {
     const errorPrefix = `${id} refused the clone request: `;
-    return callOrThrow(peers, id, { method, params: {} as Input<M>, deadlineMs, errorPrefix });
+    return callOrThrow(peers, id, { method, params, deadlineMs, errorPrefix });
   };
   const scan = async <M extends "copy.size" | "copy.inventory" | "copy.tables">(
     id: string,
@@ -199,13 +211,15 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       callOrNull(peers, donor, { method: "copy.settings", params: {}, deadlineMs }),
     inventory: (donor, control) => list(donor, "copy.inventory", control),
     tables: async (donor, control) => (await list(donor, "copy.tables", control))?.packed ?? null,
-    position: async (leader) => {
-      const { executed, owned } = await call(leader, "copy.position");
-      return formatLine(union(parse(executed), parse(owned)));
-    },
+    position: async (leader) => loggedOf(await call(leader, "copy.position")),
+    bound: async (leader) => (await call(leader, "copy.position", { bound: true })).bound ?? null,
     offer: (donor) => call(donor, "copy.offer"),
     admit: async (member) => void await call(member, "copy.admit"),
   };
+}
+
+function loggedOf({ executed, owned }: Readonly<Record<"executed" | "owned", string>>): string {
+  return formatLine(union(parse(executed), parse(owned)));
 }
 
 export async function offerOf(query: Query): Promise<CloneOffer> {

@@ -26,13 +26,15 @@ function donor(version: string, hasUncheckedRedo = () => false) {
     inventory: nobody,
     tables: nobody,
     position: nobody,
+    bound: nobody,
     offer: nobody,
     admit: nobody,
     checked: nobody,
   };
   const account = { user: "xenon_clone", password: "p" };
   const node = { self: "a:1", leader: () => "", hasUncheckedRedo };
-  const methods = copyCallMethods({ ...node, server, clock, account, calls });
+  const confirm = () => Promise.resolve(null);
+  const methods = copyCallMethods({ ...node, server, clock, account, calls, confirm });
   return { methods, asked, server, clock };
 }
 

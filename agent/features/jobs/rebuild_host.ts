@@ -5,6 +5,7 @@ import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import { receivesOrRestarts } from "../../../mysql/plans/plan_follow.ts";
 import { createCopyCalls } from "./copy_calls.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
+import { position } from "../../base/schemas/positions.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type CopyControl, DamagedPages } from "../../../backup/copy_method.ts";
 import { canAcknowledge } from "../../shared/cluster/conditions.ts";
@@ -49,6 +50,12 @@ export function createRebuildHost(
       const { store } = context;
       if (store.current.memory.stopped) await store.remember({ stopped: false, unitStop: null });
     },
+    async recordBound() {
+      const { id, leader, voters, quorum } = node.status();
+      if (leader === "" || leader === id || !voters.includes(id) || quorum.k === 0) return;
+      const bound = await calls.bound(leader);
+      if (bound !== null) node.recordBound(position(bound));
+    },
     local: () => localOf(node),
     cluster: (from) => readCluster(context.peers, node.status(), from),
     dataBytes: calls.size,
@@ -80,7 +87,6 @@ function localOf(node: RunningNode): LocalNode {
   const alive = mysql.state === "ALIVE";
   const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&
     role !== "LEADER" && role !== "INVALID";
-  const position = () => formatLine(union(parse(mysql.executed), parse(mysql.received)));
   return {
     role,
     alive,
@@ -89,7 +95,7 @@ function localOf(node: RunningNode): LocalNode {
     acknowledges: alive && (canAcknowledge(status) || isAboutToAcknowledge(node, status)),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
       state.durable.uncertain === null,
-    position: alive ? position() : null,
+    position: alive ? formatLine(union(parse(mysql.executed), parse(mysql.received))) : null,
     executed: mysql.executed,
     readPosition: `${mysql.sourceLogFile}:${mysql.sourceLogPosition}`,
     onlyCopy: status.troubles.find(({ name }) => name === "only_copy")?.sentence ?? null,

@@ -1,4 +1,6 @@
 /** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
+import { confirmedBound } from "../../../raft/rebuild.ts";
+import { position } from "../../base/schemas/positions.ts";
 import { CLONE_USER } from "../../base/schemas/jobs.ts";
 import {
   type CloneAccount,
@@ -20,7 +22,7 @@ import type { CopyMethod } from "../../../backup/copy_method.ts";
 import type { RebuildOptions } from "../../../backup/rebuild/checks.ts";
 import { createXtrabackup, jobKinds } from "./job_kinds.ts";
 import { localTime } from "../server/server.ts";
-import { waitUnless } from "../../../lib/clock.ts";
+import { pollUntil, waitUnless } from "../../../lib/clock.ts";
 import { type AgentContext, nodeOf } from "../context.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import { checkPages } from "../../../backup/pages.ts";
@@ -95,7 +97,7 @@ export function donorMethods(
   context: AgentContext,
   server: DonorServer,
 ): RpcMethods {
-  const { self, secrets, peers, node, clock, log } = context;
+  const { self, secrets, peers, node, clock, log, protocol } = context;
   const methods = copyCallMethods({
     server,
     clock,
@@ -106,6 +108,12 @@ export function donorMethods(
       const status = node()?.status();
       return status?.cluster === null ? status.id : status?.leader ?? "";
     },
+    confirm: (logged, since) =>
+      pollUntil(
+        clock,
+        { everyMs: protocol.heartbeatMs / 4, limitMs: protocol.electionMs },
+        () => confirmedBound(protocol, nodeOf(context).state, { logged: position(logged), since }),
+      ),
     calls: createCopyCalls(peers),
     hasUncheckedRedo: () => typeof context.store.current.memory.uncheckedRedo === "number",
     isSchema: (name) => isSchema(context, name),
