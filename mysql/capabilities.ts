@@ -102,6 +102,7 @@ const spans = {
     source: `${notes("8.4.0")}; the plugin is gone from 9.0.0 on`,
   },
   "mysqld-auto.cnf format 2": { from: "8.0.30", source: "sql/persisted_variable.cc" },
+  "recovery of schema directories": { from: "9.1.0", source: notes("9.1.0") },
   "GTIDs in the undo log": { from: "8.0.17", source: "storage/innobase/clone/clone0repl.cc" },
 
   // Tables.

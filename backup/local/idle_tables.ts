@@ -76,7 +76,7 @@ async function filesOf(data: string, { schema, name, engine }: EngineTable): Pro
 }
 
 /** MySQL encodes a character as "@" and its code, but many non-ASCII letters as "@" and two characters. */
-async function entryOf(directory: string, name: string, suffix: string): Promise<string> {
+export async function entryOf(directory: string, name: string, suffix: string): Promise<string> {
   const encoded = name.replace(
     /\W/g,
     (character) => `@${character.charCodeAt(0).toString(16).padStart(4, "0")}`,

@@ -28,6 +28,8 @@ export interface LoggedTransaction {
   readonly at: number;
   /** Why crash recovery would not roll it back; null if it would. */
   readonly blocker: string | null;
+  /** The schema that it creates. */
+  readonly schema?: string;
 }
 
 /** The tail of a file. */
@@ -78,7 +80,7 @@ export async function readTail(
   { starts, closed }: LogSummary,
   transactions: number,
 ): Promise<LogEnd> {
-  const last: { gtid: Gtid; at: number; blocker: string | null }[] = [];
+  const last: { gtid: Gtid; at: number; blocker: string | null; schema?: string }[] = [];
   let eventsSinceGtid = 0;
   await file.scan(starts[Math.max(0, starts.length - transactions)] ?? file.size, (event) => {
     const { type, start } = event;
@@ -88,9 +90,11 @@ export async function readTail(
       eventsSinceGtid = 0;
     } else if (transaction !== undefined && !closesLog(type)) {
       const body = file.body(event, bodyBytesMax);
+      const query = type === eventType.query ? readQuery(body) : null;
+      // The event's default database is the new one.
+      if (query !== null && createsSchema.test(query.text)) transaction.schema = query.database;
       // An empty transaction, such as the agent commits.
-      const empty = eventsSinceGtid++ === 1 && type === eventType.query &&
-        commit.test(readQuery(body).text);
+      const empty = eventsSinceGtid++ === 1 && commit.test(query?.text ?? "");
       transaction.blocker = empty ? null : blockerAfter(transaction.blocker, type, body);
     }
   });
@@ -119,8 +123,17 @@ function blockerAfter(blocker: string | null, type: number, body: Uint8Array): s
 /** Not anchored at the end, because the event's checksum follows a short statement. */
 const frame = /^(BEGIN|XA START |XA END |SAVEPOINT |ROLLBACK TO )/;
 const commit = /^COMMIT/;
+/** Spaces, comments, and the delimiters of executable comments. */
+const gap = String.raw`(?:\s|/\*!\d*|\*/|/\*(?!!)(?:(?!\*/)[^])*\*/|(?:--|#)[^\n]*\n)*`;
+const createsSchema = new RegExp(`^${gap}CREATE${gap}(?:DATABASE|SCHEMA)`, "i");
+/** These are logged as atomic DDL, but have deleted or rewritten the file before their commit. */
+const changesFile = new RegExp(
+  `^${gap}ALTER${gap}TABLE(?:SPACE[^]*ENCRYPTION|[^]*(?:DISCARD|IMPORT)\\b[^]*TABLESPACE)`,
+  "i",
+);
 
 function afterQuery({ text, undoable }: QueryEvent): string | null {
+  if (changesFile.test(text)) return "it discards, imports or encrypts a tablespace";
   if (undoable) return null;
   if (frame.test(text)) return unfinished;
   if (/^XA /.test(text)) return "it ends an XA transaction";
@@ -132,8 +145,13 @@ function afterQuery({ text, undoable }: QueryEvent): string | null {
 /** The decision about truncating the file. */
 export type Cut =
   | { readonly kind: "nothing" }
-  /** Truncate at `at`, which removes exactly `gtids`. */
-  | { readonly kind: "cut"; readonly at: number; readonly gtids: GtidSet }
+  /** Truncate at `at`, which removes exactly `gtids`. They create `schemas`. */
+  | {
+    readonly kind: "cut";
+    readonly at: number;
+    readonly gtids: GtidSet;
+    readonly schemas: readonly string[];
+  }
   | { readonly kind: "refused"; readonly reason: string };
 
 /**
@@ -171,7 +189,8 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
     return refused(`${formatLine(setOf(blocked.gtid))} cannot be undone: ${blocked.blocker}`);
   }
   const gtids = tail.map(({ gtid }) => setOf(gtid)).reduce(union);
-  return { kind: "cut", at: tail[0]?.at ?? 0, gtids };
+  const schemas = tail.flatMap(({ schema }) => schema ?? []);
+  return { kind: "cut", at: tail[0]?.at ?? 0, gtids, schemas };
 }
 
 function setOf({ source, number }: Gtid): GtidSet {

@@ -51,6 +51,18 @@ Deno.test("cutOf() truncates only a contiguous tail of errant transactions", asy
   ) assert.match(await cut(transactions, extra), reason);
 });
 
+Deno.test("cutOf() refuses atomic DDL that has already changed a tablespace's file", async () => {
+  const outcome = (sql: string) => cut([{ ...logged(4, "ddl"), ddl: [sql, ""] }], `${uuid}:4`);
+  for (
+    const sql of [
+      "ALTER TABLE t DISCARD TABLESPACE",
+      "/* job */ alter table t import partition p0, p1 tablespace",
+      "ALTER TABLESPACE s ENCRYPTION = 'Y'",
+    ]
+  ) assert.match(await outcome(sql), /cannot be undone: it discards, imports or encrypts/);
+  assert.equal(await outcome("ALTER TABLE imports TABLESPACE s"), `${uuid}:4 at 1`);
+});
+
 Deno.test("cutOf() refuses a log that the server closed", async () => {
   const bytes = fakeBinaryLog({ transactions: [logged(4)], closed: true });
   assert.match(

@@ -15,6 +15,8 @@ export interface FakeTransaction {
   readonly at?: number;
   /** The events between BEGIN and the end. */
   readonly events?: readonly Uint8Array[];
+  /** The text and the default database of DDL. */
+  readonly ddl?: readonly [sql: string, database: string];
 }
 
 const checksumBytes = 4;
@@ -57,7 +59,7 @@ export async function endOfLog(bytes: Uint8Array, transactions = Infinity): Prom
   return await readTail(file, await summarizeLog(file), transactions);
 }
 
-function eventsOf({ gtid, ends, at, events = [] }: FakeTransaction): readonly Uint8Array[] {
+function eventsOf({ gtid, ends, at, events = [], ddl }: FakeTransaction): readonly Uint8Array[] {
   const [uuid = "", number = ""] = gtid.split(":");
   const time = at === undefined ? [] : [...bytesOf(0, 17), ...bytesOf(at * 1_000, 7)];
   const named = event(eventType.gtid, [
@@ -78,7 +80,7 @@ function eventsOf({ gtid, ends, at, events = [] }: FakeTransaction): readonly Ui
       return begun;
     case "ddl":
     case "firmDdl":
-      return [named, query("CREATE TABLE t (a INT)", ends === "ddl")];
+      return [named, query(ddl?.[0] ?? "CREATE TABLE t (a INT)", ends === "ddl", ddl?.[1])];
   }
 }
 
@@ -96,10 +98,11 @@ export function payloadEvent(frame: Uint8Array, bytes: number): Uint8Array {
   return event(eventType.payload, [2, 1, 0, 3, 9, 0xfe, ...bytesOf(bytes, 8), 0, ...frame]);
 }
 
-export function query(sql: string, undoable: boolean): Uint8Array {
+export function query(sql: string, undoable: boolean, database = ""): Uint8Array {
+  const name = new TextEncoder().encode(database);
   const status = [0, ...bytesOf(0, 4), ...(undoable ? [17, ...bytesOf(9, 8)] : [])];
-  const fixed = [...bytesOf(0, 8), 0, ...bytesOf(0, 2), ...bytesOf(status.length, 2)];
-  return event(eventType.query, [...fixed, ...status, 0, ...text(sql, sql.length)]);
+  const fixed = [...bytesOf(0, 8), name.length, ...bytesOf(0, 2), ...bytesOf(status.length, 2)];
+  return event(eventType.query, [...fixed, ...status, ...name, 0, ...text(sql, sql.length)]);
 }
 
 function event(type: number, body: readonly number[]): Uint8Array {

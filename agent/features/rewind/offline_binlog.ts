@@ -1,12 +1,14 @@
 /**
  * Reads and truncates the binary log of a stopped server. A rewind can be repeated after a crash at
- * any step: it first saves the transactions, then removes the server_uuid, and truncates last.
+ * any step: it first saves the transactions, then removes the server_uuid and the directories of
+ * new schemas, and truncates last.
  */
 import { makeDirectory, syncDirectory } from "../../../backup/files/trees.ts";
+import { entryOf } from "../../../backup/local/idle_tables.ts";
 import { count, formatLine, type GtidSet } from "../../../mysql/gtid.ts";
 import type { ServerDirectories } from "../../../mysql/server/server_variables.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import { parseVersion } from "../../../mysql/version.ts";
+import { parseVersion, type Version } from "../../../mysql/version.ts";
 import type { OfflineBinlog } from "./rewind.ts";
 import { readRewindRecord, type RewindRecord } from "../../base/schemas/node.ts";
 import { isWritable } from "../../base/host/files.ts";
@@ -53,7 +55,7 @@ export async function openOfflineBinlog(
 ): Promise<OfflineBinlog> {
   const path = await newestFile(directories);
   using file = openLogFile(path);
-  refuseOld(file.serverVersion);
+  const version = rewindableVersion(file.serverVersion);
   const summary = await summarizeLog(file);
   const mayCut = async () => {
     const refused = await refusal(path);
@@ -67,6 +69,8 @@ export async function openOfflineBinlog(
     },
     cut: async (cut, readers = []) => {
       await mayCut();
+      const schemas = has(version, "recovery of schema directories") ? [] : cut.schemas;
+      const created = await schemaDirectories(directories.data, schemas);
       const directory = await makeDirectory(`${keepIn}/${directoryName}`);
       try {
         await keepEnd({ path, directory }, cut.at);
@@ -76,6 +80,8 @@ export async function openOfflineBinlog(
         await syncDirectory(keepIn, { deep: false });
         await mayCut();
         await forgetUuid(directories.data);
+        for (const schema of created) await Deno.remove(schema);
+        if (created.length > 0) await syncDirectory(directories.data, { deep: false });
       } catch (error) {
         // The server still has the transactions, so remove the record, which may also be filling
         // the disk.
@@ -126,10 +132,33 @@ async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
 }
 
 /** Before 8.0.17 there is no way to verify after the start that a transaction was rolled back. */
-function refuseOld(text: string): void {
+function rewindableVersion(text: string): Version {
   const read = parseVersion(text);
-  if (read.ok && has(read.version, "GTIDs in the undo log")) return;
+  if (read.ok && has(read.version, "GTIDs in the undo log")) return read.version;
   throw new Error(`the binary log is from MySQL ${text}, and a rewind needs 8.0.17 or later`);
+}
+
+/**
+ * The directories that crash recovery would leave behind, and that would fail the next CREATE
+ * DATABASE. That statement also fails if the directory exists, so these come from the logged ones.
+ */
+async function schemaDirectories(data: string, schemas: readonly string[]): Promise<string[]> {
+  const paths: string[] = [];
+  for (const schema of schemas) {
+    // Such a name is found by a pattern. Once an interrupted rewind has removed its directory, only
+    // another schema's could match.
+    if (/\P{ASCII}/u.test(schema) && !await unlessMissing(Deno.stat(`${data}/${uuidFile}`))) {
+      throw new Error(`the directory of the new schema ${JSON.stringify(schema)} is not known`);
+    }
+    const entry = `${data}/${await entryOf(data, schema, "")}`;
+    // MySQL adds this suffix to the names of Windows devices, such as "aux".
+    for (const path of [entry, `${entry}@@@`]) {
+      const files = await unlessMissing(Array.fromAsync(Deno.readDir(path)));
+      if (files?.length) throw new Error(`the new schema's directory ${path} is not empty`);
+      if (files !== null) paths.push(path);
+    }
+  }
+  return paths;
 }
 
 interface Kept {

@@ -60,6 +60,40 @@ Deno.test("if the transactions cannot be saved, nothing is truncated or recorded
   assert.deepEqual([...Deno.readDirSync(server.keepIn)], []);
 });
 
+Deno.test("a rewind removes no directory but the empty one of a new schema", async () => {
+  const cases = [
+    ["CREATE DATABASE x", "a-b", ["a@002db", "other"], "other"],
+    ["-- why\ncreate /* what */ schema x", "aux", ["aux@@@"], ""],
+    ["CREATE DATABASE x", "café", ["caf@0p", "cafe"], "cafe"],
+    ["/* CREATE DATABASE */ ALTER DATABASE x", "shop", ["shop"], "shop"],
+    ["/* a */ CREATE TABLE /* b */ schema_log (a INT)", "shop", ["shop"], "shop"],
+    ["CREATE DATABASE x", "shop", ["shop/file"], /is not empty/],
+    ["CREATE DATABASE x", "café", ["caf@0o", "caf@0p"], /2 files match/],
+    // An interrupted rewind has removed auto.cnf and the new schema's directory.
+    ["CREATE DATABASE x", "shop", ["auto.cnf", "other"], "other"],
+    ["CREATE DATABASE x", "café", ["auto.cnf", "caf@0o"], /is not known/],
+  ] as const;
+  for (const [sql, schema, paths, expected] of cases) {
+    const transaction = { gtid: `${uuid}:1`, ends: "ddl", ddl: [sql, schema] } as const;
+    using server = new StoppedServer(
+      fakeBinaryLog({ transactions: [transaction], version: "8.4.2" }),
+    );
+    for (const path of paths) {
+      if (path === "auto.cnf") Deno.removeSync(`${server.data}/${path}`);
+      else Deno.mkdirSync(`${server.data}/${path}`, { recursive: true });
+    }
+    const left = () =>
+      [...Deno.readDirSync(server.data)].flatMap(({ name, isDirectory }) => isDirectory ? name : [])
+        .join();
+    const [before, cut] = [left(), cutTail(server.options, `${uuid}:1`)];
+    await (typeof expected === "string" ? cut : assert.rejects(cut, expected));
+    assert.deepEqual(
+      [left(), await gtidsIn(server.options)],
+      typeof expected === "string" ? [expected, ""] : [before, `${uuid}:1`],
+    );
+  }
+});
+
 Deno.test("a refused rewind is never recorded", async () => {
   using server = new StoppedServer(fakeBinaryLog({ transactions }));
   const seen: unknown[] = [];
