@@ -44,7 +44,13 @@ export async function openHistory(context: AgentContext) {
       disturbanceLengths.observe(disturbance);
     },
   });
-  const recorder = new Recorder({ protocol, date, known: parts, record: (part) => add([part]) });
+  const recorder = new Recorder({
+    protocol,
+    vipLeaseMs: config.vip?.leaseMs,
+    date,
+    known: parts,
+    record: (part) => add([part]),
+  });
   const sync = new HistorySync({ ...context, add, addEvents: (all) => history.addEvents(all) });
   return {
     historyRecorder: guardHistory({

@@ -1,28 +1,36 @@
 /**
  * Tracks when the primary last served writes, which is where a write downtime begins. Under load
- * that is its last commit. An idle primary serves writes for as long as it responds. Pure.
+ * that is its last commit. An idle primary serves writes for as long as it responds. Clients
+ * of a virtual IP lose it when its lease ends, even if others still commit. Pure.
  */
 import { type Follower, isLeading, type Leader, type State } from "../../../raft/state.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 import { type Config, LOG_END_MS, type Millis } from "../../../raft/types.ts";
+import { addressLifeMs, confirmedAt } from "../vip/vip.ts";
 import { blockedMs } from "../watch/view.ts";
 
 export class LastService {
   readonly #protocol: Config;
+  readonly #vipLeaseMs: number;
   /** The last term with a completed promotion. */
   #term: number | null = null;
   /** The poll before the one that showed the last new transaction. */
   #committedAt = -Infinity;
   /** When the primary last responded without a sign of waiting commits. */
   #idleAt = -Infinity;
+  /** When the virtual IP expires unless the primary's agent renews it. */
+  #vipEndsAt = Infinity;
 
-  constructor(protocol: Config) {
+  /** Without a virtual IP, its lease is infinite. */
+  constructor(protocol: Config, vipLeaseMs = Infinity) {
     this.#protocol = protocol;
+    this.#vipLeaseMs = vipLeaseMs;
   }
 
   /** Null if this process has not known a primary. */
   get at(): Millis | null {
-    return this.#term === null ? null : Math.max(this.#committedAt, this.#idleAt);
+    const servedAt = Math.min(Math.max(this.#committedAt, this.#idleAt), this.#vipEndsAt);
+    return this.#term === null ? null : servedAt;
   }
 
   changed(former: State, state: State, at: Millis): void {
@@ -32,10 +40,21 @@ export class LastService {
       term = state.leader.term;
       this.#onReplica(state);
     } else return;
-    if (term !== this.#term) this.#committedAt = at;
+    const lifeMs = addressLifeMs(this.#vipLeaseMs, state.paused);
+    if (term !== this.#term) [this.#committedAt, this.#vipEndsAt] = [at, at + lifeMs];
+    if (lifeMs < Infinity) {
+      this.#vipEndsAt = Math.max(this.#vipEndsAt, this.#renewedAt(state, at) + lifeMs);
+    }
     this.#term = term;
     if (state.server.position === former.server.position) return;
     this.#committedAt = Math.max(this.#committedAt, former.server.logEndAt);
+  }
+
+  /** The agent renews the address with each heartbeat that a quorum confirms. */
+  #renewedAt(state: State, at: Millis): Millis {
+    if (state.role !== "leader") return state.leaderHeardAt ?? -Infinity;
+    const { leaseMs } = this.#protocol;
+    return confirmedAt({ endAt: leaseEnd(this.#protocol, state), leaseMs }, at);
   }
 
   #onPrimary(former: State, state: Leader, at: Millis): void {

@@ -24,6 +24,8 @@ const stallMsMin = 500;
 
 export interface RecorderOptions {
   readonly protocol: Config;
+  /** Undefined without a virtual IP. */
+  readonly vipLeaseMs?: number | undefined;
   /** Wall-clock time in ISO 8601, for display. */
   readonly date: () => string;
   /** The records of earlier changes. */
@@ -54,7 +56,7 @@ export class Recorder {
 
   constructor(options: RecorderOptions) {
     this.#options = options;
-    this.#service = new LastService(options.protocol);
+    this.#service = new LastService(options.protocol, options.vipLeaseMs);
   }
 
   /** Called after every Raft event. */

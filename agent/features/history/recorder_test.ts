@@ -16,11 +16,12 @@ import { guardHistory } from "./guard.ts";
 const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
 
 /** A member of cluster "c" with a recorder. The test controls the time. */
-function member(id: string, known: readonly LeadershipRecord[] = []) {
+function member(id: string, known: readonly LeadershipRecord[] = [], vipLeaseMs?: number) {
   let parts = known;
   const wall = { ms: 0 };
   const recorder = new Recorder({
     protocol: { id, positions: gtidPositions } as Config,
+    vipLeaseMs,
     date: () => new Date(wall.ms).toISOString(),
     known: () => parts,
     record: (part) => parts = mergeRecords(parts, [part]),
@@ -181,6 +182,21 @@ Deno.test("the bound for a lost host includes an earlier stall, but not its late
   for (const known of [parts(), mergeRecords(parts(), late.parts())]) {
     const [change] = changesOf(readRecords(known.map(encodeLeadershipRecord)), "c");
     assert.deepEqual(change?.downtime, { ms: 14_450, atMost: true });
+  }
+});
+
+Deno.test("downtime begins when the virtual IP expires, although other clients still commit", () => {
+  const cases = [[undefined, false, 650], [1_000, false, 8_250], [1_000, true, 4_250]] as const;
+  for (const [vipLeaseMs, paused, ms] of cases) {
+    const { recorder, parts } = member("b", [], vipLeaseMs);
+    const leader = { term: 4, writable: true };
+    // The primary's agent dies at -5 s.
+    for (let at = -8_000; at < 4_000; at += 200) {
+      const [leaderHeardAt, server] = [Math.min(at, -5_000), polled(at, Infinity)];
+      recorder.changed(state("follower", 4, { leader, leaderHeardAt, server, paused }), at);
+    }
+    elects(recorder, {});
+    assert.deepEqual(changesOf(parts(), "c")[0]?.downtime, { ms, atMost: true });
   }
 });
 

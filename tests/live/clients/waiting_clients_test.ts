@@ -1,6 +1,7 @@
-/** A switchover disconnects clients of the virtual IP that are waiting for a response. */
+/** Clients of the virtual IP that wait: for a response in a switchover, and for the address in a failover. */
 import assert from "node:assert/strict";
 import { mysqlPort } from "../../../lab/hosts/namespace_node.ts";
+import type { NamespaceCluster } from "../../../lab/hosts/namespace_cluster.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { Connection } from "../../../mysql/client/client.ts";
@@ -46,4 +47,21 @@ await testWithHosts("a switchover disconnects waiting clients of the virtual IP"
     const error = await directEnd;
     assert.ok(error instanceof DatabaseError && error.kind === "lost", String(error));
   });
+  await t.step("history includes the time without the address", () => losesAgent(cluster));
 });
+
+/** The server keeps running, and its direct clients commit until the election. */
+async function losesAgent(cluster: NamespaceCluster): Promise<void> {
+  const former = await cluster.waitHealthy();
+  await cluster.startWorkload({ endpoint: `${former.host.address}:${mysqlPort}`, everyMs: 50 })
+    .waitForWrites();
+  former.signalAgent("SIGKILL");
+  await cluster.waitFor(async () => !await former.host.has(cluster.vip));
+  const expiredAt = performance.now();
+  const next = await cluster.waitForPrimary({ except: former });
+  assert.ok(await next.host.has(cluster.vip));
+  const absentMs = performance.now() - expiredAt;
+  const { changes } = JSON.parse((await next.xenon(["history", "-o", "json"])).stdoutTail);
+  const reportedMs = changes[0].writesAway.ms;
+  assert.ok(Math.abs(reportedMs - absentMs) < 2_000, `${reportedMs} ms instead of ${absentMs}`);
+}
