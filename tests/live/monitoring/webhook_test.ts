@@ -1,5 +1,6 @@
-/** Webhook notifications for leadership changes on real servers. */
+/** Webhook notifications for leadership changes and failure tolerance on real servers. */
 import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import type { WebhookEvent } from "../../../agent/features/webhooks/webhook_event.ts";
@@ -16,7 +17,7 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
     },
   );
   const url = `http://127.0.0.1:${server.addr.port}/hook?token=s3cret`;
-  const edit = (config: string) => `${config}\n[webhooks]\nurls = "${url}"\n`;
+  const edit = (config: string) => `${config}\n[webhooks]\nurls = "${url}"\nhealth-events = true\n`;
   await using cluster = await startCluster({ edit });
   const changed = (leader: string) =>
     waitFor(() =>
@@ -50,4 +51,25 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
     const ids = heard.map(({ id }) => id);
     assert.equal(new Set(ids).size, ids.length, ids.join(", "));
   });
+
+  await t.step("a replica that is down for a minute", () => losesReplica(cluster, heard));
 });
+
+async function losesReplica(cluster: Cluster, heard: readonly WebhookEvent[]): Promise<void> {
+  const { primary, replica } = await cluster.roles();
+  const [known, failedAt] = [heard.length, Date.now()];
+  const arrives = (type: string) =>
+    cluster.waitFor(() => heard.find((event) => event.type === type), type, 180_000);
+  await replica.kill();
+  const reduced = await arrives("tolerance_reduced");
+  assert.ok(Date.parse(reduced.at) - failedAt >= 60_000, reduced.at);
+  assert.match(reduced.text, /tolerates 0 instead of 1/);
+  // The restarted agent neither repeats the event nor omits its end.
+  await primary.stopAgent("SIGKILL");
+  await Promise.all([primary.startAgent(), replica.startAgent()]);
+  await arrives("tolerance_restored");
+  assert.deepEqual(
+    heard.slice(known).map(({ type }) => type).filter((type) => type.startsWith("tolerance")),
+    ["tolerance_reduced", "tolerance_restored"],
+  );
+}
