@@ -193,7 +193,8 @@ function emptied(
   return discontinuity(before.relayLog, view.relayLog) ?? (complete ? null : purgedMessage);
 }
 
-const purgedMessage = "its relay log was purged";
+const purgedMessage = "its relay log was purged by RESET REPLICA or a change of source " +
+  "(the agent's log says if it did that)";
 
 /** Why the current relay log does not continue the previous one, or null. */
 function discontinuity(before: RelayLog | null, now: RelayLog | null): string | null {

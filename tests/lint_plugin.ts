@@ -27,12 +27,27 @@ const messageNames = new Set([
   "unfit",
   "ineligible",
   "refused",
+  "message",
+  "messageOf",
+  "fix",
+  "note",
+  "refusal",
+  "problem",
 ]);
-/** Errors of other programs have a `message` too, so its owner decides. */
-const messageOwners = new Set(["failed", "verdict", "advice", "blocker"]);
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
-/** Exempt: it finds failover phases in logs. */
-const messageReaders = ["lab/timeline.ts"];
+/** Exempt: they read logs or the errors of MySQL and the runtime, or only format a message. */
+const messageReaders = [
+  "agent/base/config/lenient_json.ts",
+  "agent/features/webhooks/post.ts",
+  "agent/transport/rpc/peers.ts",
+  "cmd/exit.ts",
+  "lab/timeline.ts",
+  "mysql/client/login.ts",
+  "mysql/operations/drain.ts",
+  "mysql/row_values.ts",
+  "mysql/safe_text.ts",
+  "ui/format.ts",
+];
 
 type FunctionNode =
   | Deno.lint.FunctionDeclaration
@@ -125,7 +140,8 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
   const message = "Code depends on the text of a message: use a stable name instead";
   return {
     CallExpression(node) {
-      const { callee, arguments: [first] } = node;
+      const [first] = node.arguments;
+      const callee = node.callee.type === "ChainExpression" ? node.callee.expression : node.callee;
       if (callee.type !== "MemberExpression" || callee.property.type !== "Identifier") return;
       const { name } = callee.property;
       const byPattern = name === "test" || name === "exec";
@@ -134,10 +150,11 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
     },
     BinaryExpression(node) {
       const sides = [node.left, node.right];
-      const written = sides.some((side) =>
-        (side.type === "Literal" && typeof side.value === "string" && side.value.includes(" ")) ||
-        (side.type === "Identifier" && /^[A-Z]/.test(side.name))
-      );
+      const written =
+        sides.some((side) =>
+          (side.type === "Literal" && typeof side.value === "string" && side.value.includes(" ")) ||
+          (side.type === "Identifier" && /^[A-Z]/.test(side.name))
+        ) || sides.every(isMessage) && sides.some(({ type }) => type === "CallExpression");
       if (/^[!=]==$/.test(node.operator) && written && sides.some(isMessage)) {
         context.report({ node, message });
       }
@@ -146,12 +163,12 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
 }
 
 function isMessage(node: Deno.lint.Node | undefined): boolean {
-  return node?.type === "MemberExpression" && lastName(node) === "message"
-    ? messageOwners.has(lastName(node.object))
-    : messageNames.has(lastName(node));
+  return messageNames.has(lastName(node));
 }
 
 function lastName(node: Deno.lint.Node | undefined): string {
   if (node?.type === "MemberExpression") return lastName(node.property);
+  if (node?.type === "ChainExpression") return lastName(node.expression);
+  if (node?.type === "CallExpression") return lastName(node.callee);
   return node?.type === "Identifier" ? node.name : "";
 }

@@ -170,9 +170,11 @@ Deno.test("code that branches on a message text is found", () => {
     "why === DEAF",
     'why !== "no quorum"',
     "why.startsWith(a)",
-    "/x/.test(b.failed.message)",
+    "/x/.test(error.message)",
+    'fix?.includes("a")',
+    "messageOf(error) === late.message",
   ];
-  const harmless = ["why === null", "because !== this.last", 'message.startsWith("a")'];
+  const harmless = ["why === null", "because !== this.last", 'output.startsWith("a")'];
   const code = [...steering, ...harmless].map((one) => `if (${one}) go();`).join("\n");
   const found = Deno.lint.runPlugin(plugin, `${root}agent/a.ts`, code);
   assert.deepEqual(found.map(({ range }) => code.slice(...range)), steering);

@@ -2,7 +2,7 @@
  * One running node: starts and stops its parts, passes MySQL polls and Raft state changes between
  * them, and reports the node's status.  */
 import { messageOf } from "../../lib/text.ts";
-import type { Finding } from "../base/schemas/checks.ts";
+import type { Findings } from "../base/schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isLeading, isReadOnlyPrimary, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
@@ -87,7 +87,7 @@ export class Node implements RunningNode {
     this.#parts.loop.stop();
   }
 
-  reportFindings(source: string, findings: readonly Finding[]): void {
+  reportFindings(source: string, findings: Findings): void {
     this.#parts.health.found(source, findings);
   }
 

@@ -25,7 +25,7 @@ import type {
   TakesConnections,
 } from "../base/ports.ts";
 import type { Peers } from "../base/schemas/calls.ts";
-import type { Finding } from "../base/schemas/checks.ts";
+import type { Findings } from "../base/schemas/checks.ts";
 import type { NodeStatus } from "../base/schemas/status.ts";
 import type { Store } from "../base/state/store.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
@@ -108,7 +108,7 @@ export interface RunningNode {
   /** Polls MySQL without waiting for the next interval. */
   pollNow(): void;
   /** Replaces the health warnings of one source. */
-  reportFindings(source: string, findings: readonly Finding[]): void;
+  reportFindings(source: string, findings: Findings): void;
   /** Records that the rebuilt server is a copy of a suspect donor. */
   markSuspect(serverUuid: string, donor: string): Promise<void>;
   /** Records what a server that a rebuild has stopped can have acknowledged; see `raft/rebuild.ts`. */

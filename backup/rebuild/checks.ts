@@ -21,7 +21,7 @@ import {
   type CopyMethod,
   type CopyRequest,
 } from "../copy_method.ts";
-import { chooseDonor, type DonorCandidate, type DonorChoice, isSuspect } from "../donor.ts";
+import { chooseDonor, type DonorChoice, isSuspect } from "../donor.ts";
 import { fixedProblems } from "../fixed_settings.ts";
 import { inventoryProblems } from "../copy_losses.ts";
 import {
@@ -29,6 +29,7 @@ import {
   jobDirectories,
   mountPointProblem,
 } from "../files/work_directories.ts";
+import { clusterProblems } from "./cluster_problems.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { targetOf, workOf } from "../files/moves.ts";
 import { whyWritable } from "../files/first_start.ts";
@@ -250,63 +251,6 @@ function errantTransactions(local: LocalNode, cluster: ClusterState): GtidSet | 
   if (local.position === null || cluster.leader === null || local.binlogClosed) return null;
   if (local.reusedGtids) return parse(local.position);
   return subtract(parse(local.position), parse(cluster.leader.executed));
-}
-
-function clusterProblems(
-  { host, request }: CheckOptions,
-  { local, cluster }: { readonly local: LocalNode; readonly cluster: ClusterState },
-): readonly string[] {
-  const problems: string[] = [];
-  const { members, voters, quorum } = cluster;
-  if (local.role === "LEADER" || cluster.leader?.id === host.self) {
-    problems.push(
-      `This node is the primary: run "xenon cluster switchover" first`,
-    );
-  }
-  const others = members.filter(({ id, status }) =>
-    id !== host.self && voters.includes(id) && isHealthy(status, local)
-  );
-  const matters = request.automatic ||
-    ((local.follows || local.acknowledges) && voters.includes(host.self) && !request.force);
-  const receivers = others.filter(({ status }) =>
-    status?.role === "FOLLOWER" && status.acknowledges
-  );
-  if (matters && others.length < quorum) {
-    problems.push(
-      `Only ${plural(others.length, "other voter is", "other voters are")} healthy, but ` +
-        `an election needs ${quorum}: bring the other nodes back first, or use --force, ` +
-        "which can stop all writes until the job is canceled",
-    );
-  } else if (matters && local.acknowledges && receivers.length < voters.length - quorum) {
-    problems.push(
-      "Commits need this node's acknowledgements: repair or add another replica first, or use " +
-        "--force, which can stop all writes until the job is canceled",
-    );
-  }
-  const before = members.find(({ id, status }) => id < host.self && status?.role === "INVALID");
-  if (request.automatic && before !== undefined) {
-    problems.push(`${before.id} is also INVALID and will be rebuilt first`);
-  }
-  const rebuilding = members.filter(({ id, status }) => id !== host.self && busy(status));
-  if (rebuilding.length > 0 && !request.force) {
-    const ids = rebuilding.map(({ id }) => id).join(", ");
-    problems.push(
-      `A rebuild or backup is running on ${ids}: wait for it to finish, or use --force`,
-    );
-  }
-  return problems;
-}
-
-/** Whether this voter can vote and, if this node acknowledges commits now, can take that over. */
-function isHealthy(status: DonorCandidate["status"], { follows }: LocalNode): boolean {
-  if (status === null || status.role === "WITNESS") return status !== null;
-  if (!status.alive) return false;
-  return status.role === "LEADER" ||
-    (status.role === "FOLLOWER" && (status.replicates || !follows));
-}
-
-function busy(status: DonorCandidate["status"]): boolean {
-  return status !== null && status.backup !== "NONE";
 }
 
 async function errantProblems(

@@ -7,12 +7,12 @@ import {
   type StatusResult,
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
+import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
 import {
   joinLines,
   oneLine,
   repositoryLines,
   standbyLines,
-  statusMessage,
 } from "../../agent/shared/cluster/text.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
@@ -71,7 +71,7 @@ export function nodeLines(gathered: ClusterView, columns: number): readonly stri
   return shown.flatMap(({ node, flagged }) => {
     const { role, state } = labelsOf(node, gathered);
     const line = `${flagged ? "!" : " "} ${role.padEnd(9)} ${node.id.padEnd(idWidth)}  ${state}`;
-    return [line, ...(flagged ? wrap(reasonOf(node), columns, "    ") : [])];
+    return [line, ...(flagged ? wrap(reasonOf(node, gathered), columns, "    ") : [])];
   });
 }
 
@@ -112,7 +112,7 @@ function isUp(node: StatusResult | undefined): boolean {
   return node !== undefined && "ok" in node && node.ok.mysql.state === "ALIVE";
 }
 
-function reasonOf(node: StatusResult): string {
-  if ("ok" in node) return statusMessage(node);
+function reasonOf(node: StatusResult, gathered: ClusterView): string {
+  if ("ok" in node) return statusWithConditions(node, gathered);
   return oneLine(node.failed.message).replace(`Node ${node.id} `, "");
 }

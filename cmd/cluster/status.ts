@@ -6,12 +6,12 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { healthyAndCaughtUp, primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
+import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
 import {
   joinLines,
   oneLine,
   repositoryLines,
   standbyLines,
-  statusMessage,
 } from "../../agent/shared/cluster/text.ts";
 import { pauseOf, verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
@@ -272,7 +272,9 @@ function summary(gathered: Gathered): string {
       ? []
       : [`Expected write downtime if ${view.id} fails now: ${oneLine(view.away.sentence)}`]),
     ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],
-    ...withLocalNode(gathered).nodes.map((node) => `${node.id}: ${statusMessage(node)}`),
+    ...withLocalNode(gathered).nodes.map((node) =>
+      `${node.id}: ${statusWithConditions(node, gathered)}`
+    ),
     ...nodes.flatMap(readerLines),
     ...repositoryLines(view),
     ...verificationLines({ nodes, view }),

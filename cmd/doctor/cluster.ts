@@ -189,6 +189,11 @@ async function runPreflight(
   });
   if ("failed" in answer) return [];
   const name = "member_unreached";
+  // A server that is down has its own finding.
+  const known = answer.ok.failedCalls?.filter(({ node }) => down.some(({ id }) => id === node));
+  const unreached = new Set(answer.ok.unreached).difference(
+    new Set(known?.map(({ message }) => message)),
+  );
   const findings = [
     ...answer.ok.unlike.map(({ setting: about, ...conflict }): Finding<string> => {
       return {
@@ -197,9 +202,7 @@ async function runPreflight(
         severity: isTiming({ about }) ? "warning" : "error",
       };
     }),
-    ...answer.ok.unreached.filter((message) =>
-      !down.some(({ id }) => message.startsWith(`${id}: `))
-    ).map((message) => ({ name, message })),
+    ...[...unreached].map((message) => ({ name, message })),
   ];
   const reached = passed("every member can log in to the MySQL of every other");
   return findings.length + down.length > 0 ? findings : [{ name, ...reached }];

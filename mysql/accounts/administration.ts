@@ -6,6 +6,7 @@
  * wait for acknowledgements and must not block a failover. A fence aborts them.
  */
 
+import { mayBeLocked } from "../client/client_error.ts";
 import { type AccountPlan, type AccountRequest, planAccount, shownAccount } from "./users.ts";
 import {
   type Acknowledger,
@@ -178,9 +179,7 @@ export class Administration {
     try {
       return await work;
     } catch (error) {
-      if (!(error instanceof Error) || !/in time|no answer|\block\b/i.test(error.message)) {
-        throw error;
-      }
+      if (!(error instanceof Error) || !mayBeLocked(error)) throw error;
       const locks = await explicitLocks((sql) => this.#parts.sessions.diagnose(sql)).catch(
         () => [],
       );

@@ -50,6 +50,17 @@ export function databaseCauseOf(error: unknown): DatabaseError | null {
   return error instanceof Error && error.cause instanceof DatabaseError ? error.cause : null;
 }
 
+/** Lock wait timeout, deadlock, global read lock and backup lock. */
+const lockNumbers = new Set([1205, 1213, 1223, 4085]);
+
+/** Whether a lock can explain this error or one of its causes. */
+export function mayBeLocked(error: unknown): boolean {
+  if (error instanceof DatabaseError) {
+    return error.kind === "timeout" || lockNumbers.has(error.errno);
+  }
+  return error instanceof Error && mayBeLocked(error.cause);
+}
+
 /** `what` completes "Cannot ...". */
 export function timeoutError(what: string, ms: number): DatabaseError {
   const detail = `no answer within ${Math.round(ms)} ms`;

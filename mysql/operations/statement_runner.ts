@@ -185,7 +185,8 @@ export class StatementRunner implements AsyncDisposable {
     const why = next.secret ? secretReason(error) : error.message;
     const message = `Cannot ${next.what}: ${why}`;
     if (!next.mayFail || error.kind !== "sql") {
-      throw new Error(message, next.secret ? {} : { cause: error });
+      const cause = next.secret ? new DatabaseError(why, { ...error, detail: why }) : error;
+      throw new Error(message, { cause });
     }
     this.#options.warn(message);
   }

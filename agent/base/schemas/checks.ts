@@ -164,6 +164,9 @@ export interface Finding<Name extends string = CheckName> {
   readonly countsAt?: number;
 }
 
+/** A function is called for each status, so that its advice fits the state at that moment. */
+export type Findings = readonly Finding[] | (() => readonly Finding[]);
+
 export type SettingFix =
   | { readonly kind: "statement"; readonly sql: string }
   | { readonly kind: "line"; readonly name: string; readonly value: string };
@@ -222,4 +225,6 @@ export type Diagnostics = Readonly<v.InferOutput<typeof diagnosticsSchema>>;
 export const proofSchema = v.object({
   unlike: v.array(v.object({ name: text, setting: text, sentence: text })),
   unreached: v.array(text),
+  /** The entries of `unreached` that are a failed call to one node. Since 0.6.0. */
+  failedCalls: v.exactOptional(v.array(v.object({ node: text, message: text }))),
 });

@@ -61,6 +61,8 @@ const warnings = v.pipe(
       sentence: text,
       fix: v.exactOptional(text),
       sql: v.exactOptional(text),
+      /** Nothing has to be done yet. */
+      note: v.exactOptional(v.boolean()),
       /** The other member that this node could not replicate from. */
       source: v.exactOptional(name),
     }),

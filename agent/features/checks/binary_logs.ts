@@ -4,6 +4,7 @@
  */
 import type { DeletedLogs } from "../../../mysql/binary_log/files.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
+import { isStarting } from "../../../raft/reason_messages.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { successorsOf } from "../../../raft/transfer.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
@@ -32,6 +33,7 @@ const firstRetryMs = 5_000;
 export class BinaryLogCheck {
   readonly #options: BinaryLogCheckOptions;
   #suspected: string | undefined;
+  #deleted: DeletedLogs | null = null;
   #index = { key: "", path: "" };
   /** Each failed switchover may have delayed writes, so the intervals double. */
   #retry = { at: 0, attempts: 0 };
@@ -42,13 +44,8 @@ export class BinaryLogCheck {
 
   async run(): Promise<number | void> {
     const { administration, facts, state, reportFindings } = this.#options;
-    if (facts() === null) {
-      if (this.#suspected === undefined || state().server.health !== "dead") return;
-      const command = "xenon mysql rebuildme --force";
-      const fix = `if MySQL does not start, run "${command}"`;
-      const message = "binary logs of this server were deleted";
-      return reportFindings("binary logs", [{ name: "binlog_missing", message, fix, command }]);
-    }
+    const report = () => reportFindings("binary logs", () => this.#findings());
+    if (facts() === null) return report();
     const applies = facts()?.logBin && isManaged(state().durable);
     let deleted = applies
       ? await administration.deletedLogs((path) => this.#realIndex(path))
@@ -61,19 +58,24 @@ export class BinaryLogCheck {
       const kept = await administration.keepLogNumber(deleted.path).then(() => true, () => false);
       if (!kept) deleted = { ...deleted, kind: "index" };
     }
-    this.#report(deleted);
+    this.#deleted = deleted;
+    report();
     if (deleted === null) this.#retry = { at: 0, attempts: 0 };
     if (deleted === null || deleted.kind === "older") return;
     // The history takes the cause of the switchover from the next poll.
     if (state().server.healthWarning === null) return polledMs;
     await this.#switchOver();
-    // The advice for a primary would now cause a second switchover.
-    this.#report(deleted);
   }
 
-  #report(deleted: DeletedLogs | null): void {
-    const { state, reportFindings } = this.#options;
-    reportFindings("binary logs", deleted ? [findingOf(deleted, state().role === "leader")] : []);
+  #findings(): readonly Finding[] {
+    const { role, server } = this.#options.state();
+    if (this.#suspected !== undefined && (server.health === "dead" || isStarting(server))) {
+      const command = "xenon mysql rebuildme --force";
+      const fix = `if MySQL does not start, run "${command}"`;
+      const message = "binary logs of this server were deleted";
+      return [{ name: "binlog_missing", message, fix, command }];
+    }
+    return this.#deleted ? [findingOf(this.#deleted, role === "leader")] : [];
   }
 
   async #realIndex(reported: string): Promise<string> {

@@ -11,6 +11,7 @@ import { checkData } from "../../shared/checks/data.ts";
 import {
   describe,
   type Finding,
+  type Findings,
   lastChoices,
   promotionBlocker,
 } from "../../base/schemas/checks.ts";
@@ -38,7 +39,7 @@ export class Health {
   #replication = new ReplicationChecks();
   #lackingSince: number | null = null;
   #diskAt = -Infinity;
-  readonly #bySource = new Map<string, readonly Finding[]>();
+  readonly #bySource = new Map<string, () => readonly Finding[]>();
   /** When each message was last true, oldest first. */
   readonly #logged = new Map<string, number>();
 
@@ -48,9 +49,9 @@ export class Health {
 
   /** Each message includes its fix. MySQL's own error replaces a comparison with the same result. */
   get warnings(): readonly Finding[] {
-    const own = new Set(this.#bySource.get("server")?.map(({ name }) => name));
+    const own = new Set(this.#bySource.get("server")?.().map(({ name }) => name));
     return [...this.#bySource].flatMap(([source, findings]) =>
-      source === "members" ? findings.filter(({ name }) => !own.has(name)) : findings
+      findings().filter(({ name }) => source !== "members" || !own.has(name))
     );
   }
 
@@ -98,15 +99,13 @@ export class Health {
   }
 
   /** Replaces the earlier findings of this source, and logs the new ones. */
-  found(source: string, findings: readonly Finding[]): void {
-    const warnings = findings.map((finding) => ({
-      ...finding,
-      message: describe(finding),
-      fix: null,
-    }));
+  found(source: string, findings: Findings): void {
+    const warnings = () =>
+      (typeof findings === "function" ? findings() : findings)
+        .map((finding) => ({ ...finding, message: describe(finding), fix: null }));
     this.#bySource.set(source, warnings);
     const { clock, log } = this.#options;
-    for (const { name, message, countsAt } of warnings) {
+    for (const { name, message, countsAt } of warnings()) {
       const last = this.#logged.get(message) ?? -Infinity;
       this.#logged.delete(message);
       this.#logged.set(message, clock.now());

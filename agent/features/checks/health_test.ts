@@ -29,6 +29,14 @@ Deno.test("a warning is logged once, and again when it comes back much later", a
   assert.equal(lines.length, 2);
 });
 
+Deno.test("findings that are given as a function are derived when they are read", () => {
+  const health = healthOf(new FakeClock());
+  let fix = "switch over";
+  health.found("binary logs", () => [{ name: "binlog_missing", message: "deleted", fix }]);
+  fix = "rebuild";
+  assert.equal(health.warnings[0]?.message, "deleted: rebuild");
+});
+
 Deno.test("a rolling change is reported at once, and counts only later", async () => {
   const clock = new FakeClock();
   const health = healthOf(clock);

@@ -12,6 +12,7 @@ import {
   releaseLocks,
 } from "../../../mysql/facts/locks.ts";
 import { applyingMsOf } from "../../../raft/priority.ts";
+import { sameRun } from "../../../raft/uncertain.ts";
 import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
 import { LoginProbes, type LoginProbesOptions } from "./login_probes.ts";
 import { MemberProbes, type MemberProbesOptions } from "./member_probes.ts";
@@ -44,11 +45,16 @@ export class HealthProbes {
     }
     const [locks, binaryLogs] = [new LockCheck(), new BinaryLogCheck(options)];
     add(2_500, async () => {
+      const { incarnation } = state().server;
       const of = isLeading(state()) ? "primary" : "applier";
       const applies = of === "primary" || applyingMsOf(state().server, clock.now()) > 1_000;
       // A server that does not respond is reported elsewhere.
       const found = applies ? await administration.locks(of).catch(() => []) : [];
-      reportFindings("locks", locks.next(of, found));
+      const findings = locks.next(of, found);
+      // The advice is to kill sessions, whose numbers another process gives to others.
+      const isCurrent = ({ health, incarnation: now } = state().server) =>
+        health !== "dead" && sameRun(incarnation, now);
+      reportFindings("locks", () => isCurrent() ? findings : []);
     }, 0);
     add(1_000, () => binaryLogs.run(), -firstMs);
     add(1_000, async () => reportFindings("promotion", await options.checkPromotion()), -firstMs);

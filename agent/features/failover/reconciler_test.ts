@@ -30,7 +30,7 @@ class Stage {
   findings: readonly { readonly name: string }[] = [];
   readonly upkeep = new Reconciler({
     clock: this.clock,
-    reportFindings: (_: string, findings: Stage["findings"]) => this.findings = findings,
+    reportFindings: (_: string, findings: unknown) => this.findings = findings as Stage["findings"],
     database: {
       eventWarning: "1 scheduled event is disabled",
       commitNoop: () => {

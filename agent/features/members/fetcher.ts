@@ -41,6 +41,8 @@ const replyMs = 2_000;
 const readyEveryMs = 20;
 const interrupted = { result: "interrupted", message: "an election has intervened" } as const;
 
+class Interrupted extends Error {}
+
 export class Fetcher {
   readonly #options: FetcherOptions;
   readonly #transfer: LogTransfer;
@@ -119,7 +121,7 @@ export class Fetcher {
         recordEvent("transactions_fetched", message);
         outcomes.push({ result: "done", message });
       } catch (error) {
-        if (messageOf(error) === interrupted.message) return [...outcomes, interrupted];
+        if (error instanceof Interrupted) return [...outcomes, interrupted];
         this.note = `the last writes of ${source.id} cannot be fetched: ${messageOf(error)}`;
         const message = `Cannot fetch the last writes of ${source.id}: ${messageOf(error)}`;
         if (message !== this.#lastFailure) log.write("warning", message, {});
@@ -200,7 +202,7 @@ export class Fetcher {
     const { state, jobs, facts } = this.#options;
     const { controlReason } = jobs();
     if (controlReason !== null) throw new Error(controlReason);
-    if (!isLeaderless(state())) throw new Error(interrupted.message);
+    if (!isLeaderless(state())) throw new Interrupted(interrupted.message);
     const { applier, hold } = facts()?.operator ?? {};
     if (applier || hold) throw new Error("an operator has stopped replication here");
   };

@@ -76,13 +76,13 @@ export async function examine(
       const call = { id, method: "node.visit", params: { nodes }, deadlineMs } as const;
       return (await ask(context, call, () => parts.own.visit(nodes)))?.sights ?? [];
     }));
-    const failed = errors.filter(([id]) => id === leader || isNew(id)).map((error) =>
-      error.join(": ")
-    );
+    const failedCalls = errors.filter(([id]) => id === leader || isNew(id))
+      .map(([node, error]) => ({ node, message: `${node}: ${error}` }));
+    const failed = failedCalls.map(({ message }) => message);
     // If an existing member cannot reach a node either, the new one is not at fault.
     const problems = checkConnectivity(open, probes.flat())
       .filter(({ from, to }) => isNew(to) || from.every(isNew));
-    return { unlike, unreached: [...failed.sort(), ...problems.map(describe)] };
+    return { unlike, unreached: [...failed.sort(), ...problems.map(describe)], failedCalls };
   } finally {
     // If this fails, the agent drops its temporary account a little later.
     await Promise.all(open.map(({ id, user }) => {

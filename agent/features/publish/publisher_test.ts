@@ -27,7 +27,7 @@ class Leader {
       this.runs.push(run);
       return this.result;
     },
-    reportFindings: (_source, findings) => this.findings = findings,
+    reportFindings: (_source, findings) => this.findings = findings as readonly Finding[],
   });
 
   /** Returns the number of runs that started in this time. */

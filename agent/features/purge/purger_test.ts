@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { Finding } from "../../base/schemas/checks.ts";
 import fc from "fast-check";
 import type { ArchiveHold } from "../../../backup/archive/purge_hold.ts";
 import { fakeStatus } from "../../../tests/fakes/status.ts";
@@ -34,7 +35,8 @@ class World {
   membership: Membership | null = membershipOf("a", "b", "c");
   readonly rounds = new BinlogPurger({
     self: "a",
-    reportFindings: (_, [finding]) => void (this.warning = finding?.message ?? ""),
+    reportFindings: (_, findings) =>
+      void (this.warning = (findings as readonly Finding[])[0]?.message ?? ""),
     config: fakeConfig(() => ({
       raft: {
         purgeBinlog: this.enabled,

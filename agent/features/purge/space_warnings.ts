@@ -10,6 +10,8 @@ export function keptForMember(id: string | null, leftMs: number): readonly Findi
   const message = leftMs === 0
     ? `the disk of the binary logs is about to fill, so the oldest are no longer kept for ${id}, which may need a rebuild`
     : `binary logs can be kept for ${id} for ${about(leftMs)} more, after which it needs a rebuild`;
+  // That member has its own advice.
+  if (leftMs > dayMs) return [{ ...common, message, severity: "note" }];
   return [{ ...common, message, fix: "start or rebuild that member, or add disk space" }];
 }
 

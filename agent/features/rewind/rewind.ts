@@ -38,7 +38,8 @@ export interface OfflineBinlog {
 }
 
 export interface RewindOptions
-  extends Pick<Context, "config" | "store" | "protocol" | "log" | "peers" | "state" | "post"> {
+  extends
+    Pick<Context, "config" | "store" | "protocol" | "log" | "peers" | "state" | "post" | "facts"> {
   readonly clock: Pick<Clock, "now">;
   /** Rejects if the log cannot be read, or if clients may have seen its transactions committed. */
   readonly open: () => Promise<OfflineBinlog>;
@@ -212,9 +213,13 @@ export class Rewind {
     const state = this.#options.state();
     if (state.role !== "follower" || state.invalid?.kind !== "extra") return this.#note;
     if (gtidFault(state.durable) !== null) return null;
-    return this.#refused === null
-      ? "the server has committed them, so they cannot be rewound"
-      : `they could not be rewound: ${this.#refused}`;
+    if (this.#refused !== null) return `they could not be rewound: ${this.#refused}`;
+    const executed = this.#options.facts()?.executed;
+    if (executed === undefined) return null;
+    const { subtract } = this.#options.protocol.positions;
+    return subtract(state.invalid.set, position(executed)) === state.invalid.set
+      ? "they are in its relay log, and have not been applied"
+      : "the server has committed them, so they cannot be rewound";
   }
 
   /**

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { endOfLog, fakeBinaryLog } from "../../../tests/fakes/binary_log.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import type { Event } from "../../../raft/event.ts";
@@ -107,6 +108,7 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
   let logged = alive.mysql.executed;
   let ofB: unknown = dead(true);
   const rewind = new Rewind({
+    facts: () => null,
     config: fakeConfig(),
     protocol,
     clock,
@@ -167,6 +169,7 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   let state = stateOf({});
   let checked = false;
   const rewind = new Rewind({
+    facts: () => null,
     config: fakeConfig(),
     protocol,
     clock: new FakeClock(),
@@ -213,7 +216,9 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
 Deno.test("Rewind reports why a diverged node was not rewound", async () => {
   const invalid = { kind: "extra", set: `${own}:6` };
   const state = { ...stateOf({ leader: { term: 4, writable: true } }), invalid } as State;
+  let executed = "";
   const rewind = new Rewind({
+    facts: () => ({ executed }) as ServerFacts,
     config: fakeConfig(),
     protocol,
     clock: new FakeClock(),
@@ -224,6 +229,8 @@ Deno.test("Rewind reports why a diverged node was not rewound", async () => {
     store: fakeStore(),
     open: () => Promise.reject(new Error('"binlog.000001" is encrypted')),
   });
+  assert.match(rewind.note ?? "", /^they are in its relay log/);
+  executed = invalid.set;
   assert.match(rewind.note ?? "", /^the server has committed them/);
   assert.equal(await rewind.startBlocker(false), null);
   assert.equal(rewind.note, 'they could not be rewound: "binlog.000001" is encrypted');
@@ -234,6 +241,7 @@ Deno.test("Rewind waits for a distant voter's status as long as for any other ca
   const late = { failed: { kind: "timeout", message: "no answer" } } as const;
   const ok = { ...fakeStatus("b"), leader: "" };
   const rewind = new Rewind({
+    facts: () => null,
     config: fakeConfig(),
     protocol: { ...protocol, requestMs: 500 },
     clock,

@@ -200,12 +200,13 @@ function ineligibilityOf({ config, state, warnings }: SnapshotContext): NodeStat
 }
 
 function shownWarning(warning: SnapshotContext["warnings"][number]) {
-  const { name, message: sentence, command, sql, source } = warning;
+  const { name, message: sentence, command, sql, source, severity } = warning;
   return {
     name,
     sentence,
     ...command && { fix: command },
     ...sql && { sql },
+    ...severity === "note" && { note: true },
     ...source && { source },
   };
 }

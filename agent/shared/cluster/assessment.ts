@@ -46,7 +46,10 @@ export function assessMember(
   node: StatusResult,
 ): { rating: Rating; advice: readonly Advice[] } {
   const problems = problemsOf(node, gathered);
-  const advice = problems.map(({ state: _, ...problem }) => ({ node: node.id, ...problem }));
+  const advice = problems.map(({ state: _, deferred: __, ...problem }) => ({
+    node: node.id,
+    ...problem,
+  }));
   const state = problems.find(({ state }) => state)?.state;
   if (state || "failed" in node) return { rating: rating(...state ?? ["bad", ""]), advice };
   const { role, mysql, cluster, troubles } = node.ok;

@@ -3,6 +3,7 @@ import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { explainCluster } from "./explain.ts";
 import { assessMember, assessWithAdvice, rateReplication, rateUpstream } from "./assessment.ts";
+import { statusWithConditions } from "./member_problems.ts";
 import { assessCluster } from "./verdict.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
@@ -134,6 +135,46 @@ Deno.test("no rebuild is advised that blocks writes, and one that does is to be 
   assert.deepEqual([fixes(rebuilding), fixes(rebuilding, down)], [[undefined], [
     "xenon jobs cancel",
   ]]);
+});
+
+Deno.test("no command is offered that would be refused, and the status names its condition", () => {
+  const [{ mysql, backup }, [, other = ""]] = [statusOf(replica), guideNodes];
+  const down = { mysql: { ...mysql, state: "DEAD", receiverRunning: false } } as const;
+  const failed = { mysql: { ...mysql, applierRunning: false } };
+  const copying = { backup: { ...backup, state: "BACKUPING" } } as const;
+  const held = { unfit: { sentence: "", reasons: [{ name: "replication_held" }] } };
+  const leaderless = { role: "FOLLOWER", leader: "" } as const;
+  const rebuild = "xenon mysql rebuildme";
+  const cases: readonly (readonly [string, Record<string, Partial<NodeStatus>>, RegExp | null])[] =
+    [
+      [rebuild, { [replica]: failed }, null],
+      [rebuild, { [replica]: failed, [other]: down }, /would block all writes/],
+      [rebuild, { [other]: copying }, /no copy is running/],
+      [`${rebuild} --force`, { [other]: copying }, null],
+      [`${rebuild} --from=${other} --force`, { [other]: copying }, /a donor is available/],
+      [rebuild, { [replica]: down }, /its MySQL is running/],
+      [`${rebuild} --force`, { [replica]: down }, null],
+      ["xenon cluster set rebuild=1", { [other]: down }, null],
+      ["xenon cluster verify", { [primary]: leaderless }, /there is a primary/],
+      ["xenon cluster switchover", { [replica]: held }, null],
+      ["xenon cluster switchover", { [replica]: held, [other]: held }, /can be promoted/],
+    ];
+  for (const [fix, changes, condition] of cases) {
+    const troubles = [{ name: "data_suspect", sentence: "", fix }];
+    const all = { ...changes, [replica]: { ...changes[replica], troubles } };
+    const nodes = guideNodes.map((id) => ({ id, ok: statusOf(id, all[id]) }));
+    const [node, view] = [nodes[0]!, statusOf(primary, all[primary])];
+    const [advice] = assessMember({ nodes, view }, node).advice;
+    assert.equal(advice?.fix, condition === null ? fix : undefined, `${fix} ${condition}`);
+    for (const text of [advice?.message, statusWithConditions(node, { nodes, view })]) {
+      assert.match(text ?? "", condition ?? /^(?!.*once)/);
+    }
+  }
+});
+
+Deno.test("a warning that needs no action yet is no advice", () => {
+  const troubles = [{ name: "binlog_space", sentence: "", note: true }];
+  assert.deepEqual(adviceWith({ [primary]: { troubles } }), []);
 });
 
 Deno.test("a failure that the tolerance does not cover names the member on which writes depend", () => {

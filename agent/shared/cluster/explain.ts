@@ -7,6 +7,7 @@ import type { Change } from "./changes.ts";
 import type { Advice } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
 import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
+import { statusWithConditions } from "./member_problems.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
 import {
   describeDependency,
@@ -38,7 +39,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     : nodes;
   const statuses = {
     title: "Node status",
-    lines: shown.map((node) => ({ node: node.id, message: statusMessage(node) })),
+    lines: shown.map((node) => ({ node: node.id, message: statusWithConditions(node, gathered) })),
   };
   const remedies = { title: "What to do", lines: remedyLines(advice, verdict) };
   const changed = {
@@ -157,7 +158,7 @@ export function explainNode(gathered: ClusterView, node: StatusResult): Explaine
   return {
     verdict,
     sections: [
-      { title: "Status", lines: [{ node: "", message: statusMessage(node) }] },
+      { title: "Status", lines: [{ node: "", message: statusWithConditions(node, gathered) }] },
       {
         title: "If it fails",
         lines: own.map((loss) => ({ ...lossLine(loss, gathered), node: "" })),

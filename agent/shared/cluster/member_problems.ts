@@ -14,13 +14,15 @@ import {
   unhealthy,
 } from "./conditions.ts";
 import { type ClusterView, failureName, type Gathered, type StatusResult } from "./gather.ts";
-import { isLastAcknowledger } from "./next_loss.ts";
-import { oneLine } from "./text.ts";
+import { isRebuild, precondition } from "./premature.ts";
+import { oneLine, statusMessage } from "./text.ts";
 import { fromReleased } from "../../base/schemas/released_keys.ts";
 
 export interface Problem extends Omit<Advice, "node"> {
   /** Replaces the member's usual state, such as "Read-only", in its rating. */
   readonly state?: readonly [level: "warn" | "bad", label: string];
+  /** When to run a command that cannot run now. */
+  readonly deferred?: string;
 }
 
 export const lagWarningSeconds = 10;
@@ -111,12 +113,12 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   const explained = problems.some(({ name }) => severityOf(name) === "error");
   const other = explained ? null : failoverProblem(status, view);
   if (other && !problems.some(({ name }) => name === other.name)) problems.push(other);
-  return problems.map((problem) => whenSafe(problem, status.id, { nodes: cluster.nodes, view }));
+  return problems.map((problem) => whenPossible(problem, status, { nodes: cluster.nodes, view }));
 }
 
 function warningsOf({ troubles, role, mysql }: NodeStatus, view: NodeStatus): readonly Problem[] {
   const sourceFails = hasWarning(view, "binlog_missing");
-  return troubles.map((warning) => {
+  return troubles.filter(({ note }) => !note).map((warning) => {
     const [{ name }, message] = [warning, oneLine(warning.sentence)];
     // Clients get errors before the server stalls enough for a failover.
     if (name === "disk_nearly_full" && role === "LEADER" && mysql.state === "ALIVE") {
@@ -139,7 +141,7 @@ function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
   // Only a member can be released.
   if (!view.members.includes(id)) names.delete("replication_held");
   // Waiting does not help a replica that cannot catch up.
-  if (names.has("applier_failed") || status.troubles.some(({ fix }) => fix?.includes("rebuild"))) {
+  if (names.has("applier_failed") || status.troubles.some(({ fix }) => isRebuild(fix))) {
     names.delete("transactions_uncertain");
   }
   const remedies = { ...remediesByReason(id, view.id) };
@@ -157,19 +159,26 @@ function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
   return [...names].flatMap((name) => remedies[name] ? [{ name, ...remedies[name] }] : []);
 }
 
-/** A rebuild needs a donor, and stops the server. */
-function whenSafe(problem: Problem, id: string, cluster: Gathered): Problem {
+/** A command that cannot run now is not offered, and the message names its condition. */
+function whenPossible(problem: Problem, status: NodeStatus, cluster: Gathered): Problem {
   const { fix, ...rest } = problem;
-  if (!fix?.includes("rebuild")) return problem;
-  const after = (condition: string) => ({ ...rest, message: `${condition}: ${rest.message}` });
-  if (["", id].includes(cluster.view.leader)) {
-    // These messages name the condition themselves.
-    const complete = ["diverged", "server_crashing"].includes(problem.name);
-    return complete ? rest : after("once another member is the primary");
-  }
-  return isLastAcknowledger(cluster, id)
-    ? after("a rebuild now would block all writes, so first bring back or add another replica")
-    : problem;
+  const condition = fix === undefined ? null : precondition(fix, status, cluster);
+  if (condition === null) return problem;
+  // These messages name the lack of another primary themselves.
+  const complete = ["diverged", "server_crashing"].includes(problem.name) &&
+    ["", status.id].includes(cluster.view.leader);
+  if (complete) return rest;
+  return {
+    ...rest,
+    deferred: `run "${fix}" only ${condition}`,
+    message: `${condition}: ${rest.message}`,
+  };
+}
+
+/** A node's status message knows nothing of the other members, so its advice may have to wait. */
+export function statusWithConditions(node: StatusResult, cluster: ClusterView): string {
+  const deferred = problemsOf(node, cluster).flatMap((problem) => problem.deferred ?? []);
+  return [statusMessage(node), ...new Set(deferred)].join("; ");
 }
 
 type Symptom = Problem & Required<Pick<Problem, "state">>;

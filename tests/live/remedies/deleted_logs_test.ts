@@ -52,8 +52,6 @@ const steps: Steps = {
     for (const path of await logsOf(primary)) Deno.removeSync(path);
     await Promise.all(replicas.map((node) => node.sql(...reconnect)));
     await cluster.waitForPrimary({ except: primary });
-    // The fence killed its server. The advice changes with the next check of the binary logs.
-    await primary.waitForStatus(({ sentence }) => /binary logs of this server were/.test(sentence));
     await follow(primary, "binlog_missing");
     await cluster.assertNothingLost();
   },

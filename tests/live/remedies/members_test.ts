@@ -29,6 +29,8 @@ const steps: Steps = {
     await write();
     const { fix, message } = await advised(replica, "applier_stopped");
     assert.deepEqual([fix, /would block all writes/.test(message)], [undefined, true]);
+    const { stdoutTail } = await primary.xenon(["status"]);
+    assert.match(stdoutTail.replace(/\s+/g, " "), /rebuildme" only once another replica is back/);
     await refused();
     await write();
 

@@ -16,7 +16,7 @@ export interface Scene<Node extends ClusterNode = ClusterNode> extends Roles<Nod
   write(): Promise<void>;
   /** Waits until `xenon why` prints this advice. */
   advised(node: ClusterNode, name: string): Promise<Advice>;
-  /** Also runs its command or statements. */
+  /** Runs the first command or statements that this advice offers. */
   follow(node: ClusterNode, name: string): Promise<Advice>;
 }
 
@@ -55,7 +55,8 @@ export async function runSteps<Node extends ClusterNode>(
         cluster,
         write,
         advised: (node, name) => advised(cluster, node, name),
-        follow: async (node, name) => await run(cluster, await advised(cluster, node, name)),
+        follow: async (node, name) =>
+          await run(cluster, await find(cluster, node, { name, runs: true })),
       });
       await settle();
     });
@@ -75,7 +76,16 @@ async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
 }
 
 export function advised(cluster: Cluster, node: ClusterNode, name: string): Promise<Advice> {
-  const matches = (advice: Advice) => advice.node === node.id && advice.name === name;
+  return find(cluster, node, { name });
+}
+
+function find(
+  cluster: Cluster,
+  node: ClusterNode,
+  { name, runs }: { readonly name: string; readonly runs?: true },
+): Promise<Advice> {
+  const matches = (advice: Advice) =>
+    advice.node === node.id && advice.name === name && (!runs || Boolean(advice.fix ?? advice.sql));
   return cluster.waitFor(
     async () => {
       if (!(await adviceOf(cluster)).some(matches)) return null;
