@@ -56,8 +56,11 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   resources.defer(() => history.close());
   const { recordEvent } = history;
   const appliedVariables = new AppliedVariables(context);
-  const rejectStart = () => appliedVariables.rejectStart();
-  const restart = openRestart({ ...context, recordEvent, rejectStart }, () => jobRunner, resources);
+  const restart = openRestart(
+    { ...context, recordEvent, appliedVariables },
+    () => jobRunner,
+    resources,
+  );
   const jobRunner: Jobs = await openJobs(context, {
     ...kinds,
     ...restart.kinds,

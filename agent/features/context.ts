@@ -126,9 +126,11 @@ export interface StopOptions {
 }
 
 /** Receives the operations of "mysql stop" and "mysql start". */
-export type RestartSteps = (
-  server: Readonly<Record<"stop" | "start", () => Promise<unknown>>>,
-) => Promise<void>;
+export type RestartSteps = (server: {
+  readonly stop: () => Promise<unknown>;
+  /** Waits until the server responds, or `givesUp` returns true. */
+  readonly start: (givesUp?: () => boolean) => Promise<unknown>;
+}) => Promise<void>;
 
 export function nodeOf({ node }: AgentContext): RunningNode {
   const built = node();

@@ -118,7 +118,7 @@ export class ServerCommands {
     if (this.#restarting) throw new Error(restartingNote);
     this.#restarting = true;
     try {
-      await steps({ stop, start: () => this.#startServer(report) });
+      await steps({ stop, start: (givesUp) => this.#startServer(report, givesUp) });
     } finally {
       this.#restarting = false;
     }
@@ -143,7 +143,7 @@ export class ServerCommands {
     if (job !== null) throw new RpcError("refused", job);
   }
 
-  async #startServer(report: (message: string) => void): Promise<string> {
+  async #startServer(report: (message: string) => void, givesUp = () => false): Promise<string> {
     const { watch, clock, store, server } = this.#options;
     await store.remember({ stopped: false, unitStop: null });
     const begunAt = clock.now();
@@ -160,7 +160,7 @@ export class ServerCommands {
         const { identity } = watch;
         if (identity !== null) {
           pid = identity.pid;
-          return watch.answeredAt > (ran ? -Infinity : begunAt);
+          return watch.answeredAt > (ran ? -Infinity : begunAt) || givesUp();
         }
         if (pid === 0 && clock.now() - launchedAt < appearMs) return false;
         // On a busy host, the monitor's own search may still be running.

@@ -24,8 +24,19 @@ import { prepareUpgrade, runUpgrade } from "./upgrade_command.ts";
 export interface ServerRestartOptions extends AgentContext, Pick<Context, "recordEvent"> {
   readonly cluster: Cluster;
   readonly pending: PendingRestart;
-  /** See `AppliedVariables.rejectStart`. */
-  readonly rejectStart: () => Promise<{ readonly reason: string; readonly names: string[] } | null>;
+  /** See `AppliedVariables`. */
+  readonly appliedVariables: {
+    whyUnusable(): string | null;
+    rejectStart(): Promise<Rejection | null>;
+  };
+}
+
+/** Values of "cluster set" with which the server cannot be a member. */
+export interface Rejection {
+  readonly reason: string;
+  readonly names: readonly string[];
+  /** It became unusable while it ran, so it may still acknowledge commits. */
+  readonly mayReplicate: boolean;
 }
 
 const pollMs = 250;
@@ -35,6 +46,7 @@ export async function restartServer(
   task: ServerRestartTask,
 ): Promise<string> {
   const { request: { upgrade, force }, report } = task;
+  const { appliedVariables } = options;
   const node = nodeOf(options);
   const before = node.status().mysql.version;
   let { phase } = task;
@@ -63,13 +75,14 @@ export async function restartServer(
       throw new Error(`${failure}; ${state}`);
     }
     await enter("start");
-    await start();
-    if (upgrade && (await options.pending.refresh()).length > 0) {
+    const isUnusable = () => appliedVariables.whyUnusable() !== null;
+    await start(isUnusable);
+    if (upgrade && !isUnusable() && (await options.pending.refresh()).length > 0) {
       report("The upgrade command started mysqld before its last change");
       await stop();
       await start();
     }
-    const rejected = await options.rejectStart();
+    const rejected = await appliedVariables.rejectStart();
     if (rejected === null) return;
     report(`${rejected.reason}: restarting it with the previous values`);
     await stop();
@@ -87,19 +100,19 @@ export async function restartServer(
 
 /**
  * After a crash or a reboot, MySQL starts with the pending values of "cluster set" without a job. If
- * they make it unusable, this restarts it with the previous ones, unless that would stop writes.
+ * they make it unusable, or the agent was killed during the trial of such a value, this restarts it
+ * with the previous ones, unless that would stop writes.
  */
 export async function restartIfUnusable(options: ServerRestartOptions): Promise<void> {
-  const { cluster, self, log } = options;
-  const rejected = await options.rejectStart();
+  const { cluster, self, log, appliedVariables } = options;
+  const rejected = await appliedVariables.rejectStart();
   if (rejected === null) return;
   const gathered = await gatherCluster(cluster, restartCallMs);
   if (gathered.view === null || gathered.view.leader === self) return;
   const jobs = await runningJobs(cluster, gathered);
   const isBusy = jobs.some(({ node, kind }) => node === self || kind === "rebuild");
-  if (isBusy || writeOutage(gathered, self) !== null || await options.rejectStart() === null) {
-    return;
-  }
+  const outage = writeOutage(gathered, self, rejected.mayReplicate ? [self] : []);
+  if (isBusy || outage !== null || await appliedVariables.rejectStart() === null) return;
   const report = (message: string) => log.write("warning", message, {});
   const message = `${rejected.reason}: restarting it with the previous values`;
   report(message);

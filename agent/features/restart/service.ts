@@ -27,7 +27,7 @@ import {
 const pendingEveryMs = 5_000;
 
 export function openRestart(
-  context: AgentContext & Pick<ServerRestartOptions, "recordEvent" | "rejectStart">,
+  context: AgentContext & Pick<ServerRestartOptions, "recordEvent" | "appliedVariables">,
   jobs: () => Jobs,
   resources: AsyncDisposableStack,
 ) {

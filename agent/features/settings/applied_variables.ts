@@ -11,7 +11,9 @@ import type { AppliedVariable } from "../../base/schemas/settings.ts";
 import { isSameValue } from "../../shared/checks/variables.ts";
 import type { AgentContext } from "../context.ts";
 import type { Globals } from "../restart/option_changes.ts";
+import type { Rejection } from "../restart/server_restart.ts";
 import { ServerSession } from "../server/server_changes.ts";
+import { RefusedLogins } from "./refused_logins.ts";
 import { ServerVariable, storeOffline } from "./server_variables.ts";
 import { Trial } from "./trial.ts";
 
@@ -50,9 +52,11 @@ export class AppliedVariables {
   readonly #failures = new Map<string, Failure>();
   /** Starts of the server since it last responded. */
   #starts = 0;
+  readonly #logins: RefusedLogins;
 
   constructor(context: AgentContext) {
     this.#context = context;
+    this.#logins = new RefusedLogins(context);
   }
 
   get #records(): Readonly<Record<string, AppliedVariable>> {
@@ -188,33 +192,39 @@ export class AppliedVariables {
     return problems;
   }
 
-  /** The values with which the running server has started for the first time. */
+  /** The values with which the running server has started for the first time, or whose trial broke off. */
   #untried(): [string, AppliedVariable][] {
     const incarnation = this.#context.node()?.serverProcess?.incarnation;
     return Object.entries(this.#records).filter(([, record]) =>
-      record.state === "pending" && record.value !== null && record.incarnation !== incarnation
+      record.value !== null && incarnation !== undefined &&
+      (record.incarnation === incarnation ? record.incomplete : record.state === "pending")
     );
   }
 
-  /** Null unless the server has started with new values, and cannot be a member with them. */
+  /** Null unless the server has new values, and cannot be a member with them. */
   whyUnusable(): string | null {
     const facts = this.#context.node()?.facts ?? null;
     const values = this.#untried().map(([name, { value }]) => `${name}=${value}`);
     // No accepted value can cause the other mismatches.
-    const mismatch = facts &&
-      startMismatches(facts).find(({ line }) => line?.name === "performance_schema");
-    if (values.length === 0 || !mismatch) return null;
-    return `MySQL was unusable with ${values.join(" ")} (${mismatch.message})`;
+    const problem = facts === null
+      ? this.#logins.refusal
+      : startMismatches(facts).find(({ line }) => line?.name === "performance_schema")?.message;
+    if (values.length === 0 || !problem) return null;
+    return `MySQL was unusable with ${values.join(" ")} (${problem})`;
   }
 
   /** If the server is unusable, returns why, and makes the next start withdraw the new values. */
-  async rejectStart(): Promise<{ readonly reason: string; readonly names: string[] } | null> {
+  async rejectStart(): Promise<Rejection | null> {
+    if (this.#untried().length > 0 && this.#context.node()?.facts === null) {
+      await this.#logins.probe();
+    } else this.#logins.forget();
     const [reason, untried] = [this.whyUnusable(), this.#untried()];
     if (reason === null) return null;
     for (const [name, record] of untried) {
       if (!record.unusable) await this.#record(name, { ...record, unusable: true });
     }
-    return { reason, names: untried.map(([name]) => name) };
+    const mayReplicate = untried.some(([, { state }]) => state !== "pending");
+    return { reason, names: untried.map(([name]) => name), mayReplicate };
   }
 
   /** After a failed or rejected start, withdraws the values with which the server has never worked. */

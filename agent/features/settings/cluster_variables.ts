@@ -133,7 +133,8 @@ export class ClusterVariables {
       });
     }
     const unusable = this.#context.appliedVariables.whyUnusable();
-    if (unusable !== null) {
+    // A server that refuses logins has its own reason in the status, and cannot be restarted so.
+    if (unusable !== null && nodeOf(this.#context).facts !== null) {
       const command = "xenon cluster restart --pending";
       const fix = `run "${command}", which returns it to the previous values`;
       findings.push({ name: "variable_not_set", message: unusable, command, fix });

@@ -1,5 +1,6 @@
 /** Values that `cluster set` accepts, and that break logins, replication or the next start. */
 import assert from "node:assert/strict";
+import { encodeState } from "../../../agent/base/state/codec.ts";
 import { findMysqld } from "../../../lab/checkout.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -9,6 +10,10 @@ import { TemporaryDirectory } from "../support/lab.ts";
 
 const limit = { deadlineMs: 60_000 };
 const set = (node: ClusterNode, ...words: string[]) => node.xenonOk("cluster", "set", ...words);
+
+/** No accepted static value is known to break logins, so this makes back_log=77 do that. */
+const lockOut = "file=${1#--defaults-file=}; grep -qs '\"back_log\"' " +
+  '"${file%/*}/data/mysqld-auto.cnf" && set -- "$@" --protocol-compression-algorithms=zstd';
 
 /** MySQL 5.7 needs it to store a value. */
 function withDirectory(text: string, { sandbox }: ClusterNode): string {
@@ -21,7 +26,7 @@ Deno.test("cluster set cannot lock a cluster out", async (t) => {
   const mysqld = `${directory.path}/mysqld`;
   // A host with 4 GB of memory.
   const limited = `ulimit -v 4194304\nMALLOC_ARENA_MAX=2 exec ${await findMysqld()} "$@"`;
-  Deno.writeTextFileSync(mysqld, `#!/bin/sh\n${limited}\n`, { mode: 0o755 });
+  Deno.writeTextFileSync(mysqld, `#!/bin/sh\n${lockOut}\n${limited}\n`, { mode: 0o755 });
   await using cluster = await startCluster({ mysqld, editServer: withDirectory });
   const workload = cluster.startWorkload({ timeoutMs: 60_000, everyMs: 100 });
   await workload.waitForWrites();
@@ -30,6 +35,8 @@ Deno.test("cluster set cannot lock a cluster out", async (t) => {
   await t.step("a member that returns undoes it by itself", () => returning(cluster));
   if (has(cluster.nodes[0]!.sandbox.version, "SET PERSIST")) {
     await t.step("a restart that is unusable is repeated without it", () => restart(cluster));
+    await t.step("so is one that refuses logins", () => lockedRestart(cluster));
+    await t.step("a trial that its agent does not finish is undone", () => brokenTrial(cluster));
     await t.step("a value that had started before is reset", () => resetUnusable(cluster));
   }
   await cluster.assertNothingLost();
@@ -153,6 +160,35 @@ async function restart(cluster: Cluster): Promise<void> {
   assert.deepEqual(await valuesOf(name, cluster.nodes), ["100", "100", "100"]);
   assert.deepEqual(await valuesOf("performance_schema", cluster.nodes), ["1", "1", "1"]);
   for (const node of cluster.nodes) await node.waitForStatus(({ troubles }) => !troubles.length);
+}
+
+async function lockedRestart(cluster: Cluster): Promise<void> {
+  const { primary } = await cluster.roles();
+  const before = await valuesOf("back_log", cluster.nodes);
+  await set(primary, "back_log=77");
+  await assert.rejects(
+    primary.xenonOk("cluster", "restart", "--pending", "--yes"),
+    /unusable with back_log=77 \(logins fail[^]*xenon cluster set --reset back_log/,
+  );
+  await set(primary, "--reset", "back_log");
+  assert.equal(await cluster.waitHealthy(), primary);
+  assert.deepEqual(await valuesOf("back_log", cluster.nodes), before);
+}
+
+/** Leaves the state of an agent that was killed after its SET GLOBAL, with logins broken. */
+async function brokenTrial(cluster: Cluster): Promise<void> {
+  const { primary, replica } = await cluster.roles();
+  await set(primary, "net_retry_count=11");
+  await replica.stopAgent("SIGKILL");
+  const state = JSON.parse(Deno.readTextFileSync(replica.statePath));
+  state.payload.memory.variables.net_retry_count.incomplete = true;
+  Deno.writeTextFileSync(replica.statePath, encodeState(state.payload));
+  await replica.sql("SET GLOBAL protocol_compression_algorithms = 'zstd'");
+  await replica.startAgent();
+  await cluster.waitFor(() => replica.log().includes("unusable with net_retry_count=11 (logins"));
+  assert.equal(await cluster.waitHealthy(), primary);
+  await set(primary, "--reset", "net_retry_count");
+  await assertUnchanged(cluster);
 }
 
 async function resetUnusable(cluster: Cluster): Promise<void> {
