@@ -93,7 +93,7 @@ export class DamagedPages extends Error {
   }
 }
 
-/** Activity on the donor ended a copy. `retry` is the donor from which another attempt may succeed. */
+/** The donor's activity or failure ended a copy. `retry` is the donor for the next attempt. */
 export class CopyInterrupted extends Error {
   constructor(message: string, readonly retry: "same" | "other") {
     super(message);

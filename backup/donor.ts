@@ -23,6 +23,8 @@ export interface DonorCandidate {
     readonly suspect?: boolean;
     /** It is suspect because of a wrong page checksum. */
     readonly damaged?: boolean;
+    /** Its crash recovery would read redo log blocks without checksums. */
+    readonly uncheckedRedo?: boolean;
     /** The received transactions that an applier error holds back. */
     readonly unapplied?: string;
     /** Null while unknown. */
@@ -41,6 +43,11 @@ export type DonorChoice =
 
 /** The recipient would inherit the donor's lag. */
 export const secondsBehindMax = 3_600;
+
+/** Recovery of the copy would stop at the first such block, and leave pages newer than its GTID set. */
+export const uncheckedRedoProblem = "a copy would be inconsistent, because its redo log has " +
+  "blocks that were written with innodb_log_checksums = OFF; with that variable ON, repeat the " +
+  "command after InnoDB's next checkpoint, which innodb_max_dirty_pages_pct = 0 hastens";
 
 /** Returns the donor, or for each member the reason why it does not qualify. */
 export function chooseDonor(
@@ -92,6 +99,7 @@ export function problemOf(
   if (status.role === "WITNESS") return refuse("it is a witness and has no data");
   if (status.role === "INVALID") return refuse("it is INVALID (diverged from the primary)");
   if (status.errant) return refuse('it has errant transactions; see "xenon errant list"');
+  if (status.uncheckedRedo) return refuse(uncheckedRedoProblem);
   if (status.backup !== "NONE" && !maySend) {
     return refuse(`it is busy (backup state ${status.backup})`);
   }

@@ -95,3 +95,9 @@ Deno.test("chooseDonor() skips a replica without contact to an existing leader",
   assert.match(chosen([leader, isolated], "b:1"), /no contact with the leader/);
   assert.equal(chosen([isolated]), "b:1");
 });
+
+Deno.test("chooseDonor() skips a member whose redo log has blocks without checksums", () => {
+  const members = [leader, member("b:1", { uncheckedRedo: true })];
+  assert.equal(chosen(members), "l:1");
+  assert.match(chosen(members, "b:1"), /innodb_log_checksums = OFF/);
+});

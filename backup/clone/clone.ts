@@ -16,6 +16,7 @@ import { type CloneOffer, versionProblem } from "./offer.ts";
 import {
   type Copied,
   type CopyControl,
+  CopyInterrupted,
   type CopyMethod,
   type CopyProgress,
   type CopyRequest,
@@ -68,6 +69,8 @@ const stalledMs = 600_000;
 const copyMsMax = 2_147_483_000;
 /** ER_TOO_MANY_CONCURRENT_CLONES on the donor. The recipient reports it only in its error text. */
 const tooManyClones = /Clone Donor Error: 3634\b/;
+/** ER_NET_READ_ERROR to ER_NET_WRITE_INTERRUPTED, on the connection to the donor. */
+const networkErrors = [1158, 1159, 1160, 1161];
 const donorBusyRetryMs = 2_000;
 /** Length limit for server error texts. */
 const shownMax = 300;
@@ -246,7 +249,11 @@ async function cloneOnce(
     control.signal.throwIfAborted();
     const errorText = reasonOf(error);
     if (tooManyClones.test(errorText)) return "donor busy";
-    throw new Error(`Cannot clone ${request.donor.id}: ${errorText}`);
+    const message = `Cannot clone ${request.donor.id}: ${errorText}`;
+    const isLost = error instanceof CopyInterrupted ||
+      error instanceof DatabaseError && networkErrors.includes(error.errno) ||
+      !await takesConnections(request.donor.mysql, connectMs);
+    throw isLost ? new CopyInterrupted(message, "other") : new Error(message);
   } finally {
     watch.abort();
     // Killing the scratch server, which follows, also ends the statement.
@@ -280,12 +287,12 @@ async function monitorProgress(
       continue;
     }
     if (await takesConnections(request.donor.mysql, connectMs)) reachedAt = performance.now();
-    const seconds = Math.round((now - movedAt) / 1_000);
+    const silence = `sent no data for ${Math.round((now - movedAt) / 1_000)} s`;
     const { min, max } = unreachableMs;
     if (now - reachedAt > Math.min(max, Math.max(min, (movedAt - startedAt) / 10))) {
-      throw new Error(`the donor's MySQL server is unreachable and sent no data for ${seconds} s`);
+      throw new CopyInterrupted(`the donor's MySQL server is unreachable and ${silence}`, "other");
     }
-    if (now - movedAt > stalledMs) throw new Error(`the donor sent no data for ${seconds} s`);
+    if (now - movedAt > stalledMs) throw new CopyInterrupted(`the donor ${silence}`, "other");
   }
 }
 

@@ -26,16 +26,13 @@ export function clusterProblems(
   );
   const matters = request.automatic ||
     ((local.follows || local.acknowledges) && voters.includes(host.self) && !request.force);
-  const receivers = others.filter(({ status }) =>
-    status?.role === "FOLLOWER" && status.acknowledges
-  );
   if (matters && others.length < quorum) {
     problems.push(
       `Only ${plural(others.length, "other voter is", "other voters are")} healthy, but ` +
         `an election needs ${quorum}: bring the other nodes back first, or use --force, ` +
         "which can stop all writes until the job is canceled",
     );
-  } else if (matters && local.acknowledges && receivers.length < voters.length - quorum) {
+  } else if (matters && local.acknowledges && commitsNeed(host.self, cluster)) {
     problems.push(
       "Commits need this node's acknowledgements: repair or add another replica first, or use " +
         "--force, which can stop all writes until the job is canceled",
@@ -53,6 +50,18 @@ export function clusterProblems(
     );
   }
   return problems;
+}
+
+/** Whether too few other voters acknowledge commits. */
+export function commitsNeed(
+  self: string,
+  { members, voters, quorum }: Omit<ClusterState, "member">,
+): boolean {
+  const receivers = members.filter(({ id, status }) =>
+    id !== self && voters.includes(id) && status?.role === "FOLLOWER" && status.alive &&
+    status.acknowledges
+  );
+  return voters.includes(self) && receivers.length < voters.length - quorum;
 }
 
 /** Whether this voter can vote and, if this node acknowledges commits now, can take that over. */

@@ -12,6 +12,7 @@ import {
   rebuildRequest,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
+import { CopyInterrupted, type CopyMethod } from "../copy_method.ts";
 import type { Host } from "../ports.ts";
 import type { RebuildOptions } from "./checks.ts";
 import { rebuildServer } from "./rebuild.ts";
@@ -43,6 +44,38 @@ Deno.test("a damaged copy never replaces the old data", async () => {
     assert.deepEqual(filesOf(node), oldFiles);
     assert.equal(node.calls.filter((call) => call === "copy").length, damaged.length);
   }
+});
+
+Deno.test("a lost donor is replaced, unless commits need the old data back", async () => {
+  const rebuild = (node: FakeNode, request = rebuildRequest) => {
+    const method = methodOf(node);
+    const copy: CopyMethod["copy"] = (asked, control) => {
+      if (asked.donor.id !== "b:1") return method.copy(asked, control);
+      const members = node.cluster.members.map((one) =>
+        one.id === "b:1" ? { ...one, status: null } : one
+      );
+      node.cluster = { ...node.cluster, members };
+      return Promise.reject(new CopyInterrupted("b:1 is gone", "other"));
+    };
+    return rebuildServer(optionsOf(node, { ...method, copy }), taskOf().task, request);
+  };
+  const needed = new FakeNode();
+  await assert.rejects(rebuild(needed), /commits may now need this replica.*rolled back/);
+  assert.deepEqual(filesOf(needed), oldFiles);
+
+  const stopped = Object.assign(new FakeNode(), { running: false });
+  assert.equal(await rebuild(stopped, { ...rebuildRequest, force: true }), "completed OK!");
+
+  const spare = new FakeNode();
+  const { members, voters } = spare.cluster;
+  const more = ["d:1", "e:1"];
+  spare.cluster = {
+    ...spare.cluster,
+    members: [...members, ...more.map((id) => ({ ...members[1]!, id }))],
+    voters: [...voters, ...more],
+    quorum: 3,
+  };
+  assert.equal(await rebuild(spare), "completed OK!");
 });
 
 Deno.test("fetching the backlog may take hours, but must not stall", async () => {

@@ -21,6 +21,7 @@ import {
 } from "../files/moves.ts";
 import type { Host, JobTask, LocalNode } from "../ports.ts";
 import { copyRequestOf, type RebuildOptions } from "./checks.ts";
+import { commitsNeed } from "./cluster_problems.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
 import { gtidsOfCopy, missingFrom, waitForServer } from "../started_copy.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
@@ -209,7 +210,7 @@ interface Attempt {
   readonly begunAt: number | null;
 }
 
-/** Repeats a copy that the donor's data or activity ended. A new host names a donor only to find the cluster. */
+/** Repeats a copy that the donor caused to fail. A new host names a donor only to find the cluster. */
 async function copy(
   run: Run,
   first: RebuildCheckpoint,
@@ -239,10 +240,20 @@ async function withNextDonor(
 ): Promise<RebuildCheckpoint> {
   const { options: { host, limits }, task } = run;
   const { donor } = checkpoint;
-  const members = (await host.cluster(donor.id)).members.filter(({ id }) => !failed.has(id));
+  const cluster = await host.cluster(donor.id);
+  const members = cluster.members.filter(({ id }) => !failed.has(id));
   const choice = chooseDonor(members, { self: host.self, from: null });
   const errors = [...failed.values()];
   if (choice.kind === "none" || choice.donor.status === null) throw new Error(errors.join("; "));
+  // Writes would be down for the whole copy, whereas a rollback brings a replica back at once.
+  const isLost = !cluster.members.find(({ id }) => id === donor.id)?.status?.alive;
+  const canReturn = checkpoint.ran && checkpoint.discard !== "begun";
+  if (isLost && canReturn && commitsNeed(host.self, cluster)) {
+    throw new Error(
+      `${errors.join("; ")}; no other donor was tried, because commits may now need this ` +
+        `replica: bring ${donor.id} back, and run the command again`,
+    );
+  }
   const { id, status: { mysql, version } } = choice.donor;
   task.report(`${errors.at(-1)}: trying ${id} (${choice.why})`);
   const suspect = isSuspect(members, id);

@@ -76,6 +76,11 @@ export class GlobalLock implements AsyncDisposable {
     return new GlobalLock(parts, gate);
   }
 
+  /** The tool connects later, so its session has a higher ID. */
+  get gateId(): number {
+    return this.#gate.firstId;
+  }
+
   /** The tool has reported this stage. */
   reached(stage: LockStage): void {
     const before = this.#stage;
@@ -90,7 +95,7 @@ export class GlobalLock implements AsyncDisposable {
     const wasLocking = this.#stage === "locking";
     this.#stage = "exited";
     await this.#watching;
-    if (wasLocking) await this.#cancelRequest().catch(() => {});
+    if (wasLocking) await cancelRequest(this.#parts.connect, this.gateId).catch(() => {});
     await this.#gate.open();
   }
 
@@ -102,21 +107,6 @@ export class GlobalLock implements AsyncDisposable {
     } finally {
       await this.#resumeApplier();
     }
-  }
-
-  /** The request stays in the server's queue after the tool has exited. */
-  async #cancelRequest(): Promise<void> {
-    await using connection = await this.#parts.connect();
-    const { request } = await this.#readWaiters(connection);
-    if (request > 0) await connection.query(`KILL ${request}`, queryLimits);
-  }
-
-  async #readWaiters(connection: Connection) {
-    const values = [this.#gate.firstId];
-    const [row = {}] = await connection.query(waitersSql, { ...queryLimits, values });
-    const request = integer(row, "request");
-    // An applier can deadlock with the request, but a granted lock only delays it.
-    return { request, waiters: integer(row, request > 0 ? "waiters" : "clients") };
   }
 
   async #waitForQuiet(connection: Connection): Promise<void> {
@@ -147,7 +137,7 @@ export class GlobalLock implements AsyncDisposable {
   async #limitBlocking(connection: Connection): Promise<void> {
     const locking = stopwatch();
     for (let blocked = stopwatch(); this.#stage === "locking"; await pause(pollMs)) {
-      const { request, waiters } = await this.#readWaiters(connection);
+      const { request, waiters } = await readWaiters(connection, this.gateId);
       if (waiters === 0) blocked = stopwatch();
       if (request === 0) {
         if (blocked() < blockedMs.granted) continue;
@@ -173,6 +163,23 @@ export class GlobalLock implements AsyncDisposable {
   }
 }
 
+/** The tool's request for the lock stays in the server's queue after the tool has exited. */
+export async function cancelRequest(
+  connect: GlobalLockParts["connect"],
+  gateId: number,
+): Promise<void> {
+  await using connection = await connect();
+  const { request } = await readWaiters(connection, gateId);
+  if (request > 0) await connection.query(`KILL ${request}`, queryLimits);
+}
+
+async function readWaiters(connection: Connection, gateId: number) {
+  const [row = {}] = await connection.query(waitersSql, { ...queryLimits, values: [gateId] });
+  const request = integer(row, "request");
+  // An applier can deadlock with the request, but a granted lock only delays it.
+  return { request, waiters: integer(row, request > 0 ? "waiters" : "clients") };
+}
+
 /** Without its statement, which may contain a secret. */
 function describe(row: Row): string {
   const host = text(row, "host", "");
@@ -184,7 +191,6 @@ class Gate {
   readonly #connect: () => Promise<Connection>;
   #session: Connection | null = null;
   #isWanted = false;
-  /** The tool connects later, so its session has a higher ID. */
   firstId = 0;
 
   constructor(connect: () => Promise<Connection>) {

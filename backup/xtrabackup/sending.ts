@@ -2,6 +2,7 @@
 import { isAbsolute, normalize, relative as relativePath } from "node:path";
 import { removeSoon } from "../files/trees.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
+import { unlessMissing } from "../../lib/files.ts";
 import { messageOf } from "../../lib/text.ts";
 import { lastErrorLine, run, succeeded } from "../../lib/process.ts";
 import { integer, rowsOf, text } from "../../mysql/sql/rows.ts";
@@ -23,13 +24,14 @@ import {
   damagedFileIn,
   failedOnDdl,
   lockStageIn,
+  lostServer,
   optionFile,
   passedVariables,
   readToolVersion,
   receiveCommand,
   type ServerLocation,
 } from "./commands.ts";
-import { GlobalLock, type GlobalLockParts } from "./global_lock.ts";
+import { cancelRequest, GlobalLock, type GlobalLockParts } from "./global_lock.ts";
 import { killOrphans } from "../orphan_processes.ts";
 
 export interface SendingSettings {
@@ -45,6 +47,8 @@ export interface SendingSettings {
   /** TLS settings for xtrabackup's connection. By default it prefers TLS. */
   readonly transport?: SourceTransport;
   readonly pauseApplier: NonNullable<GlobalLockParts["pauseApplier"]>;
+  /** The site's `[xtrabackup] tmpdir`, for the redo log of the copy. */
+  readonly spoolDirectory?: () => string | null | undefined;
   /** Each copy creates a private subdirectory here. */
   readonly parentDirectory: string;
 }
@@ -85,6 +89,11 @@ const askMs = 5_000;
 const sendMs = 14 * 24 * 3_600_000;
 /** xtrabackup can wait long for its lock without sending anything. */
 const silenceMs = 600_000;
+const endMs = 5_000;
+/** The prefix of each outgoing stream's private directory. */
+const sendPrefix = "send-";
+/** The file in it that holds `GlobalLock.gateId`. */
+const gateName = "gate";
 
 const oldTables = "information_schema.INNODB_SYS_TABLES";
 const ddlReason = "DDL that builds an index, such as ADD INDEX or OPTIMIZE TABLE, ran during the " +
@@ -133,6 +142,26 @@ export class Sending {
     }
   }
 
+  /**
+   * Cleans up after an agent that was killed while it streamed a copy: its processes, its request for
+   * the global read lock, and its option file with a password. Reports what remains.
+   */
+  async removeOldSends(warn: (message: string) => void): Promise<void> {
+    const { parentDirectory } = this.#settings;
+    for (const { name } of [...Deno.readDirSync(parentDirectory)]) {
+      if (!name.startsWith(sendPrefix)) continue;
+      const directory = `${parentDirectory}/${name}`;
+      const own = [`${directory}/pipe`, `--defaults-file=${directory}/options.cnf`];
+      const are = (args: readonly string[]) => args.some((arg) => own.includes(arg));
+      const ended = killOrphans({ are, doing: `send the copy of "${directory}"`, endMs });
+      await ended.catch((error) => warn(messageOf(error)));
+      const gateId = Number(await unlessMissing(Deno.readTextFile(`${directory}/${gateName}`)));
+      Deno.removeSync(directory, { recursive: true });
+      // A server that is down has no request, and a slow one must not delay the agent's start.
+      if (gateId > 0) cancelRequest(() => this.#connect(), gateId).catch(() => {});
+    }
+  }
+
   async #stream(
     order: SendOrder & { readonly workDirectory: string },
     { signal, onBytes, onWait }: SendControl,
@@ -161,11 +190,13 @@ export class Sending {
       onWait,
       giveUp: (reason) => failure.abort({ reason, retry: "other" }),
     });
-    let ranDdl = false;
+    Deno.writeTextFileSync(`${workDirectory}/${gateName}`, String(lock.gateId));
+    let [ranDdl, isLost] = [false, false];
     const onLine = (line: string) => {
       const [stage, file] = [lockStageIn(line), damagedFileIn(line)];
       if (stage !== undefined) lock.reached(stage);
       ranDdl ||= failedOnDdl(line);
+      isLost ||= lostServer(line);
       if (file === undefined) return;
       // The tool would copy all other files before it exits.
       const damaged = relative(variables.get("datadir") ?? "", file);
@@ -177,9 +208,9 @@ export class Sending {
     });
     if (reason === null) return { ...await this.#checkTruncation(highestIds), bytes };
     if (failure.signal.aborted) return { ...failure.signal.reason, bytes };
-    return ranDdl
-      ? { reason: `${ddlReason} (${reason})`, bytes, retry: "same" }
-      : { reason, bytes };
+    if (ranDdl) return { reason: `${ddlReason} (${reason})`, bytes, retry: "same" };
+    // The agent is stopping, unless the recipient has canceled the copy.
+    return { reason, bytes, ...(isLost || signal.aborted) && { retry: "other" } };
   }
 
   /**
@@ -209,10 +240,15 @@ export class Sending {
     const [ids] = has(await readVersion(ask), "the table INNODB_TABLESPACES")
       ? []
       : await connection.query(idsSql, { deadlineMs: dictionaryScanMs });
+    const variables = new Map(
+      rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")]),
+    );
+    const spool = this.#settings.spoolDirectory?.();
+    if (spool) variables.set("tmpdir", spool);
     return {
       highestIds: ids === undefined ? null : [integer(ids, "id"), integer(ids, "space")],
       user: text(row, "account").replace(/@[^@]*$/, ""),
-      variables: new Map(rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")])),
+      variables,
     };
   }
 
@@ -281,29 +317,4 @@ export async function toolVersionIn(toolDirectory: string): Promise<string | nul
     deadlineMs: versionMs,
   });
   return readToolVersion(`${result.stdoutTail}\n${result.stderrTail}`) ?? null;
-}
-
-/** The prefix of each outgoing stream's private directory. */
-const sendPrefix = "send-";
-const endMs = 5_000;
-
-/**
- * Cleans up after an agent that was killed while it streamed a copy.
- *
- * Kills leftover stream processes and removes their directories, whose option files contain a
- * password. The processes do not exit on their own, because one end of a FIFO waits for the other
- * forever. Returns a message for each stream whose processes could not be killed.
- */
-export async function removeOldSends(parentDirectory: string): Promise<readonly string[]> {
-  const problems: string[] = [];
-  for (const { name } of [...Deno.readDirSync(parentDirectory)]) {
-    if (!name.startsWith(sendPrefix)) continue;
-    const directory = `${parentDirectory}/${name}`;
-    const own = [`${directory}/pipe`, `--defaults-file=${directory}/options.cnf`];
-    const are = (args: readonly string[]) => args.some((arg) => own.includes(arg));
-    const ended = killOrphans({ are, doing: `send the copy of "${directory}"`, endMs });
-    await ended.catch((error: Error) => problems.push(error.message));
-    Deno.removeSync(directory, { recursive: true });
-  }
-  return problems;
 }

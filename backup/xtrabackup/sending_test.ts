@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { run } from "../../lib/process.ts";
 import { argumentsOf } from "../../mysql/server/server_process.ts";
-import { removeOldSends } from "./sending.ts";
+import { Sending } from "./sending.ts";
 
 Deno.test("a process blocked on a leftover FIFO is killed and its directory removed", async () => {
   const parent = Deno.makeTempDirSync({ prefix: "xenon-sends-" });
@@ -18,7 +18,14 @@ Deno.test("a process blocked on a leftover FIFO is killed and its directory remo
     while (!argumentsOf(pid).includes(`${directory}/pipe`)) {
       await new Promise((go) => setTimeout(go, 1));
     }
-    assert.deepEqual(await removeOldSends(parent), []);
+    await new Sending({
+      toolDirectory: "",
+      identity: { key: null, knownHosts: null, compress: false },
+      server: { user: "", host: "", port: 0, socket: null },
+      password: () => "",
+      pauseApplier: () => Promise.resolve(new AsyncDisposableStack()),
+      parentDirectory: parent,
+    }).removeOldSends(assert.fail);
     const { ended } = await waiting;
     assert.equal(ended.how, "signal");
     assert.deepEqual([...Deno.readDirSync(parent)].map(({ name }) => name), ["other"]);

@@ -54,10 +54,12 @@ const fifoMs = 5_000;
 /** The tool writes some lines for every table. */
 const stderrBytesMax = 262_144;
 
+/** Kills the process group once the agent is gone, because nothing else would limit the tool's lock. */
+const endWithAgent = "(while kill -0 $PPID; do sleep 1; done; kill -KILL -$$) >/dev/null 2>&1 &";
 /** The values are arguments of this constant text, so no shell ever reads them as commands. */
 const redirected: Readonly<Record<Side, readonly string[]>> = {
-  source: ["sh", "-c", 'exec "$@" >"$0"'],
-  sink: ["sh", "-c", 'exec "$@" <"$0"'],
+  source: ["sh", "-c", `${endWithAgent} exec "$@" >"$0"`],
+  sink: ["sh", "-c", `${endWithAgent} exec "$@" <"$0"`],
 };
 
 /** Runs the pipeline to completion. Failures of its programs are returned, not thrown. */

@@ -20,6 +20,8 @@ export interface ServerStart {
   readonly args: readonly string[];
   /** With "8.4" the group [mysqld-8.4] is read too. Null if the version is unknown. */
   readonly series: string | null;
+  /** The groups of another program, in place of mysqld's. */
+  readonly groups?: readonly string[];
 }
 
 /**
@@ -56,7 +58,8 @@ export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFil
   const required = new Map<string, readonly string[]>();
   const given = commandLineOptions(start.args);
   const suffix = given.get("defaults-group-suffix") ?? "";
-  const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
+  const names = start.groups ??
+    ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
   const groups = new Set(names.flatMap((name) => [name, name + suffix]));
   for (const path of filesOf(given)) {
     readFile(path, { files, groups, found, paths, directories, required, depth: 0 });

@@ -10,6 +10,7 @@ import {
   type ReadFiles,
   readOptionFiles,
   readServerOptions,
+  type ServerOptions,
 } from "./option_files.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
@@ -111,6 +112,12 @@ export function namedLibraries(args: readonly string[]): string {
 /** The options for this command line, and the included directories. */
 export function readWritten(args: readonly string[], series: string | null = null): ReadFiles {
   return readOptionFiles({ args, series }, files);
+}
+
+/** The options of another program in this file and those that it includes. */
+export function readGroup(file: string, group: string): ServerOptions {
+  const args = [`--defaults-file=${file}`];
+  return readServerOptions({ args, series: null, groups: [group] }, files);
 }
 
 /** Reads only the option files; does not run mysqld. */

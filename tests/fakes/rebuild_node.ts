@@ -114,6 +114,7 @@ export function clusterOf(executed: string, replicates = true): ClusterState {
       role,
       alive: true,
       replicates,
+      acknowledges: replicates && role === "FOLLOWER",
       secondsBehind: 0,
       backup: "NONE",
       mysql: { host: "h", port: 3306 },

@@ -237,6 +237,8 @@ export const nodeStatusSchema = v.object({
     lastError: text,
     /** The newest verified backup on this host. */
     last: v.optional(v.nullable(v.object({ endedAt: name, sentence: text })), null),
+    /** A copy would be inconsistent until InnoDB's next checkpoint. */
+    uncheckedRedo: v.exactOptional(v.boolean()),
   }),
   mysql: mysqlSchema,
   uptimeSeconds: seconds,

@@ -11,6 +11,7 @@ import {
   readOffer,
   sizeQuery,
 } from "../../../backup/clone/offer.ts";
+import { uncheckedRedoProblem } from "../../../backup/donor.ts";
 import { fixedQuery, type FixedSettings, readFixed } from "../../../backup/fixed_settings.ts";
 import { type Inventory, readInventory } from "../../../backup/inventory.ts";
 import { packTableList, readTableList } from "../../../backup/table_list.ts";
@@ -76,10 +77,6 @@ const deadlineMs = 25_000;
 const queryMs = 20_000;
 /** The reason in the error of a scan that continues, so that the call should be repeated. */
 const stillRunning = "The query over all tables is still running";
-/** Recovery of the copy would stop at the first such block, and leave pages newer than its GTID set. */
-const uncheckedRedo = "a copy would be inconsistent, because its redo log has blocks that were " +
-  "written with innodb_log_checksums = OFF; with that variable ON, repeat the command after " +
-  "InnoDB's next checkpoint, which innodb_max_dirty_pages_pct = 0 hastens";
 
 /** The cluster's clone account. */
 export function cloneAccount(secret: Secret): CloneAccount {
@@ -124,9 +121,9 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   };
   const [size, inventory] = [scan(dataBytesOf), scan(readInventory)];
   const tables = scan(async (query) => packTableList(await readTableList(query, options.isSchema)));
+  // A recipient up to 0.5.0 does not read this from the donor's status.
   const checkRedo = () => {
-    if (!options.hasUncheckedRedo()) return;
-    throw new RpcError("refused", uncheckedRedo, { reasons: [uncheckedRedo] });
+    if (options.hasUncheckedRedo()) throw new RpcError("refused", uncheckedRedoProblem);
   };
   return serve({
     "copy.tables": async () => ({ packed: await tables() }),
@@ -192,9 +189,6 @@ export function createCopyCalls(peers: Peers): CopyCalls {
     const answer = await scan(id, method, control);
     if ("ok" in answer) return answer.ok;
     if (isError(answer.failed, "methodNotFound")) return null;
-    if (reasonsOf(answer.failed).includes(uncheckedRedo)) {
-      throw new Error(`${id} cannot be the donor: ${uncheckedRedo}`);
-    }
     throw new Error(`Cannot list the tables of ${id}: ${answer.failed.message}`);
   };
   return {

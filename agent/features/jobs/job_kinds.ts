@@ -14,11 +14,12 @@ import {
   decodeRestoreRequest,
 } from "../../../backup/local/request.ts";
 import { restoreLocalBackup } from "../../../backup/local/restore.ts";
-import { removeOldSends, Sending } from "../../../backup/xtrabackup/sending.ts";
+import { Sending } from "../../../backup/xtrabackup/sending.ts";
 import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
 import { startOnce } from "../../../backup/temporary/start_once.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
+import { readGroup } from "../../../mysql/server/server_location.ts";
 import type { ServerLocation } from "../../base/ports.ts";
 import type { AgentContext } from "../context.ts";
 import { isolateServer } from "../../../backup/temporary/isolation.ts";
@@ -32,13 +33,10 @@ export const checkMemoryBytes = 128 * 1024 ** 2;
 
 /** The donor's side. Processes and files left by an interrupted stream are removed first. */
 export async function createSender(
-  { config, secrets, clock, log, endpoint }: AgentContext,
+  { config, secrets, clock, log, endpoint, location }: AgentContext,
   server: { pauseApplier(): Promise<AsyncDisposable> },
 ): Promise<Sender> {
   const { mysql, raft } = config;
-  for (const problem of await removeOldSends(raft.stateDirectory)) {
-    log.write("warning", problem, {});
-  }
   const tools = new Sending({
     get toolDirectory() {
       return config.backup.xtrabackupDirectory;
@@ -53,8 +51,10 @@ export async function createSender(
     passwords: endpoint.passwords,
     transport: mysql.transport,
     pauseApplier: () => server.pauseApplier(),
+    spoolDirectory: () => readGroup(location.defaultsFile, "xtrabackup").get("tmpdir"),
     parentDirectory: raft.stateDirectory,
   });
+  await tools.removeOldSends((problem) => log.write("warning", problem, {}));
   return new Sender({ clock, log, tools });
 }
 

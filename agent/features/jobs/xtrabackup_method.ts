@@ -170,9 +170,8 @@ async function follow(
         );
       }
     } else if (clock.now() - heardAt > unresponsiveMsMax) {
-      throw new Error(
-        `The transfer failed: the donor's agent ${donor.id} is unreachable; run the command again`,
-      );
+      const lost = `the donor's agent ${donor.id} is unreachable or has restarted`;
+      throw new CopyInterrupted(`The transfer failed: ${lost}`, "other");
     }
     await waitUnless(signal, clock, pollEveryMs);
   }
@@ -193,13 +192,14 @@ async function failureOf(
     : new CopyInterrupted(`The transfer from ${donor} failed: ${because}`, retry);
 }
 
-/** Null if the donor is unreachable, which may be temporary. */
+/**
+ * Null if the donor is unreachable, which may be temporary. A restarted agent refuses the call, and
+ * gets the same time to rejoin the cluster.
+ */
 function readProgress(answer: CallResult<Result<"backup.sent">>, donor: string): Sent | null {
   if ("ok" in answer) return answer.ok;
   const { kind, message } = answer.failed;
-  if (kind === "rpc" || kind === "decode") {
-    throw new Error(`The transfer failed on donor ${donor}: ${message}`);
-  }
+  if (kind === "decode") throw new Error(`The transfer failed on donor ${donor}: ${message}`);
   return null;
 }
 

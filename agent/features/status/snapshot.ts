@@ -47,7 +47,7 @@ export interface SnapshotContext {
   readonly warnings: readonly Finding[];
   readonly memory: Pick<
     NodeMemory,
-    "verification" | "errant" | "stopped" | "switchover" | "readers"
+    "verification" | "errant" | "stopped" | "switchover" | "readers" | "uncheckedRedo"
   >;
   readonly jobs: JobView;
   readonly suspect?: NonNullable<NodeStatus["suspect"]> | null;
@@ -120,6 +120,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
       state: context.jobs.backupState,
       lastError: context.jobs.lastError,
       last: context.jobs.lastBackup,
+      ...typeof context.memory.uncheckedRedo === "number" && { uncheckedRedo: true },
     },
     mysql: mysqlOf(context),
     uptimeSeconds: context.uptimeSeconds,

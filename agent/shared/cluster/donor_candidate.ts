@@ -27,6 +27,7 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       damaged: status.suspect?.damaged !== undefined,
       ...hasWarning(status, "applier_stopped") &&
         { unapplied: formatLine(subtract(parse(mysql.received), parse(mysql.executed))) },
+      uncheckedRedo: backup.uncheckedRedo === true,
       errant: status.errant !== "" || hasWarning(status, "diverged"),
       hasNoLeader: status.leader === "",
       secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,

@@ -148,16 +148,12 @@ const rarer: typeof steps = {
     assert.deepEqual(namesIn(backupsOf(cluster)), before);
     await quiet(cluster);
   },
-  "killing the donor's agent fails a backup": async ({ cluster }) => {
-    const node = await cluster.waitForPrimary();
-    const before = namesIn(backupsOf(cluster));
-    const words = ["mysql", "backup", "--to", backupsOf(cluster), "--method", "xtrabackup"];
-    const backup = node.xenon(words);
-    const donor = await sending(cluster, node);
+  "a backup continues with the next donor if the donor's agent is killed": async ({ cluster }) => {
+    const taken = backup(cluster, ["--method", "xtrabackup"]);
+    const donor = await sending(cluster, await cluster.waitForPrimary());
     await donor.stopAgent("SIGKILL");
+    assert.notEqual((await taken).source, donor.id);
     await donor.startAgent();
-    assert.match((await backup).stderrTail, /The transfer failed.*(has restarted|is unreachable)/);
-    assert.deepEqual(namesIn(backupsOf(cluster)), before);
     await quiet(cluster);
     await cluster.waitHealthy();
   },

@@ -1,6 +1,7 @@
 /** What happens on the donor during an xtrabackup copy: its options, queries, DDL, damage and crashes. */
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { NamespaceNode } from "../../../lab/hosts/namespace_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
@@ -19,8 +20,12 @@ const report = "/* report */ SELECT SLEEP(600) FROM xenon_demo.numbers LIMIT 1";
 export const donorSteps: Steps = {
   "the donor's option file cannot change the copy": async ({ cluster }) => {
     const { replica, other: donor } = await rolesWithShop(cluster);
-    const undo = donor.configureServer('[xtrabackup]\ndatabases="mysql sys"\ncompress');
-    const said = outputOf(await replica.xenon(rebuildme).finally(undo));
+    const undo = donor.configureServer(
+      `[xtrabackup]\ndatabases="mysql sys"\ncompress\ntmpdir=${cluster.directory}`,
+    );
+    const rebuild = replica.xenon(rebuildme).finally(undo);
+    assert.ok((await toolOptions(donor)).includes(`tmpdir="${cluster.directory}"`));
+    const said = outputOf(await rebuild);
     assert.match(said, /^Verified: the copy has every schema and table of /m);
     await assertSameShop(cluster);
   },
@@ -49,10 +54,13 @@ export const donorSteps: Steps = {
     assert.match(outputOf(await rebuild), /ADD INDEX.*An optimized.*: repeating the copy$/m);
     await assertSameShop(cluster);
   },
-  "a donor whose agent is killed during the lock replicates again": async (copies) => {
+  "a donor whose agent is killed during the lock replicates again, and is replaced": async (
+    copies,
+  ) => {
     const { cluster } = copies;
-    const { replica, other: donor } = await rolesWithShop(cluster);
-    using _slow = copies.addOption("--debug-sleep-before-unlock=600000");
+    const { primary, replica, other: donor } = await rolesWithShop(cluster);
+    using slow = new DisposableStack();
+    slow.use(copies.addOption("--debug-sleep-before-unlock=600000"));
     const stops = receiverStarts(donor);
     const rebuild = replica.xenon(rebuildme);
     // Only on 5.7 is the applier stopped. Otherwise it waits for the lock.
@@ -63,9 +71,14 @@ export const donorSteps: Steps = {
     );
     await (await cluster.waitForPrimary()).sql("INSERT INTO xenon_demo.probes VALUES ()");
     assert.equal(receiverStarts(donor), stops);
+    slow.dispose();
     await donor.stopAgent("SIGKILL");
+    // The tool ends with the agent, and so releases its lock.
+    await waitFor(async () =>
+      !(await donor.host.pids()).some((pid) => commandLineOf(pid).includes("--backup"))
+    );
     await donor.startAgent();
-    assert.match(refusal(await rebuild), /rolled back to the old data/);
+    assert.match(outputOf(await rebuild), new RegExp(`has restarted: trying ${primary.id}`));
     await assertSameShop(cluster);
     assert.doesNotMatch(donor.log(), /An operator stopped/);
   },
@@ -167,6 +180,15 @@ async function assertSameShop(cluster: SshSetup["cluster"]): Promise<void> {
   const { primary, replicas } = await rolesWithShop(cluster);
   const checksum = (node: ClusterNode) => node.sql("CHECKSUM TABLE shop.plain");
   for (const node of replicas) assert.deepEqual(await checksum(node), await checksum(primary));
+}
+
+/** The option file of the tool that runs on this host. */
+async function toolOptions({ host }: NamespaceNode): Promise<string> {
+  const path = await waitFor(async () =>
+    (await host.pids()).map(commandLineOf).join("\n").match(/--defaults-file=(\S+options\.cnf)/)
+      ?.[1]
+  );
+  return Deno.readTextFileSync(path);
 }
 
 async function startQuery(node: ClusterNode, sql: string): Promise<Connection> {

@@ -226,6 +226,42 @@ const refusals: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = 
   },
 };
 
+function sendingAs(fixture: Fixture, user: string): Sending {
+  return new Sending({
+    toolDirectory: `${fixture.directory.path}/nothing`,
+    identity: fixture.keys.identity,
+    server: { user, host: "", port: 0, socket: fixture.server.socket },
+    password: () => user === "root" ? password : secretPart,
+    pauseApplier: () => Promise.resolve(new AsyncDisposableStack()),
+    parentDirectory: fixture.directory.path,
+  });
+}
+
+/** The tool of a killed agent has asked for the lock, which waits for a long query. */
+async function leftoverRequest(fixture: Fixture): Promise<void> {
+  const limit = { deadlineMs: statementMs };
+  await using report = await connectAsRoot(fixture.server, statementMs);
+  await using watcher = await connectAsRoot(fixture.server, statementMs);
+  await using tool = await connectAsRoot(fixture.server, statementMs);
+  const inState = (state: string) =>
+    waitFor(async () => {
+      const sql = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE = ?";
+      return (await watcher.query(sql, { ...limit, values: [state] })).length > 0;
+    });
+  const reporting = report.query("SELECT SLEEP(600) FROM mysql.user LIMIT 1", limit);
+  await inState("User sleep");
+  const canceled = assert.rejects(tool.query("FLUSH TABLES WITH READ LOCK", limit), {
+    kind: "lost",
+  });
+  await inState("Waiting for table flush");
+  Deno.mkdirSync(`${fixture.directory.path}/send-old`);
+  Deno.writeTextFileSync(`${fixture.directory.path}/send-old/gate`, String(watcher.id));
+  await sendingAs(fixture, "root").removeOldSends(assert.fail);
+  await canceled;
+  await watcher.query(`KILL QUERY ${report.id}`, limit);
+  await Promise.allSettled([reporting]);
+}
+
 /** The donor's preflight checks. */
 async function checkedTogether(fixture: Fixture): Promise<void> {
   await using root = await connectAsRoot(fixture.server, statementMs);
@@ -235,14 +271,7 @@ async function checkedTogether(fixture: Fixture): Promise<void> {
     "GRANT PROCESS ON *.* TO poor@localhost",
   ];
   for (const sql of poor) await root.query(sql, { deadlineMs: statementMs });
-  const sending = new Sending({
-    toolDirectory: `${fixture.directory.path}/nothing`,
-    identity: fixture.keys.identity,
-    server: { user: "poor", host: "", port: 0, socket: fixture.server.socket },
-    password: () => secretPart,
-    pauseApplier: () => Promise.resolve(new AsyncDisposableStack()),
-    parentDirectory: fixture.directory.path,
-  });
+  const sending = sendingAs(fixture, "poor");
   // Nothing listens on this port.
   const destination = {
     user: "root",
@@ -264,6 +293,7 @@ async function checkedTogether(fixture: Fixture): Promise<void> {
 
 /** Faults during the transfer. */
 const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
+  "a restarted agent cancels the lock that its tool had requested": leftoverRequest,
   "a full disk on the recipient fails it": async (fixture) => {
     const disk = await fixture.network.smallDisk("joiner", 20);
     const { reason } = await fixture.send(disk);

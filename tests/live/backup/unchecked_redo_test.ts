@@ -18,18 +18,18 @@ Deno.test("a server that had innodb_log_checksums = OFF is no donor before its c
   assert.ok(replica !== undefined);
   await primary.sql(
     "CREATE DATABASE shop",
-    "CREATE TABLE shop.t (n INT PRIMARY KEY) SELECT 1 AS n",
+    "CREATE TABLE shop.t (n INT PRIMARY KEY, body MEDIUMTEXT) SELECT 1 AS n",
   );
   for (const words of [rebuild, ["mysql", "backup", "--to", `${cluster.directory}/backups`]]) {
     assert.match(refusal(await replica.xenon(words)), /cannot be the donor: .*dirty_pages_pct = 0/);
   }
 
-  for (const node of cluster.nodes) {
-    await node.sql("SET GLOBAL innodb_max_dirty_pages_pct = 0, GLOBAL innodb_idle_flush_pct = 100");
-  }
-  await cluster.waitFor(() =>
-    cluster.nodes.every((node) => /no longer needs redo/.test(node.log()))
-  );
+  await primary.sql("SET GLOBAL innodb_max_dirty_pages_pct = 0");
+  // Under writes, the checkpoint stays at least 2 MB behind.
+  await cluster.waitFor(async () => {
+    await primary.sql("UPDATE shop.t SET body = REPEAT(UUID(), 5000)");
+    return /no longer needs redo/.test(primary.log());
+  });
   await replica.xenonOk(...rebuild);
   await cluster.waitHealthy();
   await assertSameData(cluster.nodes);

@@ -81,7 +81,7 @@ async function killAgentAfterCopy(cluster: Cluster): Promise<void> {
 async function loseDonor(cluster: Cluster): Promise<void> {
   const { replica: joiner, other: donor } = await cluster.roles();
   const before = await uuidOf(joiner);
-  const job = await submitRebuild(joiner, { from: donor.id });
+  const job = await submitRebuild(joiner);
   const goOn = await pauseCopy(joiner, job);
   await waitForOutput(joiner, job, /^Copying data/);
   // Otherwise its agent would restart it.
@@ -91,7 +91,10 @@ async function loseDonor(cluster: Cluster): Promise<void> {
   const { job: ended } = await waitForJob(joiner, job);
   donor.signalAgent("SIGCONT");
   assert.equal(ended.state, "failed");
-  assert.match(ended.sentence, /rolled back to the old data, nothing was lost/);
+  assert.match(
+    ended.sentence,
+    /commits may now need this replica.*rolled back to the old data, nothing was lost/,
+  );
   await asBefore(cluster, joiner, before);
 }
 
