@@ -2,6 +2,8 @@
  * The cluster of the demo, the benchmarks and the live tests: real MySQL servers and agents,
  * bootstrapped with `xenon cluster add`. See start_cluster.ts for the kinds of hosts.
  */
+import { clusterIsHealthy } from "../agent/shared/cluster/conditions.ts";
+import { leaderOf } from "../agent/shared/cluster/gather.ts";
 import { probeMs } from "./agent_client.ts";
 import { ClusterNode, type NodeOptions, type NodeSetup } from "./cluster_node.ts";
 import { Ledger } from "./ledger.ts";
@@ -148,24 +150,16 @@ export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDis
   }
 
   /**
-   * True if the primary is writable, all other nodes replicate from it, and all votes count. After a
-   * rebuild or a power loss, a vote counts fully only once the server has caught up.
+   * True if `cluster status --wait` would end, every node votes, and no data is suspect.
    */
   async isHealthy(): Promise<boolean> {
     const statuses = await Promise.all(this.nodes.map((node) => node.status()));
-    const leader = statuses.find((status) => status?.role === "LEADER");
-    if (!leader) return false;
-    const { voters, margin, quorum } = leader;
-    const replicating = statuses.every((status) =>
-      status === leader || status?.role === "FOLLOWER" && status.leader === leader.id &&
-        status.mysql.receiverRunning && status.mysql.applierRunning &&
-        // A new voter has yet to restart its receiver in order to acknowledge.
-        (quorum.k === 0 || status.unfit !== null || status.mysql.semiSync.replica)
-    );
-    return replicating && voters.length >= this.nodes.length &&
-      margin.losses === quorum.n - quorum.q &&
-      margin.reasons.every(({ name }) => name !== "list_unsettled") &&
-      await this.primary() !== null;
+    const nodes = statuses.flatMap((ok) => ok ? { id: ok.id, ok } : []);
+    const view = leaderOf(nodes);
+    if (view === undefined || nodes.length < statuses.length) return false;
+    const { voters, margin, quorum } = view;
+    return clusterIsHealthy({ nodes, view }) === null && voters.length >= nodes.length &&
+      margin.losses === quorum.n - quorum.q && await this.primary() !== null;
   }
 
   /** Returns the primary. */

@@ -340,7 +340,18 @@ export function candidateTick(config: Config, state: Candidate, at: Millis): Ste
   // Only once for each leader, because slow or lossy links would otherwise prevent every election.
   const first = isolated && state.awaitsLeaderUntil === -Infinity;
   const lost = first ? { ...state, awaitsLeaderUntil: Infinity } : state;
-  return lose(config, lost, { at, why: state.why ?? missingVotesReason(config, state) });
+  const defersToLastLeader = state.defersToLastLeader || mayElectLastLeader(state);
+  return lose(config, { ...lost, defersToLastLeader }, {
+    at,
+    why: state.why ?? missingVotesReason(config, state),
+  });
+}
+
+/** Each vote restarts the voter's timer, so quick retries would keep the last leader from campaigning. */
+function mayElectLastLeader({ votes, durable: { checked } }: Candidate): boolean {
+  const last = checked.at(-1);
+  return last !== undefined && votes[last.id] !== undefined &&
+    Object.values(votes).some(({ granted }) => granted === "conditional");
 }
 
 function missingVotesReason(

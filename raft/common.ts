@@ -69,6 +69,7 @@ export function commonOf(state: State): Common {
     wallClockOffset: state.wallClockOffset,
     paused: state.paused,
     campaignsLater: state.campaignsLater,
+    defersToLastLeader: state.defersToLastLeader,
     suspectInterimAt: state.suspectInterimAt,
     yieldedAt: state.yieldedAt,
     awaitsLeaderUntil: state.awaitsLeaderUntil,

@@ -58,7 +58,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     known === null || known.term !== heartbeat.term || known.id === from,
     `term ${heartbeat.term} has two leaders, ${known?.id} and ${from}`,
   );
-  const [seed, electionAt] = electionTimer(config, state, at);
+  const [seed, electionAt] = electionTimer(config, { ...state, defersToLastLeader: false }, at);
   const adopted = adopt(state.durable, heartbeat);
   const durable = heartbeat.committed
     ? withRecordOf(config, adopted, heartbeat.committed)
@@ -72,6 +72,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     leaderHeardAt: at,
     primaryHeardAt: heartbeat.writable ? at : state.primaryHeardAt,
     awaitsLeaderUntil: -Infinity,
+    defersToLastLeader: false,
     campaignsLater: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
     suspectInterimAt: heartbeat.writable ? null : state.suspectInterimAt,
     leader: {

@@ -82,6 +82,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     succession: null,
     // The voters no longer confirm any earlier leader, so later elections can count from now.
     leaderHeardAt: at,
+    defersToLastLeader: false,
     ...initialLeaderFields(config, at),
     stage: "promoting",
     readOnly: isReadOnly(durable),

@@ -62,6 +62,8 @@ export interface Common {
   readonly paused: boolean;
   /** The last leader asked other nodes to campaign before this one. */
   readonly campaignsLater: boolean;
+  /** This node got conditional votes, which may count fully for the last leader. That one has voted too. */
+  readonly defersToLastLeader: boolean;
   /** When this suspect node became an interim leader; null once another node is the primary. */
   readonly suspectInterimAt: Millis | null;
   /** When this node last gave up a promotion for a member that could be writable sooner. */

@@ -87,6 +87,7 @@ export function start(
     wallClockOffset: begin.date - begin.at,
     paused: durable.pause !== null && begin.date < durable.pause.until,
     campaignsLater: false,
+    defersToLastLeader: false,
     suspectInterimAt: null,
     yieldedAt: -Infinity,
     awaitsLeaderUntil: -Infinity,

@@ -96,7 +96,9 @@ export function retryTimer(config: Config, state: Common, at: Millis): [number, 
 }
 
 /** How long a node delays its campaign in favor of better candidates. */
-function deferenceMs(config: Config, { durable, server, campaignsLater }: Common): Millis {
+function deferenceMs(config: Config, state: Common): Millis {
+  const { durable, server, campaignsLater } = state;
+  if (state.defersToLastLeader) return 2 * config.electionMs + staggerMs(config) / 2;
   const { uncertain, lastLeader } = durable;
   // An uncertain node needs all votes, whereas its own vote counts fully for the leader that it
   // last followed.

@@ -9,7 +9,7 @@ const read = (path: string) => Deno.readTextFileSync(new URL(path, import.meta.u
 Deno.test("every remedy is accounted for", () => {
   const namesIn = (paths: readonly string[], pattern: RegExp) =>
     paths.flatMap((path) => [...read(path).matchAll(pattern)].map(([, name = ""]) => name));
-  const sources = ["assessment", "member_problems", "next_loss", "outage_advice"]
+  const sources = ["assessment", "member_problems", "outage_advice"]
     .map((name) => `../agent/shared/cluster/${name}.ts`);
   const tests = [...Deno.readDirSync(new URL("live/remedies", import.meta.url))]
     .map(({ name }) => `live/remedies/${name}`);

@@ -260,7 +260,9 @@ export class Node implements RunningNode {
     const { killed, identity, starting } = this.#parts.watch;
     const { incarnation } = this.state.durable;
     const sameBoot = identity === null ? killed : identity.bootId === incarnation?.boot;
-    return sameBoot && (starting || this.#parts.rewind.busy);
+    const { rewind, watch: { starter } } = this.#parts;
+    const due = identity === null && starter.due && !rewind.awaitsLeader;
+    return sameBoot && (starting || rewind.busy || due);
   }
 
   /** Passes a poll result to the Raft core, then to the parts that act on it. */

@@ -18,7 +18,7 @@ import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
-import { zoneLines } from "../../agent/shared/cluster/next_loss.ts";
+import { zoneLines } from "../../agent/shared/cluster/explain.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
 import { wrap } from "../output/blocks.ts";
 

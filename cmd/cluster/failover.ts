@@ -14,7 +14,7 @@ import {
   lacksAcknowledgers,
 } from "../../agent/shared/cluster/outage_advice.ts";
 import { type Line, listed, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
-import { nextLeader } from "../../agent/shared/cluster/next_leader.ts";
+import { nextLeader } from "../../agent/shared/cluster/prediction.ts";
 import { primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
 import { seconds } from "../../agent/shared/cluster/changes.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";

@@ -1,7 +1,7 @@
 /** What ends the outage when `cluster failover` is refused. */
 import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
 import { assessMember } from "../../agent/shared/cluster/assessment.ts";
-import { canStand, isCrashing } from "../../agent/shared/cluster/next_leader.ts";
+import { canStand, isCrashing } from "../../agent/shared/cluster/conditions.ts";
 import { type ClusterView, statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { listed } from "../../agent/shared/cluster/text.ts";
 import { remediesByReason } from "../../agent/shared/cluster/member_problems.ts";

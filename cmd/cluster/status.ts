@@ -17,7 +17,8 @@ import { pauseOf, verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
-import { zoneLines, zoneLosses } from "../../agent/shared/cluster/next_loss.ts";
+import { zoneLines } from "../../agent/shared/cluster/explain.ts";
+import { zoneLosses } from "../../agent/shared/cluster/prediction.ts";
 import {
   type CommandLine,
   jsonArgument,

@@ -1,8 +1,8 @@
-/** Injected bugs in the bound of a rebuilt voter. */
+/** Injected bugs in the rules for rebuilt and other uncertain voters. */
 import { EMPTY_POSITION } from "../../raft/types.ts";
 import { Violation } from "./checkers.ts";
 import type { InjectedBug } from "./injected.ts";
-import { withEvents } from "./injected_core.ts";
+import { withEvents, withState } from "./injected_core.ts";
 import { writesAfterSettling } from "./prediction.ts";
 import { rebuild } from "./rebuild.ts";
 import { threeVoters } from "./shape.ts";
@@ -27,7 +27,36 @@ function lostInRebuild(behind: boolean): RunOptions {
   };
 }
 
+/** Of four voters, one is lost and one is uncertain. Its vote counts only for the last leader. */
+const onlyLastLeader: RunOptions = {
+  ...{ shape: { hosts: 4, founders: 4, idle: [], careful: true }, faults: [], lossless: true },
+  afterRecovery(cluster) {
+    const { servers, hosts, clock } = cluster;
+    const primary = servers.find(({ writable }) => writable)!;
+    const [lost, uncertain] = servers.filter((server) => server !== primary);
+    hosts.lose(lost!.index);
+    uncertain!.relayLog.renames = true;
+    for (const { index } of [uncertain!, primary]) hosts.stopServer(index, "killed");
+    clock.run(clock.now + 7_000);
+    if (!writesAfterSettling(cluster)) throw new Violation("liveness", "no leader was elected");
+  },
+};
+
 export const rebuildBugs: readonly InjectedBug[] = [
+  {
+    name: "a candidate with conditional votes keeps the last leader from campaigning",
+    options: {
+      ...onlyLastLeader,
+      // The timer is also restarted by the step that sets the flag.
+      core: withState((state) =>
+        state.role === "follower" && state.defersToLastLeader
+          ? { ...state, defersToLastLeader: false, electionAt: 0 }
+          : state
+      ),
+    },
+    foundBy: ["liveness"],
+    seedsMax: 30,
+  },
   {
     name: "a rebuild records no bound",
     options: {

@@ -4,7 +4,10 @@
  */
 import { assessWithAdvice } from "../../agent/shared/cluster/assessment.ts";
 import { type Gathered, newestOf, type StatusResult } from "../../agent/shared/cluster/gather.ts";
-import { nextLosses } from "../../agent/shared/cluster/next_loss.ts";
+import { nextLeader, nextLosses } from "../../agent/shared/cluster/prediction.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { Position } from "../../raft/types.ts";
+import { rebuild } from "./rebuild.ts";
 import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
 import { Counters } from "../../agent/features/status/counters.ts";
 import { snapshot } from "../../agent/features/status/snapshot.ts";
@@ -13,10 +16,11 @@ import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { Fetchers } from "./fetch.ts";
-import { alternativeTo } from "../../raft/forced_quorum.ts";
+import { alternativeTo, assess } from "../../raft/forced_quorum.ts";
 import { ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { gtidsOf, MARKER, uuidOf } from "./transactions.ts";
-import { factsOf, nameOf } from "./view.ts";
+import { factsOf, mysqlPort, nameOf } from "./view.ts";
+import type { Random } from "./random.ts";
 import type { RunOptions } from "./world.ts";
 import { noJobs } from "../fakes/context.ts";
 
@@ -52,6 +56,83 @@ export function predictionRun(
       if (!writes) followAdvice(cluster);
     },
   };
+}
+
+/**
+ * Takes the state that random faults have left, stops all messages between agents, and then damages or
+ * loses random hosts. The election after that must do what status and the dry run predict.
+ */
+export function leaderlessRun(predictions = new Set<string>()): RunOptions {
+  let random: Random;
+  return {
+    forcesFailover: false,
+    dissolves: true,
+    copies: true,
+    rebuilds: false,
+    extend({ cluster, faultsEndMs, random: given }) {
+      random = given;
+      const { clock, servers, hosts } = cluster;
+      const at = faultsEndMs + random.pick([1, 1_500]);
+      if (random.chance(0.4)) {
+        const index = random.below(servers.length);
+        clock.after(at - random.between(600, 1_200), () => rebuild(cluster, index, 1_200));
+      }
+      clock.after(at, () => {
+        separate(cluster, "cut");
+        for (const { index } of servers) {
+          if (random.chance(0.3)) hosts.stopServer(index, "killed");
+          else if (random.chance(0.25)) hosts.lose(index);
+        }
+      });
+    },
+    afterRecovery: (cluster) => demandElection(cluster, predictions),
+  };
+}
+
+function separate({ servers, network }: SimCluster, action: "cut" | "mend"): void {
+  for (const from of servers) {
+    for (const to of servers) if (from !== to) network[action](from.index, to.index, "words");
+  }
+}
+
+function demandElection(cluster: SimCluster, predictions: Set<string>): void {
+  const { clock, hosts, agents, checkers } = cluster;
+  // Pauses end, the leader is fenced, and a former leader's server does not wait for a rewind.
+  for (const ms of [agents.some(({ state }) => state?.paused) ? 12_000 : 3_000, 1_000, 1_000]) {
+    clock.run(clock.now + ms);
+    hosts.startServers();
+  }
+  const living = agents.filter(({ state }) => state !== null);
+  const lists = new Set(living.flatMap(({ disk }) => JSON.stringify(disk.membership ?? [])));
+  lists.delete("[]");
+  // Status shows one member list, and cannot tell which one the election would adopt.
+  if (lists.size !== 1 || living.some(({ state }) => state?.role === "leader")) return;
+  const seen = gather(cluster);
+  const { winner, electable, uncertain } = nextLeader(seen);
+  const { message } = assessCluster(seen);
+  separate(cluster, "mend");
+  const asked = living.find(({ config }) => seen.view.members.includes(config.id));
+  const plan = asked &&
+    assess(asked.config, asked.config.id, new Fetchers(cluster).inventory(asked));
+  const before = checkers.leaderCount;
+  for (let ms = 0; ms < 3 * settleMs && checkers.leaderCount === before; ms += 5) {
+    clock.run(clock.now + 5);
+  }
+  const elected = agents.find(({ state }) => state?.role === "leader")?.config.id;
+  const holds = (ids: readonly string[]) => elected ? ids.includes(elected) : ids.length === 0;
+  // The dry run also requires enough servers to acknowledge.
+  if (!holds(electable) || plan?.electable.length && !holds(plan.electable)) {
+    const predicted = `status [${electable}], dry run [${plan?.electable}]`;
+    throw new Violation(
+      "predicted",
+      `${elected ?? "no node"} was elected; ${predicted}: ${message}`,
+    );
+  }
+  if (winner !== null && writesAfterSettling(cluster) && plan?.electable.length === 0) {
+    throw new Violation("predicted", `writes returned, although the dry run refused: ${message}`);
+  }
+  predictions.add(winner ? "elected" : uncertain.length > 0 ? "uncertain" : "blocked");
+  if (uncertain.length > 0) followAdvice(cluster);
 }
 
 function impair({ agents, servers, hosts }: SimCluster, impairment: Impairment): void {
@@ -132,7 +213,7 @@ function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
   const status = snapshot({
     config,
     state,
-    facts: server.alive && !config.witness ? factsOf(server) : null,
+    facts: server.alive && !config.witness ? withSource(server) : null,
     factsAgeMs: 0,
     now: agent.localNow(),
     mysqlEndpoint: "",
@@ -154,5 +235,24 @@ function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
   const sets = server.alive && !config.witness &&
     { executed: gtidsOf(server.executed.text()), received: gtidsOf(state.server.position) };
   const cluster = status.cluster && uuidOf(MARKER);
-  return { id: config.id, ok: { ...status, cluster, mysql: { ...status.mysql, ...sets } } };
+  const election = status.election && { election: withGtids(status.election) };
+  const mysql = { ...status.mysql, ...sets };
+  return { id: config.id, ok: { ...status, cluster, mysql, ...election } };
+}
+
+function withSource(server: FakeServer): ReturnType<typeof factsOf> {
+  const facts = factsOf(server);
+  const source = { sourceHost: nameOf(server.upstream?.source.index ?? 25), sourcePort: mysqlPort };
+  return { ...facts, replication: facts.replication && { ...facts.replication, ...source } };
+}
+
+function withGtids(election: NonNullable<NodeStatus["election"]>): typeof election {
+  const { promised, bound, committed = "", checked = [] } = election;
+  return {
+    ...election,
+    promised: gtidsOf(promised as Position),
+    committed: gtidsOf(committed as Position),
+    ...bound !== undefined && { bound: gtidsOf(bound as Position) },
+    checked: checked.map((leader) => ({ ...leader, origin: uuidOf(leader.origin) })),
+  };
 }

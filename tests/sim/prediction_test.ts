@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { impairments, predictionRun } from "./prediction.ts";
+import { impairments, leaderlessRun, predictionRun } from "./prediction.ts";
 import { run } from "./world.ts";
 
 /** Use PREDICTION_SEEDS=500 for a long run. */
@@ -20,4 +20,15 @@ Deno.test("status predicts the loss of each voter, and its advice restores write
   }
   assert.deepEqual(violations, []);
   assert.equal(predictions.size, 4, `only these predictions were made: ${[...predictions]}`);
+});
+
+Deno.test("without a leader, status and the dry run predict the election", () => {
+  const predictions = new Set<string>();
+  const violations = Array.from(
+    { length: 10 * seeds },
+    (_, at) => run(at + 1, leaderlessRun(predictions)),
+  )
+    .flatMap(({ seed, violation }) => violation ? `seed ${seed}: ${violation.message}` : []);
+  assert.deepEqual(violations, []);
+  assert.deepEqual([...predictions].sort(), ["blocked", "elected", "uncertain"]);
 });

@@ -112,6 +112,22 @@ const mysqlSchema = v.object({
   semiSync: v.object({ source: v.boolean(), replica: v.boolean(), k: count, clients: count }),
 });
 
+const electionSchema = v.object({
+  votes: v.boolean(),
+  /** It campaigns by itself. With `readOnly`, it is only an interim leader. */
+  stands: v.boolean(),
+  readOnly: v.boolean(),
+  needed: count,
+  uncertain: v.boolean(),
+  promised: text,
+  bound: v.exactOptional(text),
+  committed: v.exactOptional(text),
+  lastLeader: v.nullable(v.object({ term: count, id: name })),
+  checked: v.exactOptional(
+    v.pipe(v.array(v.object({ term: count, id: name, origin: name })), v.readonly()),
+  ),
+});
+
 const countersSchema = v.object({
   leaderPromotes: count,
   leaderDegrades: count,
@@ -202,6 +218,13 @@ export const nodeStatusSchema = v.object({
   }))),
   /** Why this node cannot be promoted now; null if it can. */
   unfit: v.optional(v.nullable(v.object({ sentence: text, reasons })), null),
+  /**
+   * Whether it acknowledges commits. "restarting": it will in a moment. "spare": it does not apply, and
+   * will when too few others do.
+   */
+  acknowledges: v.exactOptional(v.picklist(["yes", "restarting", "spare", "no"])),
+  /** What an election would read of this node; see `raft/election.ts`. */
+  election: v.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
   errant: v.optional(text, ""),
   /** Health warnings: problems that would affect the next failover. */

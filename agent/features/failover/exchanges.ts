@@ -4,7 +4,7 @@ import type { Event } from "../../../raft/event.ts";
 import type { Envelope, Message } from "../../../raft/message.ts";
 import { transferCandidate } from "../../../raft/transfer.ts";
 import type { Reason } from "../../../raft/reason.ts";
-import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { formatDuration, reasonMessage } from "../../../raft/reason_messages.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { LeaderChecks, type LeaderChecksOptions } from "./check_commands.ts";
 import { type Finding, promotionBlocker, switchoverBlocker } from "../../base/schemas/checks.ts";
@@ -14,7 +14,7 @@ import type { StateDirectoryCheck } from "../checks/state_directory.ts";
 import type { Counters } from "../status/counters.ts";
 import { AutoEnable } from "./auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
-import { disabledMessages } from "../status/disabled.ts";
+import { effectOfDisabling } from "../../shared/cluster/prediction.ts";
 import { abbreviate, BaselineCache, expand } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../base/schemas/raft.ts";
 import { RpcError, type RpcMethods } from "../../base/schemas/rpc.ts";
@@ -167,8 +167,13 @@ export class Exchanges {
     // Scheduled first, so that a crash cannot leave the node disabled permanently. Enabling twice is harmless.
     await this.#autoEnable.plan(forMs);
     await this.#command((request, at) => ({ kind: "disable", at, request }), "");
-    const state = this.#options.state();
-    return { sentences: await disabledMessages({ ...this.#options, state, forMs }) };
+    const { protocol: { id: self }, clock, peers, state } = this.#options;
+    const { membership } = state().durable;
+    const span = forMs === null ? "" : `for ${formatDuration(forMs)}, or `;
+    const said =
+      `Disabled ${span}until "xenon raft enable": this node neither votes nor acknowledges`;
+    const effects = membership ? await effectOfDisabling({ self, clock, peers }, membership) : [];
+    return { sentences: [said, ...effects] };
   }
 
   /** Disabling the leader starts a switchover, so the check commands of both nodes must allow it. */

@@ -2,7 +2,6 @@
 import { gtidFault } from "../../../raft/state.ts";
 import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../backup/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
-import { receivesOrRestarts } from "../../../mysql/plans/plan_follow.ts";
 import { createCopyCalls } from "./copy_calls.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import { position } from "../../base/schemas/positions.ts";
@@ -92,7 +91,7 @@ function localOf(node: RunningNode): LocalNode {
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
-    acknowledges: alive && (canAcknowledge(status) || isAboutToAcknowledge(node, status)),
+    acknowledges: canAcknowledge(status),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
       state.durable.uncertain === null,
     position: alive ? formatLine(union(parse(mysql.executed), parse(mysql.received))) : null,
@@ -103,15 +102,6 @@ function localOf(node: RunningNode): LocalNode {
     binlogClosed: gtidFault(state.durable)?.name === "binlog_closed",
     message: status.sentence,
   };
-}
-
-/** A receiver is restarted to make it acknowledge, and the status shows it as stopped meanwhile. */
-function isAboutToAcknowledge(
-  { state: { following }, facts }: RunningNode,
-  { role, leader, quorum }: NodeStatus,
-): boolean {
-  if (role !== "FOLLOWER" || leader === "" || quorum.k === 0 || facts === null) return false;
-  return following?.acknowledge === true && receivesOrRestarts(facts, following.source);
 }
 
 /** Gets the members from the leader if one is known, otherwise from the named donor. */

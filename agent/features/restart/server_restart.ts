@@ -2,14 +2,15 @@
  * Restarts the local server: check, stop, upgrade, start. Once the stop has begun, a cancellation
  * has no effect, and a restarted agent continues, so that neither leaves MySQL down.
  */
-import { waitUnless } from "../../../lib/clock.ts";
+import { pollUntil, waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { describe } from "../../base/schemas/checks.ts";
 import { isRestart, type RestartPhase } from "../../base/schemas/restart.ts";
 import { checkOptionErrors } from "../../shared/checks/variables.ts";
 import type { Cluster } from "../../shared/cluster/agents.ts";
-import { gatherCluster } from "../../shared/cluster/gather.ts";
+import { acknowledgement } from "../../shared/cluster/conditions.ts";
+import { gatherCluster, statusesOf } from "../../shared/cluster/gather.ts";
 import {
   describeJob,
   restartCallMs,
@@ -132,7 +133,7 @@ async function refuseUnsafe(
   if (config.raft.witness) throw new Error("A witness has no MySQL server");
   const problems = await hostProblems(options, upgrade);
   if (problems.length === 0) await waitUntilUpOrDown(options, task);
-  const gathered = await gatherCluster(cluster, restartCallMs);
+  const gathered = await gatherSettled(options, task.signal);
   if (gathered.view === null) throw new Error("Cannot read the cluster's status: run xenon why");
   const jobs = await runningJobs(cluster, gathered, number);
   // A rebuild may be copying from this server.
@@ -147,6 +148,15 @@ async function refuseUnsafe(
     : writeOutage(gathered, self);
   if (outage !== null && !force) problems.push(`${outage}; --force accepts that`);
   if (problems.length > 0) throw new Error(`MySQL was not stopped: ${problems.join("; ")}`);
+}
+
+/** Waits for receivers that are restarting, because writes will need their acknowledgements. */
+async function gatherSettled({ cluster, clock }: ServerRestartOptions, signal: AbortSignal) {
+  const polling = { everyMs: pollMs, limitMs: restartCallMs, signal };
+  return await pollUntil(clock, polling, async () => {
+    const gathered = await gatherCluster(cluster, restartCallMs);
+    return !statusesOf(gathered.nodes).map(acknowledgement).includes("restarting") && gathered;
+  }) ?? await gatherCluster(cluster, restartCallMs);
 }
 
 /** Unlike a stop, this wait for a starting server can be canceled. */

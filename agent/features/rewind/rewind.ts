@@ -202,6 +202,12 @@ export class Rewind {
     return null;
   }
 
+  /** Whether the next start waits for a later leader. */
+  get awaitsLeader(): boolean {
+    const { protocol, state } = this.#options;
+    return mayStart(protocol, state(), { deadMs: 0, heard: [], later: this.#later }) === "wait";
+  }
+
   /** Whether the log is being read or truncated, after which the server starts. */
   get busy(): boolean {
     return this.#busy;

@@ -1,9 +1,14 @@
 /** Builds the node's status record from the last poll of MySQL and the Raft state. */
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { isOperatorDelay } from "../../../mysql/plans/plan_throttle.ts";
+import { receivesOrRestarts } from "../../../mysql/plans/plan_follow.ts";
+import { inForce } from "../../../raft/committed.ts";
+import { divergedBy } from "../../../raft/errant.ts";
+import { isHeld, requiredOfCandidate } from "../../../raft/held.ts";
+import { readOnlyPolicy } from "../../../raft/priority.ts";
 import { describe, reasonOf } from "../../../raft/describe.ts";
 import { pauseRefusal } from "../../../raft/pause.ts";
-import { memberOf, quorum, quorumOf, voters } from "../../../raft/quorum.ts";
+import { memberOf, quorum, quorumOf, voters, votesNeeded } from "../../../raft/quorum.ts";
 import { certainAfterRestart } from "../../../raft/uncertain.ts";
 import { isReadOnlyPrimary, type State } from "../../../raft/state.ts";
 import { chain } from "../../../raft/reason.ts";
@@ -16,9 +21,9 @@ import {
 import { voterRefusal } from "../../../raft/vote.ts";
 import type { Access, Config, NodeId, Source } from "../../../raft/types.ts";
 import type { PredictedDowntime } from "./downtime.ts";
-import { failureTolerance } from "./tolerance.ts";
+import { failureTolerance } from "../../shared/cluster/prediction.ts";
 import type { JobView } from "../../base/ports.ts";
-import { shownOrder } from "./notes.ts";
+import { looseSemiSync, shownOrder } from "./notes.ts";
 import type { NodeStatus, PublishStatus, Role } from "../../base/schemas/status.ts";
 import type { NodeMemory } from "../../base/state/store.ts";
 import { type Finding, promotionBlocker } from "../../base/schemas/checks.ts";
@@ -86,7 +91,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     witness: members.find(({ kind }) => kind === "witness")?.id ?? null,
     members: members.map(({ id }) => id),
     quorum: sizes,
-    margin: failureTolerance(context),
+    margin: toleranceOf(context),
     // During a pause there is no automatic failover to predict.
     away: state.paused ? null : context.downtime,
     ...context.publish && { publish: context.publish },
@@ -108,6 +113,8 @@ export function snapshot(context: SnapshotContext): NodeStatus {
       ...context.memory.stopped ? [{ name: "server_stopped" } as const] : [],
     ],
     unfit: ineligibilityOf(context),
+    acknowledges: acknowledgementOf(context),
+    ...electionField(context),
     switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
     errant: context.memory.errant,
     troubles: context.warnings.map(shownWarning),
@@ -163,6 +170,51 @@ export function ownStatusMessage(config: Config, state: State): string {
   const message = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return message;
   return `${message}; ${serverStateMessage(state.server)}`;
+}
+
+function toleranceOf(context: SnapshotContext): NodeStatus["margin"] {
+  const { state, facts } = context;
+  const clients = facts?.semiSyncSource.clients;
+  return failureTolerance({ ...context, clients, loose: looseSemiSync(state, facts) });
+}
+
+function acknowledgementOf(
+  { config, state, facts }: SnapshotContext,
+): NonNullable<NodeStatus["acknowledges"]> {
+  const { following, server, durable } = state;
+  if (roleOf(config, state) !== "FOLLOWER" || server.health !== "alive") return "no";
+  if (!following || facts === null || !receivesOrRestarts(facts, following.source)) return "no";
+  if (following.acknowledge) {
+    const { enabled, status } = facts.semiSyncReplica;
+    return enabled && status && facts.replication?.receiver === "running" ? "yes" : "restarting";
+  }
+  const { membership, member } = durable;
+  const mine = memberOf(membership, config.id);
+  if (!membership || quorum(membership).k === 0) return "no";
+  if (mine?.kind !== "voter" || mine.member !== member) return "no";
+  // A new voter, or one whose hold has just ended, is told by a later heartbeat.
+  return isHeld(server) ? "spare" : "restarting";
+}
+
+function electionField({ config, state }: SnapshotContext): Pick<NodeStatus, "election"> {
+  const { durable, server } = state;
+  const { membership, uncertain, bound, lastLeader, checked } = durable;
+  if (membership === null) return {};
+  const responds = config.witness || server.health === "alive" || server.health === "blocked";
+  const required = requiredOfCandidate(config, state, server.position);
+  const election = {
+    votes: responds && voterRefusal(config, durable) === null,
+    stands: (campaignRefusal(config, state) ?? pauseRefusal(config, state)) === null,
+    readOnly: (divergedBy(config, server) ?? readOnlyPolicy(config)) !== null,
+    needed: votesNeeded(membership),
+    uncertain: uncertain !== null,
+    promised: config.positions.union(durable.promised, required),
+    ...bound !== undefined && { bound },
+    committed: inForce(config, durable),
+    lastLeader,
+    checked,
+  };
+  return { election };
 }
 
 function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottleMs"> {

@@ -25,6 +25,8 @@ export interface StarterOptions
  * Delays the restart of a crashed server, so that it does not compete with the failover for CPU.
  */
 const restartAfterMs = 500;
+/** Covers the first steps of the restart backoff. */
+const dueMs = 5_000;
 
 export class Starter {
   readonly #options: StarterOptions;
@@ -52,6 +54,13 @@ export class Starter {
     // Outside a cluster, a server is left to the process that started it.
     if (this.#startedBy === "other" && !isManaged(state().durable)) return false;
     return store.current.memory.monitor ?? (config.mysql.monitored && !released());
+  }
+
+  /** Whether the server has just exited, and is about to be started. */
+  get due(): boolean {
+    const { clock, store, jobs } = this.#options;
+    return this.enabled && !store.current.memory.stopped && jobs().controlReason === null &&
+      clock.now() < this.#restartAt + dueMs;
   }
 
   /** The cause of the last failed start. It stays during the next attempt, which may fail late. */

@@ -7,8 +7,8 @@ import { type Advice, remedy } from "./advice.ts";
 import { isDelayed } from "./conditions.ts";
 import type { ClusterView, StatusResult } from "./gather.ts";
 import { lagWarningSeconds, problemsOf } from "./member_problems.ts";
-import { zoneAdvice } from "./next_loss.ts";
 import { outageAdvice } from "./outage_advice.ts";
+import { zoneLosses } from "./prediction.ts";
 import { formatLag } from "./text.ts";
 import { assessCluster, type Verdict } from "./verdict.ts";
 
@@ -110,4 +110,18 @@ function rateLag(mode: string, seconds: number | null): Rating {
 
 function rating(level: Rating["level"], message: string): Rating {
   return { level, message };
+}
+
+/** A warning for a layout over several zones that protects less than it appears to. */
+export function zoneAdvice(gathered: ClusterView): readonly Advice[] {
+  const { view } = gathered;
+  const losses = zoneLosses(gathered);
+  // A reduced failure tolerance has its own advice.
+  if (view === null || losses.length < 2 || view.margin.reasons.length > 0) return [];
+  return losses.filter(({ lossless }) => !lossless).map(({ zone }) => ({
+    node: view.id,
+    name: "zone_loses_writes",
+    message: `acknowledged writes may exist only in zone ${zone}: spread the voters so that ` +
+      `the primary's zone has at most ${view.quorum.k} of them`,
+  }));
 }

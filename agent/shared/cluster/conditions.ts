@@ -8,8 +8,12 @@ import {
   type StatusResult,
 } from "./gather.ts";
 import { downOrStarting, oneLine } from "./text.ts";
+import { gtidPositions, position } from "../../base/schemas/positions.ts";
+import type { Elector } from "../../../raft/election.ts";
+import type { Position } from "../../../raft/types.ts";
 import { isHeldName } from "../../../raft/held.ts";
 import { isNeverWritable } from "../../../raft/priority.ts";
+import type { ReasonName } from "../../../raft/reason.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
@@ -61,7 +65,7 @@ export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathe
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
   return primaryServesClients(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
-    lagging(gathered) ?? readLockOf(gathered.view);
+    acknowledge(ids, gathered) ?? lagging(gathered) ?? readLockOf(gathered.view);
 }
 
 /** The warning about a global read lock on the primary, or null. */
@@ -114,11 +118,31 @@ export function isDelayed({ unfit }: NodeStatus): boolean {
   return unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false;
 }
 
-/** Includes a member that does not apply, which starts to acknowledge when too few others do. */
-export function canAcknowledge({ role, mysql, unfit, quorum }: NodeStatus): boolean {
-  const isSpare = quorum.k > 0 && unfit !== null &&
-    unfit.reasons.some(({ name }) => isHeldName(name));
-  return role === "FOLLOWER" && mysql.receiverRunning && (mysql.semiSync.replica || isSpare);
+/** Whether the node acknowledges commits. It is derived for an agent up to 0.5.0. */
+export function acknowledgement(status: NodeStatus): NonNullable<NodeStatus["acknowledges"]> {
+  const { acknowledges, role, mysql, unfit, quorum } = status;
+  if (acknowledges !== undefined) return acknowledges;
+  if (role !== "FOLLOWER" || mysql.state !== "ALIVE" || !mysql.receiverRunning) return "no";
+  if (mysql.semiSync.replica) return "yes";
+  return quorum.k > 0 && unfit?.reasons.some(({ name }) => isHeldName(name)) ? "spare" : "no";
+}
+
+/** Whether it acknowledges now, in a moment, or as soon as it is needed. */
+export function canAcknowledge(status: NodeStatus): boolean {
+  return acknowledgement(status) !== "no";
+}
+
+/** The same without a receiver that is restarting, and may fail to connect. */
+export function isAcknowledging(status: NodeStatus): boolean {
+  return canAcknowledge(status) && acknowledgement(status) !== "restarting";
+}
+
+/** A new voter, for example, has yet to restart its receiver. */
+function acknowledge(ids: readonly string[], { nodes, view }: Gathered): string | null {
+  const silent = statusesOf(nodes).find((status) =>
+    ids.includes(status.id) && status.role === "FOLLOWER" && !isAcknowledging(status)
+  );
+  return silent && view.quorum.k > 0 ? `${silent.id} does not acknowledge commits yet` : null;
 }
 
 /** Whether an operator has chosen this reason against a promotion. */
@@ -147,12 +171,13 @@ function fullTolerance(gathered: Gathered): string | null {
   return margin.losses >= quorum.n - quorum.q ? null : margin.sentence;
 }
 
-/** These nodes are voters, and replicate. */
+/** These nodes are voters, and replicate and acknowledge. */
 export function nodesVote(ids: readonly string[]): Condition {
   return (gathered) => {
     const { voters, witness } = gathered.view;
     const without = ids.find((id) => !voters.includes(id) && id !== witness);
-    return without === undefined ? replicate(ids, gathered) : `${without} is not a voter yet`;
+    if (without !== undefined) return `${without} is not a voter yet`;
+    return replicate(ids, gathered) ?? acknowledge(ids, gathered);
   };
 }
 
@@ -200,4 +225,66 @@ export function receiverRuns({ role, mysql }: NodeStatus): boolean {
 /** See `receiverRuns`. */
 export function applierRuns({ role, mysql }: NodeStatus): boolean {
   return mysql.state === "ALIVE" && (role === "LEADER" || mysql.applierRunning);
+}
+
+export function cannotWriteState(status: NodeStatus): boolean {
+  return hasWarning(status, "state_unwritable");
+}
+
+export function isCrashing(status: NodeStatus): boolean {
+  return hasWarning(status, "server_crashing");
+}
+
+/** These do not prevent a campaign, or a forced failover overrides them. */
+const minorBlockers: readonly string[] = [
+  "transactions_uncertain",
+  "transactions_lost",
+  "committed_missing",
+  "no_vote",
+  "paused",
+  "priority_zero",
+  "super_idle",
+  "diverged",
+] satisfies ReasonName[];
+
+/** Whether the node can be the target of `cluster failover`. */
+export function canStand({ unfit }: NodeStatus): boolean {
+  return unfit === null || minorBlockers.includes(unfit.reasons[0]?.name ?? "");
+}
+
+function isUncertain(status: NodeStatus): boolean {
+  return status.unfit?.reasons.some(({ name }) => name === "transactions_uncertain") ?? false;
+}
+
+/** The set that voters compare: executed plus retrieved, without errant transactions. */
+export function votingPosition({ mysql, errant }: NodeStatus): Position {
+  const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
+  return gtidPositions.subtract(all, position(errant));
+}
+
+/** The node in an election. Some of that is derived, or unknown, for an agent up to 0.5.0. */
+export function electionOf(
+  status: NodeStatus,
+): Elector & Readonly<Record<"stands" | "readOnly", boolean>> & { readonly needed: number } {
+  const { id, role, unfit, mysql, errant, quorum } = status;
+  const name = unfit?.reasons[0]?.name;
+  const readOnly = name === "diverged" || isNeverWritable({ ineligibleName: name ?? "" });
+  const election = status.election ?? {
+    votes: role === "WITNESS" || role !== "IDLE" && mysql.state === "ALIVE",
+    stands: unfit === null || readOnly || name === "transactions_uncertain",
+    readOnly,
+    needed: quorum.q,
+    uncertain: isUncertain(status),
+    promised: votingPosition(status),
+    lastLeader: null,
+  };
+  const votes = election.votes && name !== "disabled" && !cannotWriteState(status);
+  // The brands of ids and positions exist only in the types.
+  return {
+    ...election,
+    id,
+    votes,
+    position: votingPosition(status),
+    errantSet: errant,
+  } as ReturnType<typeof electionOf>;
 }

@@ -8,17 +8,24 @@ import type { Advice } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
 import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
 import { statusWithConditions } from "./member_problems.ts";
-import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
 import {
-  describeDependency,
+  type CandidateOutlook,
   type Loss,
-  lossImpacts,
+  nextLeader,
   nextLosses,
-  unavailableVoters,
-  zoneLines,
+  type Outlook,
   zoneLosses,
-} from "./next_loss.ts";
-import { describeChange, type Line, oneLine, type Section, statusMessage, timeOf } from "./text.ts";
+} from "./prediction.ts";
+import {
+  describeChange,
+  describePolicy,
+  type Line,
+  listed,
+  oneLine,
+  type Section,
+  statusMessage,
+  timeOf,
+} from "./text.ts";
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
 import { toReleased } from "../../base/schemas/released_keys.ts";
 
@@ -62,7 +69,8 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     return { verdict, sections: [statuses, changed, remedies], value };
   }
   const leads = view.role === "LEADER";
-  const next = nextLeader(gathered, leads ? [view.id] : []);
+  const { winner, chances, votes, needed } = nextLeader(gathered, leads ? [view.id] : []);
+  const next = { winner, chances, votes, needed };
   const losses = nextLosses(gathered);
   const title = leads ? `Candidates to replace ${view.id}` : "Candidates in an election now";
   return {
@@ -124,7 +132,7 @@ function lossLine({ node, then, successor, warning, ...loss }: Loss, gathered: C
       : `${successor} may take over, but has a health warning: ${warning}`;
     return { node, message };
   }
-  const voter = gathered.view !== null && unavailableVoters(gathered) !== 0
+  const voter = gathered.view !== null && nextLeader(gathered).votes < gathered.view.voters.length
     ? "it or another voter"
     : "it";
   const until = then === "writes_go_on" ? describeDependency(loss) : ` until ${voter} is back`;
@@ -199,4 +207,37 @@ function assessNode(gathered: ClusterView, node: StatusResult): NodeVerdict {
   if (advice.length > 0) return unhealthy;
   const votes = view.voters.includes(id) ? "can be promoted" : "is not a voter";
   return { name: "node_well", message: `${id} ${role} and ${votes}` };
+}
+
+function describeDependency({ dependsOn }: Pick<Loss, "dependsOn">): string {
+  return dependsOn ? `, but only with the unhealthy ${listed(dependsOn, "or")}` : "";
+}
+
+/** A standby has no writes of clients; a failure affects its replication instead. */
+function lossImpacts({ view }: ClusterView) {
+  return view?.upstream
+    ? {
+      writes_go_on: "replication continues",
+      writes_wait: "replication is blocked",
+      writes_down: "replication is down",
+    }
+    : {
+      writes_go_on: "writes continue",
+      writes_wait: "writes are blocked",
+      writes_down: "writes are down",
+    };
+}
+
+/** One line for each zone. */
+export function zoneLines(gathered: ClusterView): readonly string[] {
+  return zoneLosses(gathered).map(({ zone, then, successor, warning, lossless, ...loss }) => {
+    const writes = {
+      ...lossImpacts(gathered),
+      another_leads: `${successor} ${
+        warning === undefined ? "takes over" : `may take over (${warning})`
+      }`,
+    };
+    const data = lossless ? "no data is lost" : "ACKNOWLEDGED WRITES MAY BE LOST";
+    return `If zone ${zone} is lost: ${writes[then]}${describeDependency(loss)}, and ${data}`;
+  });
 }

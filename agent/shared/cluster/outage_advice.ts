@@ -3,16 +3,16 @@ import { count, parse } from "../../../mysql/gtid.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
-import { isStoppedByJob } from "./conditions.ts";
-import { type ClusterView, type Gathered, statusesOf } from "./gather.ts";
 import {
+  canAcknowledge,
   cannotWriteState,
   canStand,
   isCrashing,
-  isUncertain,
-  nextLeader,
+  isStoppedByJob,
   votingPosition,
-} from "./next_leader.ts";
+} from "./conditions.ts";
+import { type ClusterView, type Gathered, statusesOf } from "./gather.ts";
+import { nextLeader } from "./prediction.ts";
 import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -27,11 +27,17 @@ export function outageAdvice(cluster: ClusterView, { name }: Verdict): readonly 
   }
   const statuses = statusesOf(nodes);
   const target = bestTarget(statuses);
-  const unreliable = statuses.some((status) => isUncertain(status) || isCrashing(status));
-  if (target === undefined || nextLeader(cluster).winner !== null && !unreliable) return [];
+  const { winner, votes, needed } = nextLeader(cluster);
+  if (target === undefined || winner !== null && !statuses.some(isCrashing)) return [];
   const forced = lastResorts(cluster, target, "forced_failover");
-  if (hasFailedApplier(target)) return [...cancelJobs(cluster), ...forced];
   const noQuorum = name === "majority_silent";
+  // Without force, the command can add votes only by starting servers.
+  const stopped = statuses.some((status) =>
+    status.role !== "WITNESS" && status.mysql.state !== "ALIVE" && !isStoppedByJob(status)
+  );
+  if (hasFailedApplier(target) || votes < needed && !noQuorum && !stopped) {
+    return [...cancelJobs(cluster), ...forced];
+  }
   const what = noQuorum
     ? "if the other members are permanently lost, see what a forced failover would cost"
     : "start stopped servers, fetch what this node lacks from the others' logs, and elect it if " +
@@ -70,7 +76,7 @@ export function lacksAcknowledgers({ nodes, view }: Gathered): boolean {
   const able = statusesOf(nodes).filter((status) =>
     status.id !== view.id && view.voters.includes(status.id) && status.role === "FOLLOWER" &&
     !isFailing(status) &&
-    (status.mysql.receiverRunning || status.unfit === null && status.troubles.length === 0)
+    (canAcknowledge(status) || status.unfit === null && status.troubles.length === 0)
   );
   return able.length < view.quorum.k;
 }

@@ -5,7 +5,7 @@ import type { NodeStatus } from "../../base/schemas/status.ts";
 import { hasWarning } from "./conditions.ts";
 import { candidateOf } from "./donor_candidate.ts";
 import { type Gathered, statusesOf } from "./gather.ts";
-import { isLastAcknowledger } from "./next_loss.ts";
+import { isLastAcknowledger } from "./prediction.ts";
 
 /** The command line is the only form that agents of all versions send. */
 function parse(fix = "") {

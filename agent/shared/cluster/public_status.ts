@@ -46,6 +46,8 @@ const openKeys = [
     "features",
     "pendingSettings",
     "readOnlyPrimary",
+    "acknowledges",
+    "election",
   ] as const,
   // Their messages are built from numbers and node ids only.
   ...["margin", "away", "cooldown"] as const,

@@ -27,6 +27,16 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     readOnly: { reason: text },
     readOnlyPrimary: true,
     standbys: [],
+    acknowledges: "yes",
+    election: {
+      votes: true,
+      stands: true,
+      readOnly: false,
+      needed: 2,
+      uncertain: false,
+      promised: "",
+      lastLeader: null,
+    },
     upstream: {
       cluster: null,
       addresses: ["10.0.0.8:3306"],

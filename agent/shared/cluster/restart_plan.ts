@@ -5,7 +5,7 @@ import type { JobSummary } from "../../base/schemas/jobs.ts";
 import type { ClusterRestartRequest, RestartInspection } from "../../base/schemas/restart.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { primaryServesClients, receiverRuns, unhealthy } from "./conditions.ts";
+import { canAcknowledge, primaryServesClients, unhealthy } from "./conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "./gather.ts";
 import { listed, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
@@ -152,7 +152,8 @@ export function writeOutage(
 ): string | null {
   const { role, leader, quorum, voters } = gathered.view;
   const running = statusesOf(gathered.nodes).filter((status) =>
-    voters.includes(status.id) && (receiverRuns(status) || expected.includes(status.id))
+    voters.includes(status.id) && (expected.includes(status.id) ||
+      (status.id === leader ? status.mysql.state === "ALIVE" : canAcknowledge(status)))
   );
   if (role !== "LEADER" || !running.some((status) => status.id === id)) return null;
   const outage = `Writes stop while MySQL on ${id} restarts, because`;

@@ -1,4 +1,5 @@
 /** Text helpers for the cluster view, shared by the commands and the HTTP API. */
+import { PRIORITY_MAX } from "../../../raft/priority.ts";
 import { type Change, seconds } from "./changes.ts";
 import type { StatusResult } from "./gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
@@ -117,4 +118,15 @@ export function repositoryLines(status: NodeStatus | null): readonly string[] {
       lagSeconds === null ? "unknown" : `${lagSeconds} s`
     }; last restore drill: ${drill}`,
   ];
+}
+
+/** A suffix with the node's zone and, unless it is the default, its priority. */
+export function describePolicy(
+  { priority, zone }: Pick<NodeStatus, "priority" | "zone">,
+): string {
+  const parts = [
+    ...priority === PRIORITY_MAX ? [] : [`with priority ${priority}`],
+    ...zone === "" ? [] : [`in zone ${zone}`],
+  ];
+  return parts.length === 0 ? "" : `, ${parts.join(", ")}`;
 }

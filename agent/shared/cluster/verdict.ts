@@ -1,8 +1,8 @@
 /** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
-import { isNeverWritable } from "../../../raft/priority.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import {
   commitsWait,
+  electionOf,
   hasLostQuorum,
   hasWarning,
   lacksServers,
@@ -10,7 +10,7 @@ import {
   readLockOf,
 } from "./conditions.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
-import { nextLeader } from "./next_leader.ts";
+import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
 
 /** These names appear in JSON output and must not change. */
@@ -190,17 +190,22 @@ function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): str
 }
 
 function expectedElection(gathered: Gathered): string {
-  const { winner, chances, votes, needed } = nextLeader(gathered);
-  if (winner !== null) return `${winner} should be promoted within seconds`;
-  const readOnly = chances.find(({ blocker }) =>
-    blocker !== null && isNeverWritable({ ineligibleName: blocker.name })
-  );
-  const behind = chances.find(({ blocker }) => blocker?.name.startsWith("candidate_"));
-  if (votes >= needed && readOnly !== undefined && behind !== undefined) {
-    return `${behind.id} should be promoted within seconds, once it has received the transactions that only ${readOnly.id} has`;
+  const { winner, chances, votes, needed, interim, uncertain, fetching } = nextLeader(gathered);
+  if (winner !== null) {
+    const once = interim ? `, once it has received the transactions that only ${interim} has` : "";
+    return `${winner} should be promoted within seconds${once}`;
   }
-  if (votes >= needed && behind !== undefined) {
-    return `${behind.id} can be promoted once it has fetched the last writes from another member's logs`;
+  if (uncertain.length > 0) {
+    const absent = gathered.nodes.filter((node) =>
+      gathered.view.voters.includes(node.id) && ("failed" in node || !electionOf(node.ok).votes)
+    ).map(({ id }) => id);
+    return `none of them provably has every acknowledged write, because ${
+      listed(uncertain, "and")
+    } ` +
+      `may have lost some. The election also needs ${listed(absent, "and")}`;
+  }
+  if (votes >= needed && fetching !== undefined) {
+    return `${fetching} can be promoted once it has fetched the last writes from another member's logs`;
   }
   if (votes < needed) {
     return `${

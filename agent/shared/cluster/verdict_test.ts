@@ -139,7 +139,7 @@ Deno.test("verdictMessage() predicts the next primary if there is a quorum, or n
   const ineligible = { sentence: "it is uncertain", reasons: [{ name: "transactions_uncertain" }] };
   assert.equal(
     verdictMessage(asked({ unfit: ineligible })),
-    `No primary: writes are down. 2/3 voters reachable; none of them can be promoted: ${first}: it is uncertain.`,
+    `No primary: writes are down. 2/3 voters reachable; none of them provably has every acknowledged write, because ${first} and ${second} may have lost some. The election also needs ${leader}.`,
   );
   const mysql = { ...stopped(first).mysql, state: "DEAD" } as const;
   assert.match(verdictMessage(asked({ mysql })), /none of them can vote, because voting needs/);

@@ -93,13 +93,7 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   assert.match(printed, new RegExp(`${primary.id} needs a restart later`));
   await assertAdopted(topology, writer);
   assert.equal((await channelOf(db1))?.applier, "stopped");
-  // The receiver restarts for each of these changes, and a restart of the primary needs it.
-  await db1.waitForStatus(({ mysql }) => mysql.receiverRunning && !mysql.semiSync.replica);
   await db1.sql("START REPLICA SQL_THREAD");
-  const hasOwnAccount = async () => (await channelOf(db1))?.user.startsWith("repl_") === true;
-  await waitFor(hasOwnAccount, `${db1.id} replicates with its own account`);
-  await db1.waitForStatus(({ mysql }) => mysql.receiverRunning && mysql.semiSync.replica);
-  await topology.cluster.waitHealthy();
   const steps = /Run (".*") there/.exec(printed)?.[1]?.matchAll(/"xenon (.*?)"/g) ?? [];
   Deno.writeTextFileSync(primary.sandbox.myCnfPath, "log_replica_updates=ON\n", { append: true });
   for (const [, command = ""] of steps) {
@@ -107,6 +101,7 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   }
   assert.equal((await replicationOf(primary)).logReplicaUpdates, true);
   await topology.cluster.waitHealthy();
+  assert.match((await channelOf(db1))?.user ?? "", /^repl_/);
   await assertSameData([await topology.cluster.primary() ?? db3, ...topology.nodes]);
 });
 

@@ -1,7 +1,9 @@
 /** The primary is lost while a replica is being rebuilt, and the copy finishes. */
 import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { assertSameData } from "../../../lab/safety.ts";
+import { runCommand } from "../remedies/steps.ts";
 import {
   assertRecovered,
   pauseCopy,
@@ -25,7 +27,39 @@ Deno.test("the primary is lost during the rebuild of a replica", async (test) =>
     await primary.startAgent();
     await assertRecovered(cluster);
   });
+
+  await test.step("if that cannot be proven, status says so, and its advice works", () =>
+    unproven(cluster));
 });
+
+/** The primary is lost, and a replica then loses its relay log, for which it has no bound. */
+async function unproven(cluster: Cluster): Promise<void> {
+  const { primary, replica, other } = await cluster.roles();
+  await primary.sql("INSERT INTO xenon_demo.probes VALUES (2)");
+  await assertSameData(cluster.nodes);
+  await replica.kill();
+  await primary.kill();
+  Deno.writeTextFileSync(replica.sandbox.myCnfPath, "relay_log_recovery=ON\n", { append: true });
+  await replica.startAgent();
+  await replica.waitForStatus(({ election }) => election?.uncertain && election.votes);
+  const { verdict, advice, next } = JSON.parse(
+    (await other.xenon(["why", "-o", "json"])).stdoutTail,
+  );
+  assert.equal(next.winner, null);
+  assert.match(
+    verdict.sentence,
+    new RegExp(`provably.*${replica.id} may have lost.*${primary.id}`),
+  );
+  const fixes = (advice as { fix?: string }[]).flatMap(({ fix }) =>
+    fix?.includes("failover") ? fix : []
+  );
+  assert.equal(fixes.length, 1, fixes.join());
+  await runCommand(other, fixes[0]);
+  const promoted = await cluster.waitForPrimary({ except: primary });
+  await promoted.sql("INSERT INTO xenon_demo.probes VALUES (3)");
+  await assertSameData(promoted === other ? [other, replica] : [replica, other]);
+  assert.ok((await promoted.sql("SELECT * FROM xenon_demo.probes")).length >= 3);
+}
 
 async function loseDuringCopy(
   primary: ClusterNode,

@@ -217,16 +217,13 @@ Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppr
   assert.equal(keptOf(cluster, former).length > 0, sessions.told() === 0, outcome.sentence);
 });
 
-/** The second primary dies while the first one's server is starting. */
+/** The second primary dies before the first one's server is back. */
 async function twoInARow(cluster: Cluster): Promise<void> {
   const former = await cluster.waitHealthy();
   const directories = cluster.nodes.map((node) => keptOf(cluster, node).length);
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
   await former.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: former });
-  await former.waitForStatus(({ leader, mysqld }) =>
-    leader === next.id && mysqld.running === "RUNNING"
-  );
   await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
   await next.signalServer("SIGKILL");
   await followsAgain(cluster, next);

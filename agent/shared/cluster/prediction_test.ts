@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { quorumOf } from "../../../raft/quorum.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { Gathered } from "./gather.ts";
-import { zoneAdvice, zoneLines, zoneLosses } from "./next_loss.ts";
+import { zoneAdvice } from "./assessment.ts";
+import { zoneLines } from "./explain.ts";
+import { zoneLosses } from "./prediction.ts";
 
 const [follower = "", , leader = ""] = guideNodes;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Leader } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
-import { failureTolerance } from "./tolerance.ts";
+import { failureTolerance } from "./prediction.ts";
 
 /** A member's heartbeat reply; null if it is unreachable. */
 type Answer = {
@@ -58,7 +58,7 @@ function toleranceWith(
     replies: Object.fromEntries(replies),
   } as unknown as Leader;
   const warnings = unmanaged ? [{ name: "outsider_acknowledges" } as const] : [];
-  return failureTolerance({ config: config as unknown as Config, state, facts: null, warnings });
+  return failureTolerance({ config: config as unknown as Config, state, warnings });
 }
 
 const dead = { ineligible: "the server is not running", from: null };
