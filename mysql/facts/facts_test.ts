@@ -131,6 +131,14 @@ Deno.test("executedAndReceived() joins executed and received", () => {
   assert.equal(formatLine(executedAndReceived(readFacts(rows))), `${uuid}:1-3,${other}:1-9`);
 });
 
+Deno.test("the start time stays when the clock is set back to before it", () => {
+  const semiSync = [{ name: "Uptime", value: "18446744073709551586" }, {
+    name: "now",
+    value: "970",
+  }];
+  assert.equal(readFacts({ ...rows, semiSync }).startedAt, 1_000);
+});
+
 Deno.test("readFacts() sees a server without plugins, source and binary log", () => {
   const facts = readFacts({
     settings: [{ ...settings, log_bin: 0, skip_replica_start: null }],

@@ -174,7 +174,8 @@ export function readFacts(rows: FactRows): ServerFacts {
   const channels = rowsOf(rows.replication);
   const channel = channels.find((row) => text(row, "Channel_Name", "") === "");
   const binaryLog = rowsOf(rows.binaryLog)[0];
-  const uptimeSeconds = Number(names.get("uptime") ?? 0);
+  // MySQL reports it unsigned, although it is negative while the clock is set back to before the start.
+  const uptimeSeconds = Number(BigInt.asIntN(64, BigInt(names.get("uptime") ?? 0)));
   return {
     version,
     ...serverStatusOf(settings, binaryLog),

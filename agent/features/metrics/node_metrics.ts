@@ -189,7 +189,7 @@ function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
     ),
     gauge(
       "xenon_replication_lag_seconds",
-      "Replication lag as reported by MySQL.",
+      "Replication lag.",
       replicates ? behind : null,
     ),
   ];

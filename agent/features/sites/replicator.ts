@@ -25,7 +25,8 @@ import type { Context } from "../context.ts";
 import type { UpstreamSecrets } from "../../base/schemas/standby.ts";
 import { PositionTracker } from "./position.ts";
 import { sitePeers } from "./site_peers.ts";
-import { formatLine, parse } from "../../../mysql/gtid.ts";
+import { ReplicaLag } from "../status/lag.ts";
+import { count, formatLine, parse } from "../../../mysql/gtid.ts";
 import { describeDivergence, findReused, type History, readHistory, reseed } from "./divergence.ts";
 import { isOfOrigins, ownOrigins } from "./own_data.ts";
 
@@ -84,7 +85,9 @@ export class Replicator implements Disposable {
   /** Why the receiver must not run. */
   #conflict: string | null = null;
   #retryAt = -Infinity;
-  #caughtUpAt = -Infinity;
+  readonly #lag = new ReplicaLag();
+  /** What the source had at its last check. */
+  #logged = { set: "", isNew: false };
   #executed = "";
   /** The starts of a failed applier in this forced promotion. */
   #drainStarts = 0;
@@ -195,16 +198,20 @@ export class Replicator implements Disposable {
     return this.#tracker?.error ?? this.#connectError ?? stopped;
   }
 
-  /** MySQL reports no lag for an applier that has reached its limit. */
-  lagSeconds(facts: ServerFacts): number | null {
-    const { date } = this.#options;
-    const tracker = this.#tracker;
-    if (tracker === null) return facts.upstream?.lagSeconds ?? null;
-    if (tracker.primary === null || tracker.error !== null) return null;
-    if (minus(tracker.primary.committed, facts.executed) === "") this.#caughtUpAt = date();
+  /** Call it after each round. MySQL reports no lag for an applier that has reached its limit. */
+  lagSeconds({ executed, upstream: channel }: ServerFacts): number | null {
+    const [{ date, clock }, tracker] = [this.#options, this.#tracker];
+    if (tracker !== null && (tracker.primary === null || tracker.error !== null)) return null;
+    const known = tracker?.primary?.committed ?? plus(this.#logged.set, channel?.received ?? "");
+    const unapplied = Number(count(parse(minus(known, executed))));
+    const caughtUp = tracker !== null || this.#logged.isNew;
+    this.#logged.isNew = false;
+    const all = position(plus(known, executed));
+    this.#lag.observe({ origin: "", position: all, unapplied, caughtUp }, clock.now());
+    if (tracker === null) return this.#lag.seconds(channel?.lagSeconds ?? null);
     const appliedAt = this.last === null ? -Infinity : Date.parse(this.last.committedAt);
-    const lagMs = date() - Math.max(this.#caughtUpAt, appliedAt);
-    return lagMs === Infinity ? null : Math.max(0, Math.floor(lagMs / 1_000));
+    const seconds = this.#lag.seconds(Math.floor((date() - appliedAt) / 1_000));
+    return seconds === Infinity ? null : seconds;
   }
 
   #pollPosition({ executed, serverUuid }: ServerFacts): void {
@@ -290,6 +297,7 @@ export class Replicator implements Disposable {
     const connect = () => Connection.connect({ ...login, transport, connectMs: loginMs });
     await using connection = await connect();
     const history = await readHistory((sql) => connection.query(sql, { deadlineMs: loginMs }));
+    this.#logged = { set: history.logged, isNew: true };
     // Only applied transactions can be compared, and the source may have reused the others' GTIDs.
     const { upstream: channel } = facts;
     const pending = this.#tracker === null && channel?.receiver === "stopped" &&

@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
+import { firstPoll } from "../../../mysql/facts/read_facts.ts";
 import {
   acknowledges,
   countRows,
+  patienceMs,
   replica,
   rolesOf,
   sql,
@@ -21,6 +23,9 @@ Deno.test("a delayed replica is a member that never becomes the primary", async 
   const roles = await rolesOf(cluster);
   await assertSameData(roles);
   const [, , c] = roles;
+  await test.step("before the delay, its lag does not depend on the primary's clock", () =>
+    ignoresClocks(cluster, c));
+  await assertSameData(roles);
   await sql(
     c,
     "STOP REPLICA SQL_THREAD",
@@ -67,6 +72,36 @@ async function othersOf(
 ): Promise<readonly [ClusterNode, ClusterNode]> {
   const [primary, one, other] = await rolesOf(cluster);
   return [primary, one === delayed ? other : one];
+}
+
+/** The timestamps of the events are what a primary with a wrong clock would write. */
+async function ignoresClocks(cluster: Cluster, c: ClusterNode): Promise<void> {
+  const a = await cluster.waitForPrimary();
+  await sql(a, "CREATE TABLE xenon_demo.clocks (step INT PRIMARY KEY)");
+  const startedAt = async (...before: string[]) => {
+    await using root = await c.root();
+    for (const text of before) await root.query(text, { deadlineMs: patienceMs });
+    return (await firstPoll(root, patienceMs)).startedAt;
+  };
+  // The tracking of replication threads would take another value for a restart.
+  assert.equal(await startedAt("SET timestamp = UNIX_TIMESTAMP() - 86400"), await startedAt());
+  const get = async (path: string) => await (await fetch(`http://${c.id}${path}`)).text();
+  for (const step of [-3_600, 3_600]) {
+    assert.ok(await c.catchUp(await a.executed()));
+    await c.waitForStatus(({ mysql }) => mysql.secondsBehind === "0");
+    await using lock = await c.root();
+    await lock.query("LOCK TABLES xenon_demo.clocks READ", { deadlineMs: patienceMs });
+    const insert = `INSERT INTO xenon_demo.clocks VALUES (${step})`;
+    await sql(a, `SET timestamp = UNIX_TIMESTAMP() + ${step}`, insert);
+    await cluster.waitFor(async () => {
+      const { lagSeconds } = await replica(c);
+      const shown = Number((await c.status())?.mysql.secondsBehind);
+      return (step < 0 ? lagSeconds >= 3_600 : lagSeconds === 0) && shown >= 2 && shown < 600;
+    }, "the status shows the real lag, and MySQL another");
+    assert.match(await get("/replica?max-lag=1"), /the lag of \d{1,3} s exceeds 1 s/);
+    assert.doesNotMatch(await get("/replica?max-lag=600"), /exceeds/);
+    assert.match(await get("/metrics"), /^xenon_replication_lag_seconds\S* [1-9]\d{0,2}$/m);
+  }
 }
 
 async function healthy(cluster: Cluster, c: ClusterNode): Promise<void> {

@@ -31,6 +31,7 @@ export async function replica(node: ClusterNode) {
     applier: String(row["Replica_SQL_Running"] ?? row["Slave_SQL_Running"]),
     source: `127.0.0.1:${row["Source_Port"] ?? row["Master_Port"]}`,
     delay: Number(row["SQL_Delay"]),
+    lagSeconds: Number(row["Seconds_Behind_Source"] ?? row["Seconds_Behind_Master"]),
     received: String(row["Retrieved_Gtid_Set"]),
   };
 }

@@ -12,7 +12,7 @@ import {
 } from "../../../lab/sites.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { requireTls } from "../../../lab/tls.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs, waitFor } from "../../../lab/wait.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { SecretSearch } from "../support/secret_search.ts";
@@ -87,6 +87,8 @@ Deno.test("a standby keeps replicating", async (test) => {
     `ALTER USER root@localhost IDENTIFIED BY '${first.setup.rootPassword}' RETAIN CURRENT PASSWORD`,
   );
   await waitApplied(standby, source);
+  await test.step("an upstream's clock that is ahead hides no lag", () =>
+    showsLag(standby, source));
   await test.step("the upstream keeps binary logs until the standby has applied them", () =>
     keepsBinaryLogs(standby, source));
   await assertSitesAgree(upstream, upstream, [source, ...standby.nodes]);
@@ -111,6 +113,17 @@ async function keepsChannel(primary: ClusterNode, source: ClusterNode): Promise<
   );
   assert.ok(await primary.catchUp(await source.executed()));
   await primary.sql("STOP REPLICA", "RESET REPLICA ALL");
+}
+
+async function showsLag(standby: Cluster, source: ClusterNode): Promise<void> {
+  const ahead = "SET original_commit_timestamp = 1000000 * (UNIX_TIMESTAMP() + 3600)";
+  await source.sql(ahead, "CREATE TABLE xenon_demo.clocks (id INT PRIMARY KEY)");
+  await waitApplied(standby, source);
+  const leader = await waitForLeader(standby);
+  await using lock = await leader.root();
+  await lock.query("LOCK TABLES xenon_demo.clocks READ", { deadlineMs: defaultDeadlineMs });
+  await source.sql(ahead, "INSERT INTO xenon_demo.clocks VALUES (1)");
+  await leader.waitForStatus(({ upstream }) => (upstream?.channel?.lagSeconds ?? 0) >= 2);
 }
 
 async function keepsBinaryLogs(standby: Cluster, source: ClusterNode): Promise<void> {
