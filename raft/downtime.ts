@@ -6,7 +6,7 @@ import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import type { Leader } from "./state.ts";
 import { addressOf, type Config, type Millis, type NodeId, type ServerView } from "./types.ts";
 import { ineligibleReason } from "./eligibility.ts";
-import { hasAnswered } from "./peer_status.ts";
+import { connected, hasAnswered } from "./peer_status.ts";
 import { applyingMsOf, type ApplyLag, comparePreference, isNeverWritable } from "./priority.ts";
 import { ackers, othersCanElect, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
@@ -49,8 +49,19 @@ export function unconnectedMsMax(config: Config, state: Leader, at: Millis): Mil
   const peers = peersOf(config, state, at);
   // A replica that is slow to change its source would be as slow for another leader.
   const slow = peers.some(({ repointing }) => repointing) || backlogOf(config, peers) !== null;
-  if (slow) return slowStepMs(config);
+  if (slow || mayHaveStalledReplicas(config, state, at)) return slowStepMs(config);
   return (state.stage === "promoting" ? promotionElections : 1) * config.electionMs;
+}
+
+/**
+ * Whether a promotion may yield although enough replicas report a connection, because a network can
+ * admit a login and drop the data. They may also be receiving one large transaction, which would
+ * start again, so it yields only once.
+ */
+export function mayHaveStalledReplicas(config: Config, state: Leader, at: Millis): boolean {
+  const { stage, yieldedAt, primaryHeardAt, durable: { membership } } = state;
+  return stage === "promoting" && yieldedAt <= primaryHeardAt && membership !== null &&
+    connected(config, state, at).length >= quorum(membership).k;
 }
 
 /**

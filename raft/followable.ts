@@ -4,7 +4,7 @@
  */
 import type { Leader } from "./state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId, type Position } from "./types.ts";
-import { couldFinishInstead } from "./downtime.ts";
+import { couldFinishInstead, mayHaveStalledReplicas } from "./downtime.ts";
 import { connected, hasAnswered, replicates, unreplicableSet } from "./peer_status.ts";
 import { ackers, memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import { dataRefusal } from "./vote.ts";
@@ -87,10 +87,15 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
     state.replies[id]?.ineligible === null && unreplicableSet(config, state, id) === EMPTY_POSITION
   );
   const { q, k } = quorum(membership);
+  const eligible = otherVoters(membership, config.id).filter((id) =>
+    state.replies[id]?.ineligible === null
+  );
   const replaceable = unconnected.length >= q
     ? able.length > 0 || couldElect(config, state, unconnected)
-    : connected(config, state, at).length < k &&
-      couldFinishInstead(config, state, { ids: able, at });
+    : connected(config, state, at).length < k
+    ? couldFinishInstead(config, state, { ids: able, at })
+    : mayHaveStalledReplicas(config, state, at) &&
+      couldFinishInstead(config, state, { ids: eligible, at });
   if (!replaceable && !otherCouldServe(config, state, at)) {
     return { ...state, noReplicasSince: null };
   }

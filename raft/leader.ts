@@ -226,7 +226,12 @@ export function heartbeatAnswered(
   const acks = { ...state.acks, [from]: Math.max(state.acks[from] ?? -Infinity, reply.sentAt) };
   // Clear an earlier refusal from this member.
   const why = isRefusalFrom(state.why, from) ? null : state.why;
-  const heardFrom = checkReplicasConnected(config, { ...state, replies, acks, why }, at);
+  // A promotion makes progress while a replica catches up.
+  const had = state.replies[from]?.position ?? EMPTY_POSITION;
+  const catchesUp = state.stage === "promoting" && reply.position !== had &&
+    !config.positions.contains(had, state.base.position);
+  const updated = { ...state, replies, acks, why, ...catchesUp && { noReplicasSince: null } };
+  const heardFrom = checkReplicasConnected(config, updated, at);
   const unconnectedMs = heardFrom.noReplicasSince === null ? 0 : at - heardFrom.noReplicasSince;
   const overdue = unconnectedMs > 0 && unconnectedMs >= unconnectedMsMax(config, heardFrom, at);
   if (overdue && !staysLeaderInPause(heardFrom)) {

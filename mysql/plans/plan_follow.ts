@@ -303,9 +303,10 @@ function changeSourceStatement(facts: ServerFacts, source: SourceAddress): State
   });
 }
 
-/** Starting a thread that runs is a note, not an error. */
+/** An applier that ran at the poll is not started, because an operator may have stopped it since. */
 function startAll(facts: ServerFacts): Statement {
-  return threadStatement(facts, isApplierHeld(facts) ? "startReceiver" : "startReplica");
+  const leavesApplier = isApplierHeld(facts) || facts.replication?.applier === "running";
+  return threadStatement(facts, leavesApplier ? "startReceiver" : "startReplica");
 }
 
 function startStopped(facts: ServerFacts, replication: ReplicationFacts): readonly Statement[] {

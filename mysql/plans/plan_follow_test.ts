@@ -134,7 +134,7 @@ Deno.test("follow() stops only the receiver to change the source, and polls in b
   assert.deepEqual(ran, [
     "stop the receiver",
     "point the receiver at 10.0.0.3:3306",
-    "start receiver and applier",
+    "start the receiver",
   ]);
   assert.ok(server.facts.executed.includes("1-20"));
 });

@@ -23,6 +23,8 @@ export interface ThreadRecord {
   readonly applier: ThreadState;
   /** SOURCE_DELAY, which RESET REPLICA and a rebuild remove from the server. */
   readonly delaySeconds: number;
+  /** A copy of `Tracking.stopping`, because a slow STOP can outlast the agent. */
+  readonly stopping?: Threads;
 }
 
 /** How many KILL and STOP REPLICA statements the server has run. */
@@ -48,6 +50,8 @@ export interface Tracking {
   readonly active: Threads;
   /** The agent sent a STOP whose end it has not seen. */
   readonly stopping: Threads;
+  /** The polls since then. */
+  readonly stoppingPolls: number;
   readonly last: ReplicationFacts | null;
   /** Start time of the server run that is shutting down. */
   readonly endingRun: number | null;
@@ -73,24 +77,29 @@ export type Observation =
   | { readonly kind: "started" | "stopped" | "refused" | "unknown"; readonly threads: Threads }
   | { readonly kind: "applierKilled" | "shutdown" | "shutdownFailed" };
 
-export const untracked: Tracking = {
-  record: null,
-  mark: 0,
-  changedAt: { receiver: 0, applier: 0 },
-  active: [],
-  stopping: [],
-  last: null,
-  endingRun: null,
-  baseline: null,
-  reading: null,
-};
-
 /** A receiver retries after a failed connection without limit, so this error never ends it. */
 const cannotConnect = 2003;
 /** The counters are also read after each change of the threads. */
 const pollsPerReading = 10;
 
+/** A STOP waits for a receiver that connects, but not this long. An applier may take hours. */
+const stoppingPollsMax = 300;
+
+export function newTracking(record: ThreadRecord | null): Tracking {
+  const agent = { active: [], stopping: record?.stopping ?? [], stoppingPolls: 0, endingRun: null };
+  const polls = { mark: 0, changedAt: { receiver: 0, applier: 0 }, last: null };
+  return { record, ...agent, ...polls, baseline: null, reading: null };
+}
+
 export function trackThreads(state: Tracking, seen: Observation): Tracking {
+  const next = advance(state, seen);
+  // The end of a STOP is stored at the next poll, so that a vote does not wait for that write.
+  if (next.record === null || seen.kind === "stopped") return next;
+  const stopping = threadNames.filter((name) => next.stopping.includes(name));
+  return { ...next, stopping, record: { ...next.record, stopping } };
+}
+
+function advance(state: Tracking, seen: Observation): Tracking {
   switch (seen.kind) {
     case "receiver":
       return requestCounters(state, seen.facts);
@@ -162,7 +171,8 @@ function stopping(state: Tracking, threads: Threads): Tracking {
   const running = threads.filter((name) =>
     state.record?.[name] !== "operator" || !threads.includes("applier")
   );
-  return set({ ...state, stopping: [...state.stopping, ...threads] }, running, "stopped");
+  const stopping = [...state.stopping, ...threads];
+  return set({ ...state, stopping, stoppingPolls: 0 }, running, "stopped");
 }
 
 function polled(state: Tracking, { facts, mark, isMember }: Poll): Tracking {
@@ -178,7 +188,8 @@ function polled(state: Tracking, { facts, mark, isMember }: Poll): Tracking {
     : state.record;
   const next = nextRecord(before, facts, isMember);
   const isPending = (name: ThreadName) =>
-    state.stopping.includes(name) && before?.[name] !== "operator";
+    state.stopping.includes(name) && before?.[name] !== "operator" &&
+    (name === "applier" || state.stoppingPolls < stoppingPollsMax);
   const record = {
     ...overlaps ? before ?? next : next,
     ...each(known, (name) => isPending(name) ? "stopped" : next[name]),
@@ -187,8 +198,12 @@ function polled(state: Tracking, { facts, mark, isMember }: Poll): Tracking {
   const noticed = known.filter((name) =>
     before?.[name] === "stopped" && record[name] === "running"
   );
-  const stopped = known.filter((name) => next[name] !== "running");
-  return { ...settled(changed(state, noticed), stopped), record };
+  const ended = known.filter((name) => !sameRun || next[name] !== "running" || !isPending(name));
+  return {
+    ...settled(changed(state, noticed), ended),
+    record,
+    stoppingPolls: state.stoppingPolls + 1,
+  };
 }
 
 /** A START may fail before a poll sees the receiver run. Its only trace is then a new error. */

@@ -8,13 +8,13 @@ import {
   type Counters,
   errorOf,
   isHeld,
+  newTracking,
   type Observation,
   type ThreadName,
   threadNames,
   type ThreadRecord,
   type Tracking,
   trackThreads,
-  untracked,
 } from "./thread_tracking.ts";
 
 /** Where the record is kept, and what else the agent knows. */
@@ -53,7 +53,7 @@ const countersQuery = "SHOW GLOBAL STATUS WHERE Variable_name IN " +
 /** The replication threads of one server. */
 export class ReplicationThreads {
   readonly #memory: ThreadMemory;
-  #tracking = untracked;
+  #tracking: Tracking;
   readonly #stoppedBy = new Map<ThreadName, string>();
   readonly #failures = new Map<ThreadName, { readonly cause: string; readonly count: number }>();
   /** See `OperatorHolds.paused`. It is not stored, so the next agent process starts the applier. */
@@ -61,6 +61,7 @@ export class ReplicationThreads {
 
   constructor(memory: ThreadMemory) {
     this.#memory = memory;
+    this.#tracking = newTracking(memory.read());
   }
 
   /** Taken before a poll, and given to `observe` with its result. */
@@ -132,7 +133,9 @@ export class ReplicationThreads {
     if (record === null) return this.#tracking;
     for (const name of threadNames) this.#log(name, seen, [before, record]);
     const keys = Object.keys(record) as (keyof ThreadRecord)[];
-    if (keys.some((key) => before?.[key] !== record[key])) this.#memory.write(record);
+    if (keys.some((key) => String(before?.[key]) !== String(record[key]))) {
+      this.#memory.write(record);
+    }
     return this.#tracking;
   }
 

@@ -90,6 +90,29 @@ Deno.test("a STOP of the agent that takes effect late is not taken for an operat
   assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" })));
 });
 
+Deno.test("a slow STOP that outlasts the agent is not taken for an operator's", () => {
+  const replica = running();
+  void replica.threads.track("stopApplier", () => new Promise(() => {}));
+  replica.threads = replica.newAgent();
+  replica.poll();
+  assert.ok(!isApplierHeld(replica.poll({ applier: "stopped" })));
+});
+
+Deno.test("a STOP of the receiver that never took effect does not hide an operator's", async () => {
+  const replica = running();
+  const late = new DatabaseError("late", { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
+  await assert.rejects(replica.threads.track("stopReceiver", () => Promise.reject(late)), late);
+  for (let polls = 0; polls <= 300; polls++) replica.poll();
+  assert.ok(isReceiverHeld(replica.poll({ receiver: "stopped" })));
+});
+
+Deno.test("a poll that overlaps a statement for the receiver shows a stopped applier", async () => {
+  const replica = running();
+  const { mark } = replica.threads;
+  await replica.threads.track("stopReceiver", () => Promise.resolve());
+  assert.ok(isApplierHeld(replica.poll(stopped, 100, mark)));
+});
+
 Deno.test("a poll that began before a START of the agent proves no stop", async () => {
   const replica = running();
   replica.poll(stopped, 200);

@@ -166,7 +166,7 @@ type Rule = readonly [RegExp, (server: ModelServer, match: RegExpExecArray) => M
 const rules: readonly Rule[] = [
   [/^STOP REPLICA IO_THREAD FOR/, (server) => threads(server, { receiver: "stopped" })],
   [/^STOP REPLICA FOR/, (server) => threads(server, { receiver: "stopped", applier: "stopped" })],
-  [/^START REPLICA IO_THREAD FOR/, (server) => startReceiver(server)],
+  [/^START REPLICA IO_THREAD FOR/, (server) => apply(startReceiver(server))],
   [/^START REPLICA SQL_THREAD FOR/, (server) => apply(threads(server, { applier: "running" }))],
   [/^START REPLICA FOR/, (server) => apply(threads(startReceiver(server), { applier: "running" }))],
   [/^RESET REPLICA FOR/, forgetReceived],

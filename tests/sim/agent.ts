@@ -42,7 +42,6 @@ const killedMs = 100;
 const closeLimitMs = 1000;
 const recordMs = 1000;
 const wakeUpMs = 10;
-const dayMs = 86_400_000;
 
 export class SimAgent {
   readonly index: number;
@@ -55,6 +54,7 @@ export class SimAgent {
   run = 0;
   alive = false;
   pausedUntil = 0;
+  dateOffset = 86_400_000;
   #recordAt = 0;
   readonly #askers = new Askers();
   #effects: Effect[] = [];
@@ -125,7 +125,7 @@ export class SimAgent {
       begin: () => endLeft(this.#environment.site.server),
     });
     const seed = 1 + random.below(2 ** 31);
-    const from = { at: this.localNow(), date: this.localNow() + dayMs, seed };
+    const from = { at: this.localNow(), date: this.localNow() + this.dateOffset, seed };
     const [state, effects] = core.start(config, this.disk, from);
     this.#adopt(state, effects);
     this.#poll(run);
@@ -464,7 +464,7 @@ export class SimAgent {
   #newKeeper(): AddressKeeper {
     const { config, address, addressMs, site } = this.#environment;
     return new AddressKeeper({
-      stays: mayResume(config.id, this.disk, this.localNow() + dayMs),
+      stays: mayResume(config.id, this.disk, this.localNow() + this.dateOffset),
       config,
       flaws: site.flaws,
       host: address,

@@ -36,6 +36,7 @@ export type CheckerName =
   | "accessStays"
   | "standbyMatches"
   | "oneWritableSite"
+  | "holdStays"
   | "liveness";
 
 /** A violated property ends the run. */

@@ -21,6 +21,7 @@ export interface Environment {
   /** The lifetime of the virtual IP. */
   readonly addressMs: number;
   readonly backgroundWrites: boolean;
+  readonly realDetection: boolean;
   readonly indexOf: (id: NodeId) => number;
   /** For a reply, the number of the request. */
   readonly post: (envelope: Envelope) => void;

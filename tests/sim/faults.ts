@@ -3,6 +3,7 @@
  * fault. Each seed draws its own mix and intensity, and targeted faults wait for a trigger.
  */
 import type { HookPoint } from "./environment.ts";
+import type { PortFault } from "./firewalls.ts";
 import type { Random } from "./random.ts";
 import type { Slowness } from "./slowness.ts";
 import { nameOf } from "./view.ts";
@@ -23,6 +24,9 @@ export type FaultKind =
   | "slowNetwork"
   | "slowApplier"
   | "lateAnswers"
+  | PortFault
+  /** The wall clock moves by `forMs`, which may be negative. */
+  | "clockStep"
   /** The host returns with a new name, which changes the name of its relay log. */
   | "renamedHost"
   /** Targeted only: the agent dies and returns without its state file. */
@@ -310,6 +314,6 @@ export function describeFault(fault: Fault): string {
   const when = fault.when.on === null
     ? `at ${moment}`
     : `on the ${fault.when.count}. ${fault.when.on} after ${moment}`;
-  const other = fault.kind === "cutOneWay" ? ` towards ${nameOf(fault.other)}` : "";
+  const other = /OneWay|Port/.test(fault.kind) ? ` towards ${nameOf(fault.other)}` : "";
   return `${when}: ${fault.kind} of ${node}${other} for ${Math.round(fault.forMs)} ms`;
 }

@@ -43,7 +43,8 @@ export class Fetchers {
     const members = agents[index]?.disk.membership?.members.map(({ id }) => id) ?? [];
     return new Map(agents.flatMap((other) => {
       const { config, state } = other;
-      const cut = network.isCut(index, other.index) || network.isCut(other.index, index);
+      const cut = network.isCut(index, other.index) || network.isCut(other.index, index) ||
+        !network.firewalls.admits("agent", { client: index, host: other.index });
       if (state === null || cut || !members.includes(config.id)) return [];
       return [[config.id, inventory(config, state, other.localNow())] as const];
     }));

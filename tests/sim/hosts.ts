@@ -7,6 +7,7 @@ import { type Durable, freshDurable } from "../../raft/types.ts";
 import type { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Fault, OperatorAction } from "./faults.ts";
+import { isPortFault } from "./firewalls.ts";
 import type { Network } from "./network.ts";
 import type { LateAnswers } from "./late_answers.ts";
 import { Operators } from "./operators.ts";
@@ -183,7 +184,13 @@ export class Hosts {
     const index = wanted % servers.length;
     const agent = agents[index] as SimAgent;
     this.#note(index, `FAULT ${fault.kind} for ${Math.round(fault.forMs)} ms`);
+    if (isPortFault(fault.kind)) {
+      const link = { client: fault.other % servers.length, host: index };
+      return clock.after(fault.forMs, network.firewalls.add(fault.kind, link));
+    }
     switch (fault.kind) {
+      case "clockStep":
+        return void (agent.dateOffset += fault.forMs);
       case "agentCrash":
       case "stateLost":
         agent.crash();

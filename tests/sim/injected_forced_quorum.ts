@@ -8,6 +8,7 @@ import type { InjectedBug } from "./injected.ts";
 import { onMessage, withEvents, withState } from "./injected_core.ts";
 import { closedBinlogRun, gtidResetRun, unacknowledgedRun } from "./unsafe_commits.ts";
 import { closedPortRun, outageRun } from "./outage.ts";
+import { obstructedRun } from "./promotion.ts";
 import { EMPTY_POSITION } from "../../raft/types.ts";
 import { predictionRun } from "./prediction.ts";
 import { threeVoters } from "./shape.ts";
@@ -88,6 +89,16 @@ export const forcedFailoverBugs: readonly InjectedBug[] = [
       ),
     },
     foundBy: ["numberedOnce"],
+    seedsMax: 20,
+  },
+  {
+    name: "a promotion never yields while its replicas report a connection",
+    options: {
+      ...obstructedRun("stallMysqlPort", 3),
+      // As if it had yielded long ago, which only this rule remembers.
+      core: withState((state) => ({ ...state, yieldedAt: -1e9, primaryHeardAt: -Infinity })),
+    },
+    foundBy: ["liveness"],
     seedsMax: 20,
   },
   {

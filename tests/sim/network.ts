@@ -1,4 +1,5 @@
 /** The links between hosts. Each direction has its own delay and can be cut separately. */
+import { Firewalls } from "./firewalls.ts";
 import type { Random } from "./random.ts";
 
 /** The network's base quality, drawn once per run. */
@@ -14,8 +15,7 @@ export class Network {
   mood: NetworkMood;
   /** The number of active faults that slow all links. */
   slowness = 0;
-  /** Hosts whose firewall rejects new connections to MySQL. */
-  readonly closedPorts = new Set<number>();
+  readonly firewalls = new Firewalls();
   readonly #random: Random;
   /** The number of active faults that cut each direction. */
   readonly #cuts = new Map<number, number>();
@@ -41,6 +41,7 @@ export class Network {
   heal(): void {
     this.#cuts.clear();
     this.#wordCuts.clear();
+    this.firewalls.clear();
     this.slowness = 0;
     this.mood = { ...this.mood, loss: 0 };
   }

@@ -95,7 +95,7 @@ export function closedPortRun(): RunOptions {
       // Its vote would not count after a restart.
       const closed = servers.find((one) => one !== primary && !one.settings.relayLogRecovery);
       if (closed === undefined) return;
-      network.closedPorts.add(closed.index);
+      network.firewalls.add("closeMysqlPort", { client: closed.index, host: closed.index });
       hosts.lose(primary.index);
       clock.run(clock.now + 30_000);
       if (clock.now - checkers.lastAcknowledgedAt < 1_500) return;

@@ -3,6 +3,7 @@
  * one, and injected_profiles.ts shows that it does so because of the rule.
  */
 import { drawFaults, type Fault, type FaultKind } from "./faults.ts";
+import { drawPortAndClockFaults } from "./firewalls.ts";
 import { fault, passing } from "./injected_faults.ts";
 import type { Random } from "./random.ts";
 import type { Shape } from "./shape.ts";
@@ -405,9 +406,16 @@ export const profiles = {
   forcedPromotion: sites({ standbys: ["B", "C"], forced: true }, forcePromotion),
 } satisfies Record<string, RunOptions>;
 
+/** The general mix. Other runs lack these additions, so that their recorded seeds stay valid. */
+export const generalMix: RunOptions = {
+  realDetection: true,
+  moreFaults: (random) =>
+    random.chance(0.5) ? drawPortAndClockFaults(random, { nodes: 7, untilMs: 12_000 }) : [],
+};
+
 /** The profile of `make sim FAULTS=NAME`, or the general mix. */
 export function profileNamed(name: string): RunOptions {
-  if (name === "") return {};
+  if (name === "") return generalMix;
   if (Object.hasOwn(profiles, name)) return profiles[name as keyof typeof profiles];
   throw new RangeError(`Cannot run FAULTS=${name}: use one of ${Object.keys(profiles).join(", ")}`);
 }

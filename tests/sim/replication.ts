@@ -92,12 +92,16 @@ export class Replication {
       return;
     }
     const [from, to] = [connection.source.index, replica.index];
-    if (!this.#network.isCut(from, to) && !this.#network.isCut(to, from)) {
+    if (!this.#isStalled(from, to) && !this.#network.isCut(to, from)) {
       connection.unresponsiveSince = null;
     } else {
       connection.unresponsiveSince ??= this.#clock.now;
       if (this.#clock.now - connection.unresponsiveSince > this.netTimeoutMs) this.drop(connection);
     }
+  }
+
+  #isStalled(host: number, client: number): boolean {
+    return this.#network.isCut(host, client) || this.#network.firewalls.stalls({ client, host });
   }
 
   #connectAfter(replica: FakeServer, delayMs: number): void {
@@ -116,7 +120,7 @@ export class Replication {
     const [from, to] = [source.index, replica.index];
     const cut = this.#network.isCut(from, to) || this.#network.isCut(to, from);
     const { account } = replica.receiver;
-    if (this.#network.closedPorts.has(from)) return;
+    if (!this.#network.firewalls.admits("mysql", { client: to, host: from })) return;
     if (cut || !source.alive || source.hung || source.locked.has(account)) return;
     const connection: Connection = {
       source,
@@ -150,7 +154,7 @@ export class Replication {
   #deliver(connection: Connection, end: number): void {
     const { source, replica } = connection;
     if (!connection.open) return;
-    if (replica.hung || this.#network.isCut(source.index, replica.index)) {
+    if (replica.hung || this.#isStalled(source.index, replica.index)) {
       this.#clock.after(retryMs, () => this.#deliver(connection, end));
       return;
     }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { generalMix } from "./profiles.ts";
 import { shortTrace, tell } from "./trace.ts";
 import { run } from "./world.ts";
 
@@ -10,7 +11,8 @@ for (let from = 1; from <= seeds; from += batch) {
   const until = Math.min(from + batch - 1, seeds);
   Deno.test(`simulated clusters of seeds ${from} to ${until} violate no property`, () => {
     for (let seed = from; seed <= until; seed++) {
-      if (run(seed).violation !== null) assert.fail(shortTrace(seed).join("\n"));
+      if (run(seed, generalMix).violation === null) continue;
+      assert.fail(shortTrace(seed, generalMix).join("\n"));
     }
   });
 }

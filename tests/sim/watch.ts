@@ -19,11 +19,15 @@ import { isHeld } from "../../raft/held.ts";
 import { isManaged, type State } from "../../raft/state.ts";
 import { mayDiscardRelayLog, sameRun } from "../../raft/uncertain.ts";
 import { type GuardPlan, planGuard } from "../../mysql/plans/plan_shutdown_guard.ts";
+import { followerFacts } from "../fakes/mysql_server.ts";
+import { Detector } from "./detector.ts";
+import { busyMs } from "./kills.ts";
 import type { Work } from "./work.ts";
 
 const quietMs = 500;
 const blockedMs = 200;
 const ineligibleElections = 5;
+const idle = { cpuMs: 0, diskBytes: 0 };
 
 /** The parts of the agent that its monitor uses. */
 export interface Watched {
@@ -49,6 +53,7 @@ export class Watch {
   /** The GTID set at which a held replica stopped acknowledging. */
   #quietAt: Position | null = null;
   #guardPlan: GuardPlan | null = null;
+  #detector: Detector | null = null;
 
   constructor(world: Environment, agent: Watched) {
     this.#environment = world;
@@ -57,6 +62,7 @@ export class Watch {
 
   get frozen(): boolean {
     const { clock, site: { server } } = this.#environment;
+    if (this.#detector !== null) return this.#detector.state.frozen;
     return !server.shuttingDown && clock.now - this.#hungSince >= quietMs;
   }
 
@@ -64,8 +70,7 @@ export class Watch {
   forget(): void {
     this.#view = UNSEEN_SERVER;
     this.#hungSince = Infinity;
-    this.#quietAt = null;
-    this.#guardPlan = null;
+    this.#quietAt = this.#guardPlan = this.#detector = null;
     this.#environment.site.server.guardSessions = 0;
   }
 
@@ -86,7 +91,7 @@ export class Watch {
     this.#committedSeen = server.committed;
     const blocked = clock.now - this.#blockedSince >= blockedMs;
     if (blocked) hook("waiting", server.index);
-    const hung = clock.now - this.#hungSince >= quietMs || server.overloaded;
+    const hung = this.#isHung() || server.overloaded;
     // A hanging poll reports nothing until its deadline.
     if (server.hung && !hung) return;
     if (!hung) this.#guardShutdown();
@@ -109,6 +114,23 @@ export class Watch {
     }
     if (blocked && this.#agent.leads() !== null && !flaws.neverNudges) this.#nudge();
     this.keepFollowing();
+  }
+
+  #isHung(): boolean {
+    const { clock, realDetection, site: { server } } = this.#environment;
+    if (!realDetection) return clock.now - this.#hungSince >= quietMs;
+    const detector = this.#detector ??= new Detector({
+      clock,
+      timeouts: { hungMs: quietMs, busyMs, diskTimeoutMs: quietMs, stoppedMs: quietMs },
+      server: { use: () => idle, newestBinlog: () => "", diskWorks: () => true },
+      later: (_, action) => action(),
+    });
+    detector.see({ kind: "awake" });
+    const began = { begun: clock.now, generation: detector.state.generation };
+    if (!server.alive) detector.see({ kind: "exited", reason: "the server is dead" });
+    else if (server.hung) detector.failed(server.shuttingDown ? "refused" : "timeout");
+    else detector.answered({ kind: "seen", facts: followerFacts }, began);
+    return detector.isHung;
   }
 
   /** The process in the state file is working, but has not answered this agent yet. */

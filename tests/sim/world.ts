@@ -1,6 +1,5 @@
 /** One simulated run: a cluster, its clients and its faults, all derived from one seed. */
 import { InvariantError } from "../../raft/invariant.ts";
-import type { Envelope } from "../../raft/message.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
 import { HostAddress } from "./address.ts";
 import { SimAgent } from "./agent.ts";
@@ -26,7 +25,8 @@ import type { Flaws } from "./flaws.ts";
 import { Coordinator, type CoordinatorContext } from "./bootstrap.ts";
 import { drawMajority, ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { Hosts } from "./hosts.ts";
-import { isAnswer, LateAnswers } from "./late_answers.ts";
+import { LateAnswers } from "./late_answers.ts";
+import { post, refusesConnections } from "./messages.ts";
 import { drawWitnessChanges, withLateWitnesses } from "./late_witnesses.ts";
 import { demandLife } from "./liveness.ts";
 import { drawMood, Network } from "./network.ts";
@@ -80,6 +80,8 @@ export interface RunOptions {
   readonly lossless?: boolean;
   /** False awaits every write of the state file, as the model did when older seeds were recorded. */
   readonly backgroundWrites?: boolean;
+  /** Runs the real failure detection, instead of the model with which older seeds were recorded. */
+  readonly realDetection?: boolean;
   /** The bootstrap of a fresh cluster keeps the first host as its primary. */
   readonly adopts?: boolean;
   /** False if operators rebuild no replica. */
@@ -269,6 +271,7 @@ function build(
       random: random.fork(),
       core,
       backgroundWrites,
+      realDetection: options.realDetection ?? false,
       config: configs[server.index] as Config,
       site: { server, replication, clock, random: random.fork(), flaws, rewinds },
       address: addresses[server.index] as HostAddress,
@@ -385,46 +388,6 @@ function drawClients(
         loyalty: random.pick([0, 0.5, 0.95]),
       },
     }));
-}
-
-/** Delivers a message. A live host without its agent refuses the connection. */
-function post(
-  world: {
-    readonly clock: Clock;
-    readonly network: Network;
-    readonly lateAnswers: LateAnswers;
-    readonly agents: readonly SimAgent[];
-    readonly hosts: Hosts;
-  },
-  envelope: Envelope,
-): void {
-  const { clock, network, lateAnswers, agents, hosts } = world;
-  const sender = agents.find((agent) => nameOf(agent.index) === envelope.from);
-  const target = agents.find((agent) => nameOf(agent.index) === envelope.to);
-  if (!sender || !target) return;
-  for (const delayMs of network.arrivals(sender.index, target.index)) {
-    clock.after(delayMs, () => {
-      const late = target.alive && isAnswer(envelope.message) &&
-        lateAnswers.takes(target.index, target.disk.term, () => target.receive(envelope));
-      if (late) return;
-      if (target.alive) return target.receive(envelope);
-      if (hosts.down.has(target.index) || network.isCut(target.index, sender.index)) return;
-      clock.after(network.delay(target.index, sender.index), () => {
-        sender.handle({ kind: "peerGone", peer: envelope.to });
-      });
-    });
-  }
-}
-
-function refusesConnections(
-  { network, agents, hosts }: Parameters<typeof post>[0],
-  from: number,
-  id: NodeId,
-): boolean {
-  return agents.some(({ index, alive }) =>
-    nameOf(index) === id && !alive && !hosts.down.has(index) &&
-    !network.isCut(from, index) && !network.isCut(index, from)
-  );
 }
 
 function maintain(clock: Clock, replication: Replication, server: FakeServer): void {

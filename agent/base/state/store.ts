@@ -28,6 +28,7 @@ const threadsSchema = v.object({
   receiver: threadState,
   applier: threadState,
   delaySeconds: v.number(),
+  stopping: v.exactOptional(v.pipe(v.array(v.picklist(["receiver", "applier"])), v.readonly())),
 });
 
 const changeSchema = v.object({ name: v.string(), from: v.string(), to: v.string() });

@@ -69,9 +69,9 @@ export interface Detection {
   readonly polledAt: number;
   readonly stoppedSince: number | null;
   readonly refusingSince: number | null;
-  /** When the agent was last known to run, and when it last continued after a suspension. */
+  /** When the agent was last known to run, and whether it was suspended since the last response. */
   readonly awakeAt: number;
-  readonly continuedAt: number;
+  readonly wasSuspended: boolean;
   readonly waiting: WaitMemory;
   readonly stalls: Stalls;
 }
@@ -93,7 +93,7 @@ export function newDetection(at: number): Detection {
     stoppedSince: null,
     refusingSince: null,
     awakeAt: Infinity,
-    continuedAt: -Infinity,
+    wasSuspended: false,
     waiting: { since: null, executed: "" },
     stalls: noStalls(at),
   };
@@ -117,7 +117,12 @@ export function detect(state: Detection, seen: Observation, now: Moment): Detect
     case "controlled": {
       const isKnown = state.verdict.health === "dead" && state.verdict.reason === seen.reason;
       // The run is forgotten, so that a refused connection is not mistaken for a shutdown.
-      const next: Detection = { ...down(state, seen.reason, at), run: "new", polledAt: at };
+      const next: Detection = {
+        ...down(state, seen.reason, at),
+        run: "new",
+        polledAt: at,
+        wasSuspended: false,
+      };
       return isKnown ? { ...next, verdict: state.verdict } : next;
     }
     case "answered":
@@ -145,9 +150,9 @@ export function hasStarted({ run }: Detection, { isRecorded }: Moment): boolean 
  */
 function awake(state: Detection, at: number): Detection {
   const next = { ...state, awakeAt: at };
-  if (at - state.awakeAt <= suspendedMs || state.continuedAt > state.polledAt) return next;
+  if (at - state.awakeAt <= suspendedMs || state.wasSuspended) return next;
   const [generation, stalls] = [state.generation + 1, restarted(state.stalls, at)];
-  return { ...next, continuedAt: at, stoppedSince: null, generation, stalls };
+  return { ...next, wasSuspended: true, stoppedSince: null, generation, stalls };
 }
 
 function processStopped(state: Detection, { at, stoppedMs }: Moment): Detection {
@@ -170,7 +175,8 @@ function answered(state: Detection, response: Response, now: Moment): Detection 
   const { facts, deadlocked = false, replicasLoggingIn } = response.poll;
   if (response.generation !== state.generation) {
     // The result is outdated, but a server that was silent has responded.
-    return { ...state, frozen: state.frozen && facts.blockedBinlogToken !== null };
+    const isLocked = facts.blockedBinlogToken !== null;
+    return isLocked ? state : { ...state, frozen: false, wasSuspended: false };
   }
   const [stalls, stall] = afterResponse(state.stalls, response, now);
   const judged = {
@@ -183,7 +189,7 @@ function answered(state: Detection, response: Response, now: Moment): Detection 
   if (stall !== null) return unhealthy(judged, "slow", "its binary log is stalled: check its disk");
   const { memory: waiting, blocked } = watchWaiting(state.waiting, facts, now.at);
   const run = response.located ? "answered" : state.run;
-  const next = { ...judged, run, waiting, busy: false, polledAt: now.at };
+  const next = { ...judged, run, waiting, busy: false, wasSuspended: false, polledAt: now.at };
   // Another primary would wait for the same logins.
   const awaitsLogins = replicasLoggingIn && now.at - (waiting.since ?? now.at) < replicaLoginMsMax;
   const health = blocked && !awaitsLogins && !overloadDelaysCommits(next, now)
