@@ -2,6 +2,7 @@
  * Verifies a copy: starts a server on it once, lets it recover, reads its GTID set and inventory,
  * and shuts it down cleanly. The queries run from an init file, so no client connects.
  */
+import { linesOf } from "../../lib/lines.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
@@ -17,6 +18,9 @@ export interface Started {
   /** Empty without `listsTables`. */
   readonly tables: TableList;
 }
+
+/** MY-012545; MySQL 5.7 logs no error codes. */
+const invalidRedoBlock = /Log block \d+ at lsn \d+ has valid header, but checksum field contains/;
 
 /** Rejects with the end of the error log if the server does not start. `statements` change the copy first, without GTIDs. */
 export async function startOnce(
@@ -56,6 +60,7 @@ export async function startOnce(
     deadlineMs: crashRecoveryMs,
     failure: `Cannot start MySQL on the copy in "${dataDirectory}"`,
   });
+  await assertRecovered(options);
   // Drop the generated server_uuid, so that every server restored from this copy gets its own.
   Deno.removeSync(`${dataDirectory}/auto.cnf`);
   const [executed = "", ...rest] = queries.map((_, index) =>
@@ -64,4 +69,16 @@ export async function startOnce(
   const entries = (texts: string[]) => texts.join("").split("\n").filter((line) => line !== "");
   const tables = entries(rest.splice(0, listing.length));
   return { executed: executed.trim(), inventory: inventoryOf(entries(rest)), tables };
+}
+
+/** InnoDB takes a block with a wrong checksum for the end of the redo log, and the server starts anyway. */
+async function assertRecovered({ dataDirectory, workDirectory }: TemporaryServerOptions) {
+  for await (const line of linesOf(`${workDirectory}/error.log`, invalidRedoBlock)) {
+    throw new Error(
+      `The copy in "${dataDirectory}" is inconsistent, because its recovery stopped at a redo log ` +
+        "block without a valid checksum. On the donor, set innodb_log_checksums = ON, and repeat " +
+        "the command after InnoDB's next checkpoint, which innodb_max_dirty_pages_pct = 0 hastens. " +
+        `MySQL logged: ${line}`,
+    );
+  }
 }
