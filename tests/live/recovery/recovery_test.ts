@@ -1,6 +1,8 @@
 /** Point-in-time recovery as an operator uses it, on a cluster with a directory as its repository. */
 import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { sequence } from "../../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../../lab/start_cluster.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { tableName } from "../../../lab/workload.ts";
@@ -11,8 +13,10 @@ import {
   copyBack,
   patienceMs,
   repositorySection,
+  restoreOn,
   untilArchived,
   untilRepository,
+  writeArchived,
 } from "./repository_steps.ts";
 import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
 
@@ -76,7 +80,31 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
     "a drill is recorded, and list, status and metrics show it",
     () => drillAndShow(primary, replica),
   );
+
+  await t.step(
+    "a global max_execution_time of 1 ms affects no backup, drill or restore",
+    () => runJobsUnderLimit(cluster),
+  );
 });
+
+async function runJobsUnderLimit(cluster: Cluster): Promise<void> {
+  const { primary, replica } = await cluster.roles();
+  // Without the agent's session settings, a checksum of this table would be interrupted.
+  await writeArchived(
+    primary,
+    "CREATE TABLE xenon_demo.slow (n INT PRIMARY KEY, body TEXT)",
+    `INSERT INTO xenon_demo.slow SELECT n, REPEAT(n, 100) FROM ${sequence(4)}`,
+  );
+  const checksums = await tableChecksums(primary);
+  for (const node of cluster.nodes) await node.sql("SET PERSIST max_execution_time = 1");
+  assert.match(await replica.xenonOk("backup", "now"), /Stored the backup/);
+  assert.match(await replica.xenonOk("backup", "drill"), /equal checksums for \d+ tables\)/);
+  assert.deepEqual((await restoreOn(replica, "--latest")).checksums, checksums);
+  for (const node of cluster.nodes) {
+    const [row] = await node.sql("SHOW GLOBAL VARIABLES LIKE 'max_execution_time'");
+    assert.equal(row?.["Value"], "1");
+  }
+}
 
 async function drillAndShow(
   primary: ClusterNode,
