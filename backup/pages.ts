@@ -17,6 +17,8 @@ export interface PageRequest {
   readonly running?: boolean;
   /** Checks only the file with this relative name. */
   readonly only?: string;
+  /** The files with these tablespace flags have passed `StreamedPages`, and are not read again. */
+  readonly validFlags?: readonly number[];
 }
 
 interface Tablespace {
@@ -27,15 +29,15 @@ interface Tablespace {
   readonly flags: number;
 }
 
-const tablespaceName = /\.ib[du]$|(^|\/)(ibdata1|undo_?\d+)$/;
+export const tablespaceName = /\.ib[du]$|(^|\/)(ibdata1|undo_?\d+)$/;
 /** Other engines have no page checksums, and later system tablespace files have no header. */
 const otherDataName = /\.(MYD|ARZ)$|(^|\/)ibdata\d+$/;
 const filesMax = 200;
 const bytesMax = 2 ** 30;
 const batchMs = 24 * 3_600_000;
 const rereadMs = 1_000;
-const flagsOffset = 54;
-const encryptionFlag = 1 << 13;
+export const flagsOffset = 54;
+export const encryptionFlag = 1 << 13;
 const pageTypeOffset = 24;
 const encryptedPageTypes = [15, 16, 17];
 const invalidPage = /page (\d+) invalid/;
@@ -104,6 +106,7 @@ class PageCheck {
       Deno.stat(path),
       wordAt(path, flagsOffset),
     ]);
+    if (this.request.validFlags?.includes(flags)) return void this.#files++;
     // After a failure, the files of a batch are read several times.
     const batch = bytes >= bytesMax ? [] : this.#batches[flags] ??= [];
     batch.push({ path, name, bytes, flags });
@@ -192,7 +195,7 @@ class PageCheck {
 }
 
 /** The flags hold the compressed and the uncompressed page size as shifts; 0 means 16 kB. */
-function pageBytes({ flags }: Tablespace): number {
+export function pageBytes({ flags }: Pick<Tablespace, "flags">): number {
   return 512 << ((flags >> 1) & 15 || (flags >> 6) & 15 || 5);
 }
 

@@ -3,12 +3,14 @@
  *
  *   make bench-jobs BENCH='--profile wideGigabytes=1,tables=3000 --jobs clone,rebuild'
  *
- * It needs disk space for five copies of the data. `restore` and `drill` need `backup`.
+ * It needs age, zstd, and disk space for five copies of the data. `manual`, `restore` and `drill` need
+ * an earlier `backup`. `--jobs backup,manual,backup` compares the second backup with the manual method.
  * Without `join`, `clone`, `rebuild` and `verify`, the cluster has two members instead of three.
  */
 import { parseArgs } from "node:util";
 import * as v from "valibot";
 import { backupStatusSchema } from "../agent/base/schemas/backup.ts";
+import { realDirectories } from "../backup/files/real_directories.ts";
 import { removeRestore } from "../backup/recovery/restore_state.ts";
 import { Progress } from "../cmd/join/progress.ts";
 import { findMysqld } from "../lab/checkout.ts";
@@ -17,6 +19,8 @@ import { parseProfile } from "../lab/profile/profile.ts";
 import { withNameResolution } from "../lab/sandbox_options.ts";
 import { startCluster } from "../lab/start_cluster.ts";
 import { pause, stopwatch } from "../lib/real_clock.ts";
+import { run } from "../lib/process.ts";
+import { quoteString } from "../mysql/sql/quote.ts";
 import { messageOf } from "../lib/text.ts";
 import { caughtUpAfter, formatTimeline, timeline } from "./job_timeline.ts";
 import { rebuildManually } from "./manual_rebuild.ts";
@@ -32,6 +36,7 @@ const jobs: Readonly<Record<string, () => Promise<string>>> = {
   clone,
   rebuild,
   backup,
+  manual,
   restore: () => xenon(replica, "restore", "--latest", "--dir", restored),
   drill,
   verify: () => xenon(replica, "cluster", "verify"),
@@ -65,12 +70,22 @@ const nodes = [
   ...joins ? [await cluster.startNode({ template: undefined })] : [],
 ];
 const [replica, other] = nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
+const keyFile = `${cluster.directory}/backup.key`;
+const manualArchive = `${cluster.directory}/manual.tar.zst.age`;
+const results: { readonly name: string; readonly times: readonly number[] }[] = [];
 const restored = `${cluster.directory}/restore`;
 cluster.startWorkload({ endpoint: primary.mysql, everyMs: 200 });
 print("| Job | Seconds | CPU seconds | Load | Agent, MB | Command or worker, MB |");
 for (const name of selected) {
   await measure(name);
   await removeRestore(restored);
+  await realDirectories.removeFile(manualArchive);
+}
+for (const [index, { name, times }] of results.entries()) {
+  const baseline = results[index - 1];
+  if (name !== "backup" || baseline?.name !== "manual") continue;
+  const [seconds, cpu] = times.map((ms, at) => (ms / baseline.times[at]!).toFixed(2));
+  print(`Backup / manual method: ${seconds} in seconds, ${cpu} in CPU seconds`);
 }
 print(`${cluster.ledger.acknowledged.length} writes, ${cluster.serverKills()} kills of mysqld`);
 print(await conditions(await findMysqld(), values.profile));
@@ -114,18 +129,39 @@ async function rebuild(): Promise<string> {
   return `${stepsOn(replica)}\nCaught up after ${caughtUpAfter(timeline(replica.logPath))} s`;
 }
 
+async function shell(script: string, ...args: readonly string[]): Promise<void> {
+  outputOf(await run(["bash", "-o", "pipefail", "-ec", script, ...args], { deadlineMs }));
+}
+
+/** CLONE LOCAL and `tar | zstd | age`, without any check. */
+async function manual(): Promise<string> {
+  const copy = `${cluster.directory}/manual`;
+  await using connection = await replica.root();
+  const elapsed = stopwatch();
+  await connection.query(`CLONE LOCAL DATA DIRECTORY = ${quoteString(copy)}`, { deadlineMs });
+  const cloned = `Cloned after ${(elapsed() / 1_000).toFixed(1)} s`;
+  const script = 'tar -cC "$0" . | zstd | age -e -i "$1" >"$2"; sync "$2"; rm -r "$0"';
+  await shell(script, copy, keyFile, manualArchive);
+  return cloned;
+}
+
 /** The first backup starts as soon as there is a repository. */
 async function backup(): Promise<string> {
+  const steps = () => nodes.map(stepsOn).find((text) => text.includes("Stored the backup")) ?? "";
+  if (results.some(({ name }) => name === "backup")) {
+    await xenon(replica, "backup", "now");
+    return steps();
+  }
+  await shell('age-keygen -o "$0"', keyFile);
   const url = await Deno.makeTempDir({ dir: cluster.directory });
-  const section = `[repository]\nurl = "${url}"\nschedule = ""\ndrill-schedule = ""\n`;
+  const section =
+    `[repository]\nurl = "${url}"\nkey-file = "${keyFile}"\nschedule = ""\ndrill-schedule = ""\n`;
   for (const { configPath } of nodes) Deno.writeTextFileSync(configPath, section, { append: true });
   await xenon(replica, "config", "reload", "--all");
   for (;; await pause(sampleMs)) {
     const { repository } = v.parse(backupStatusSchema, await primary.call("backup.status"));
     if (repository?.lastBackupError) throw new Error(repository.lastBackupError);
-    if (repository?.overview?.backups.length === 1 && repository.running === null) {
-      return nodes.map(stepsOn).find((steps) => steps.includes("Stored the backup")) ?? "";
-    }
+    if (repository?.overview?.backups.length === 1 && repository.running === null) return steps();
   }
 }
 
@@ -166,8 +202,10 @@ async function measure(name: string): Promise<void> {
     return messageOf(error);
   });
   clearInterval(timer);
-  const times = [elapsed(), sample() - beforeMs].map((ms) => (ms / 1_000).toFixed(1));
+  const times = [elapsed(), sample() - beforeMs];
+  results.push({ name, times });
+  const seconds = times.map((ms) => (ms / 1_000).toFixed(1));
   const load = loads.reduce((sum, one) => sum + one) / loads.length;
-  const row = [name, ...times, ...[load, peak.agent, peak.other].map(Math.round)];
+  const row = [name, ...seconds, ...[load, peak.agent, peak.other].map(Math.round)];
   print(`| ${row.join(" | ")} |\n${details}`);
 }

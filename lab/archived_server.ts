@@ -1,7 +1,6 @@
 /** A single MySQL server whose archiving and backups the caller drives, without agents. For tests and benchmarks. */
 import { Archiver, type RoundResult } from "../backup/archive/archiver.ts";
 import { backupName } from "../backup/local/directory.ts";
-import { encodeManifest } from "../backup/local/manifest.ts";
 import type { RestoreHost } from "../backup/recovery/run_restore.ts";
 import { uploadBackup } from "../backup/repository/backups.ts";
 import { type Damage, noDamage } from "../backup/repository/catalog.ts";
@@ -125,19 +124,12 @@ export class ArchivedServer implements AsyncDisposable {
     }
     const now = new Date().toISOString();
     const origin = { method: "clone", serverVersion: version.text, source: "lab" } as const;
-    const content = { bytes: 0, folders: [], files: [] };
-    const manifest = {
-      format: 1,
-      ...origin,
-      gtids,
-      startedAt: now,
-      endedAt: now,
-      ...content,
-    } as const;
-    await Deno.writeTextFile(`${path}/manifest.json`, encodeManifest(manifest));
+    const facts = { format: 1, ...origin, gtids, startedAt: now, endedAt: now } as const;
     ArchivedServer.#lastBackupAt = Math.max(Date.now(), ArchivedServer.#lastBackupAt + 1_000);
     const name = backupName(new Date(ArchivedServer.#lastBackupAt));
-    await uploadBackup(repository, { path, name, history, server: settings, onPart: () => {} });
+    const upload = { path, facts, name, history, server: settings, onPart: () => {} };
+    const control = { signal: new AbortController().signal, report() {}, progress() {} };
+    await uploadBackup(repository, upload, control);
     await Deno.remove(path, { recursive: true });
     await this.#start();
     return name;

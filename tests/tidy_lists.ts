@@ -189,6 +189,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/repository.ts",
   "backup/repository/s3_credentials.ts",
   "backup/repository/s3_store.ts",
+  "backup/repository/streamed_pages.ts",
   "backup/repository/streams.ts",
   "backup/temporary/isolation.ts",
   "backup/temporary/keyring.ts",

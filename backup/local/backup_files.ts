@@ -36,30 +36,45 @@ const shownMax = 5;
 const batchMs = 24 * 3_600_000;
 const outputBytesMax = 4 * 1024 ** 2;
 
+/** What a manifest says apart from the files. */
+export type BackupFacts = Omit<ManifestHead, "bytes" | "folders">;
+
 /** Fills the empty manifest of a backup, one batch of files at a time. Returns their number and size. */
 export async function writeManifest(
   backup: string,
-  head: Omit<ManifestHead, "bytes" | "folders">,
+  facts: BackupFacts,
   { signal, progress }: CopyControl,
 ): Promise<{ readonly files: number; readonly bytes: number }> {
-  const [directory, folders] = [`${backup}/${dataName}`, [] as string[]];
-  let [files, bytes, bytesDone] = [0, 0, 0];
-  for await (const file of filesIn(directory, folders)) {
-    [files, bytes] = [files + 1, bytes + file.bytes];
-  }
-  const encoder = new ManifestEncoder();
-  const append = (text: string) =>
-    Deno.writeTextFile(`${backup}/${manifestName}`, text, { append: true });
-  await append(encoder.begin({ ...head, bytes, folders: folders.sort() }));
+  const directory = `${backup}/${dataName}`;
+  const { files, bytes, add, end } = await beginManifest(backup, facts);
+  let bytesDone = 0;
   for await (const batch of batchesOf(filesIn(directory, []))) {
-    await append(encoder.add(await sumsOf(directory, batch, signal)));
+    await add(await sumsOf(directory, batch, signal));
     progress({ bytesDone: bytesDone += bytesOf(batch), bytesTotal: bytes });
   }
-  await append(encoder.end());
+  await end();
   return { files, bytes };
 }
 
-/** Reads a manifest that was just written, up to its list of files. */
+/** Counts the files of a backup, which the caller then adds with their checksums. */
+export async function beginManifest(backup: string, facts: BackupFacts) {
+  const folders: string[] = [];
+  let [files, bytes] = [0, 0];
+  for await (const file of filesIn(`${backup}/${dataName}`, folders)) {
+    [files, bytes] = [files + 1, bytes + file.bytes];
+  }
+  const [path, encoder] = [`${backup}/${manifestName}`, new ManifestEncoder()];
+  const append = (text: string) => Deno.writeTextFile(path, text, { append: true });
+  await Deno.writeTextFile(path, encoder.begin({ ...facts, bytes, folders: folders.sort() }));
+  return {
+    files,
+    bytes,
+    add: (batch: readonly ManifestFile[]) => append(encoder.add(batch)),
+    end: () => append(encoder.end()),
+  };
+}
+
+/** Reads a manifest up to its list of files. */
 export async function readManifestHead(backup: string): Promise<ManifestHead> {
   let text = "";
   for await (const chunk of createReadStream(`${backup}/${manifestName}`, "utf8")) {

@@ -1,5 +1,6 @@
 /** Requests, options and checkpoints of local backups and restores. */
 import * as v from "valibot";
+import type { BackupFacts } from "./backup_files.ts";
 import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
@@ -60,6 +61,11 @@ export interface BackupOptions {
    * listed in the manifest as excluded.
    */
   readonly watchTables?: (method: CopyMethod["name"]) => Promise<CopyIdleTables>;
+  /**
+   * Stores the backup elsewhere instead of keeping it, and returns a summary. It reads every file, so it
+   * also checks the pages and fills the manifest.
+   */
+  readonly store?: (path: string, facts: BackupFacts) => Promise<string>;
   readonly now: () => Date;
 }
 

@@ -24,7 +24,7 @@ import {
 } from "./request.ts";
 import type { JobTask, Owner } from "../ports.ts";
 import type { CopyIdleTables } from "./idle_tables.ts";
-import { writeManifest } from "./backup_files.ts";
+import { type BackupFacts, writeManifest } from "./backup_files.ts";
 import {
   chooseMethod,
   type CopyDonor,
@@ -75,6 +75,7 @@ export async function takeBackup(options: BackupOptions, task: JobTask): Promise
     const backup = await reserve(options, await choose(options, task, retries.failed));
     try {
       const done = await make(options, backup, task);
+      if (options.store !== undefined) return done;
       await task.save({ step: "S7", checkpoint: null });
       await removeExpired(options, backup, task);
       return `${done}: completed OK!`;
@@ -95,8 +96,19 @@ async function make(options: BackupOptions, backup: Backup, task: JobTask): Prom
     const { target, donor } = backup.copy;
     const tables = await options.host.donorTables(donor.id, task);
     const gtids = await copyAndPrepare(backup, task);
-    await options.host.checkPages({ directories: [target], member: donor.id }, task);
-    const { files, bytes } = await verify(options, { backup, task, gtids, tables, addTables });
+    const { host, store } = options;
+    const checkPages = () => host.checkPages({ directories: [target], member: donor.id }, task);
+    if (store === undefined) await checkPages();
+    const facts = await verify(options, { backup, task, gtids, tables, addTables }).catch(
+      async (error) => {
+        // A damaged page may be why the server has failed.
+        if (store !== undefined && !task.signal.aborted) await checkPages();
+        throw error;
+      },
+    );
+    await options.directories.write(`${backup.part}/${manifestName}`, "", backup.copy.owner);
+    if (store !== undefined) return await store(backup.part, facts);
+    const { files, bytes } = await writeManifest(backup.part, facts, task);
     await finish(options, backup);
     task.report("Wrote the manifest with all checksums");
     return `${backup.request.to}/${backup.name} holds ${plural(files, "file")}, ${
@@ -281,7 +293,7 @@ async function copyAndPrepare({ method, copy, part }: Backup, task: JobTask) {
   return gtids;
 }
 
-/** Starts a server on the copy, checks its content, and writes the manifest. */
+/** Starts a server on the copy and checks its content. */
 async function verify(
   options: BackupOptions,
   { backup, task, gtids, tables, addTables }: {
@@ -331,8 +343,7 @@ async function verify(
       `Warning: the backup lacks the rows of ${abbreviateNames(excluded.map(describeTable))}`,
     );
   }
-  await directories.write(`${backup.part}/${manifestName}`, "", owner);
-  return await writeManifest(backup.part, {
+  return {
     format: 1,
     method,
     serverVersion: backup.serverVersion,
@@ -343,7 +354,7 @@ async function verify(
     gtids: set,
     startedAt: backup.startedAt.toISOString(),
     endedAt: now().toISOString(),
-  }, task);
+  } satisfies BackupFacts;
 }
 
 /** Everything is on disk before the backup gets its name. */

@@ -335,8 +335,9 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
   });
   reporter.report(`Downloading the backup ${backup.name}`);
   let bytesDone = 0;
-  await downloadBackup(repository, {
+  const validFlags = await downloadBackup(repository, {
     name: backup.name,
+    mysqld: run.host.mysqld,
     into: work,
     cache: run.singleAttempt ? undefined : await prepareCache(run, plan),
     onPart: (bytes) => {
@@ -347,16 +348,20 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
   await realDirectories.removeTree(`${work}/${cacheName}`);
   await realDirectories.removeFile(`${work}/${manifestName}`);
   await realDirectories.give(`${work}/${dataName}`, owner);
-  await checkDownload(run, plan);
+  await checkDownload(run, plan, validFlags);
   await syncDirectory(`${work}/${dataName}`, { deep: true });
   return await writeState(work, { ...state, phase: "replaying" });
 }
 
 /** Backups of xenon 0.4.0 and earlier were not checked. The other tables may be all that is needed. */
-async function checkDownload(run: Run, { backup }: Plan): Promise<void> {
+async function checkDownload(
+  run: Run,
+  { backup }: Plan,
+  validFlags: readonly number[],
+): Promise<void> {
   const { host: { mysqld }, work, signal, reporter: { report } } = run;
   try {
-    await checkPages({ mysqld, directories: [`${work}/${dataName}`] }, {
+    await checkPages({ mysqld, directories: [`${work}/${dataName}`], validFlags }, {
       signal,
       report,
       progress() {},

@@ -16,7 +16,6 @@ import {
   markerSchema,
   padded,
   type Part,
-  sha256Of,
   WrongChecksum,
 } from "./records.ts";
 import { S3Store } from "./s3_store.ts";
@@ -26,10 +25,12 @@ import {
   type Chunks,
   type Command,
   compress,
+  copied,
   decompress,
   inParts,
   isInstalled,
   mapAhead,
+  reusedBlocks,
   throughPrograms,
 } from "./streams.ts";
 
@@ -187,16 +188,13 @@ export class Repository {
     return this.#putParts(name, throughPrograms(encryptFor(recipients), compress(input)));
   }
 
-  /** Stores the output of a program. With the zstd program installed, only compressed data passes through xenon. */
-  async uploadOutput(
-    name: string,
-    command: Command,
-    onPart: (bytes: number) => void,
-  ): Promise<Part[]> {
+  /** Like `upload`, but prefers the zstd program, which runs on another core. The input may reuse its buffer. */
+  async uploadLarge(name: string, input: Chunks, onPart: (bytes: number) => void): Promise<Part[]> {
     const encrypt = encryptFor(this.recipients);
+    const blocks = { bytes: this.#partBytes(), reuse: false };
     const stored = await isInstalled("zstd")
-      ? throughPrograms([command, ["zstd", "--quiet"], ...encrypt])
-      : throughPrograms(encrypt, compress(throughPrograms([command])));
+      ? throughPrograms([["zstd", "--quiet"], ...encrypt], input, blocks)
+      : throughPrograms(encrypt, compress(copied(input)), blocks);
     return await this.#putParts(name, stored, onPart);
   }
 
@@ -213,18 +211,12 @@ export class Repository {
     return new Uint8Array(zstdDecompressSync(Buffer.concat(chunks)));
   }
 
-  /** Feeds stored data to a program. `onPart` receives the size of each part that was read. */
-  async downloadInto(
-    command: Command,
-    download: Download,
-    onPart: (bytes: number) => void,
-  ): Promise<void> {
+  /** The stream that `uploadLarge` stored, in `reusedBlocks`. `onPart` receives the size of each part that was read. */
+  async *downloadLarge(download: Download, onPart: (bytes: number) => void): Chunks {
     const [stored, decrypt] = [this.#getParts(download, onPart), this.#decrypt()];
-    await Array.fromAsync(
-      await isInstalled("zstd")
-        ? throughPrograms([...decrypt, ["zstd", "--decompress"], command], stored)
-        : throughPrograms([command], decompress(throughPrograms(decrypt, stored))),
-    );
+    yield* await isInstalled("zstd")
+      ? throughPrograms([...decrypt, ["zstd", "--decompress"]], stored, reusedBlocks)
+      : inParts(decompress(throughPrograms(decrypt, stored)), reusedBlocks.bytes);
   }
 
   /** Throws if the repository was emptied or unmounted since it was opened. */
@@ -236,10 +228,12 @@ export class Repository {
     return this.keyFile === null ? [] : [["age", "--decrypt", "--identity", this.keyFile.path]];
   }
 
+  /** With a bandwidth limit, a burst is at most one second of traffic. */
+  #partBytes(): number {
+    return Math.ceil(Math.min(partBytesMax, this.#settings.bytesPerSecond || Infinity));
+  }
+
   async #putParts(name: string, stored: Chunks, onPart?: (bytes: number) => void): Promise<Part[]> {
-    const { bytesPerSecond } = this.#settings;
-    // With a bandwidth limit, a burst is at most one second of traffic.
-    const size = Math.ceil(Math.min(partBytesMax, bytesPerSecond || Infinity));
     const put = async (content: Bytes, index: number, sha256: string) => {
       await this.#throttle(content.length);
       await this.store.put(this.partKey(name, index), content, { sha256 });
@@ -247,8 +241,8 @@ export class Repository {
     };
     let putFirst = () => Promise.resolve();
     const parts = await Array.fromAsync(
-      mapAhead(inParts(stored, size), partsInFlight, async (content, index) => {
-        const sha256 = sha256Of(content);
+      mapAhead(inParts(stored, this.#partBytes()), partsInFlight, async (content, index) => {
+        const sha256 = await checksumOf(content);
         if (index === 0) putFirst = () => put(content, 0, sha256);
         else await put(content, index, sha256);
         return { bytes: content.length, sha256 };
@@ -263,7 +257,7 @@ export class Repository {
     return mapAhead(parts, partsInFlight, async (part, index) => {
       const path = cache === undefined ? null : `${cache}/${padded(index)}`;
       let content = path === null ? null : await unlessMissing(Deno.readFile(path));
-      if (content === null || sha256Of(content) !== part.sha256) {
+      if (content === null || await checksumOf(content) !== part.sha256) {
         content = await this.readPart(this.partKey(name, index), part);
         if (path !== null) await Deno.writeFile(path, content, { mode: 0o600 });
       }
@@ -276,7 +270,7 @@ export class Repository {
     await this.#throttle(part.bytes);
     const content = await this.store.get(key);
     if (content === null) throw new DamagedObject(key, "is missing");
-    if (sha256Of(content) === part.sha256) return content;
+    if (await checksumOf(content) === part.sha256) return content;
     throw new WrongChecksum(key);
   }
 
@@ -289,6 +283,11 @@ export class Repository {
     this.#nextTransferAt = startAt + 1_000 * bytes / bytesPerSecond;
     await pause(startAt - now);
   }
+}
+
+/** Runs on another thread, because this one computes the checksums of a backup's files. */
+async function checksumOf(part: Bytes): Promise<string> {
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", part)).toHex();
 }
 
 function noRepository(location: string): NoRepository {

@@ -49,6 +49,15 @@ async function* transform(stream: Transform, input: Chunks): Chunks {
 
 export type Command = readonly string[];
 
+/** The size of all chunks but the last. A new buffer for each read of a pipe costs more CPU time than zstd. */
+interface Blocks {
+  readonly bytes: number;
+  /** A chunk is then valid only until the next one is requested. */
+  readonly reuse: boolean;
+}
+
+export const reusedBlocks: Blocks = { bytes: 2 ** 20, reuse: true };
+
 export async function isInstalled(program: string): Promise<boolean> {
   return await Array.fromAsync(throughPrograms([[program, "--version"]])).then(
     () => true,
@@ -57,7 +66,11 @@ export async function isInstalled(program: string): Promise<boolean> {
 }
 
 /** The output of a pipeline. Throws if a program or the input fails, and ends the programs when abandoned. */
-export async function* throughPrograms(commands: readonly Command[], input?: Chunks): Chunks {
+export async function* throughPrograms(
+  commands: readonly Command[],
+  input?: Chunks,
+  blocks?: Blocks,
+): Chunks {
   const [first, second] = commands;
   if (first === undefined) return yield* input ?? [];
   const script = commands.map((words) => words.map(quoteShell).join(" ")).join(" | ");
@@ -68,7 +81,7 @@ export async function* throughPrograms(commands: readonly Command[], input?: Chu
   fed.catch(() => {});
   let complete = false;
   try {
-    yield* child.stdout;
+    yield* blocks === undefined ? child.stdout : readBlocks(child.stdout, blocks);
     complete = true;
   } finally {
     if (!complete) stop(child);
@@ -81,6 +94,20 @@ export async function* throughPrograms(commands: readonly Command[], input?: Chu
   throw new Error(
     `${commands.map(([program]) => program).join(" | ")} failed: ${reason || "it was terminated"}`,
   );
+}
+
+async function* readBlocks(stream: ReadableStream<Uint8Array>, { bytes, reuse }: Blocks): Chunks {
+  const reader = stream.getReader({ mode: "byob" });
+  try {
+    for (let buffer = new ArrayBuffer(bytes);;) {
+      const { value, done } = await reader.read(new Uint8Array(buffer), { min: bytes });
+      if (value?.length) yield value;
+      if (done) return;
+      buffer = reuse ? value.buffer : new ArrayBuffer(bytes);
+    }
+  } finally {
+    await reader.cancel();
+  }
 }
 
 function spawn([program = "", ...args]: readonly string[], reads: boolean): Deno.ChildProcess {
@@ -116,6 +143,11 @@ function stop(child: Deno.ChildProcess): void {
   }
 }
 
+/** For a reader that keeps chunks whose buffer may be reused. */
+export async function* copied(input: Chunks): Chunks {
+  for await (const chunk of input) yield new Uint8Array(chunk);
+}
+
 /** Regroups a stream into parts of `size` bytes; the last one may be shorter. */
 export async function* inParts(input: Chunks, size: number): AsyncIterable<Bytes> {
   let pending: Uint8Array[] = [];
@@ -123,7 +155,8 @@ export async function* inParts(input: Chunks, size: number): AsyncIterable<Bytes
   for await (let chunk of input) {
     while (bytes + chunk.length >= size) {
       const rest = chunk.subarray(size - bytes);
-      yield Buffer.concat([...pending, chunk.subarray(0, size - bytes)]);
+      const last = chunk.subarray(0, size - bytes) as Bytes;
+      yield bytes === 0 ? last : Buffer.concat([...pending, last]);
       [pending, bytes, chunk] = [[], 0, rest];
     }
     pending.push(chunk);

@@ -6,9 +6,11 @@ import fc from "fast-check";
 import {
   type Chunks,
   compress,
+  copied,
   decompress,
   inParts,
   mapAhead,
+  reusedBlocks,
   throughPrograms,
 } from "./streams.ts";
 
@@ -23,6 +25,9 @@ const pipelines: Readonly<Record<string, (input: Chunks) => Chunks>> = {
   "zstd with a slow input": (input) => decompress(slowly(inParts(compress(input), 2 ** 16))),
   "one program": cat,
   "two programs": (input) => throughPrograms([["cat"], ["cat"]], input),
+  "reused blocks": (input) => cat(throughPrograms([["cat"]], input, reusedBlocks)),
+  "copied blocks": (input) => copied(throughPrograms([["cat"]], input, reusedBlocks)),
+  "new blocks": (input) => throughPrograms([["cat"]], input, { bytes: 2 ** 18, reuse: false }),
   "upload and download": (input) =>
     decompress(cat(mapAhead(inParts(cat(compress(input)), 300_000), 3, (part) => delay(0, part)))),
 };

@@ -4,12 +4,15 @@ import { makeOpenDirectory } from "../../../lib/files.ts";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
 import { readInventory } from "../../../backup/inventory.ts";
 import { uncopiedTables } from "../../../backup/copy_losses.ts";
-import { backupsIn } from "../../../backup/local/directory.ts";
+import { DamagedPages } from "../../../backup/copy_method.ts";
+import type { Upload } from "../../../backup/repository/backups.ts";
+import type { BackupOptions } from "../../../backup/local/request.ts";
 import { watchTables } from "../../../backup/local/idle_tables.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
 import { reservedBytes } from "../../../backup/recovery/replay.ts";
 import { guardUndoSpace } from "../../../backup/recovery/undo_guard.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
+import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { observeSettings } from "../../../backup/server_settings.ts";
 import { recordChecksums, type ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
 import { stallTimer, waitUnless } from "../../../lib/clock.ts";
@@ -34,8 +37,9 @@ import { type CallOptions, runInWorker } from "./worker_process.ts";
 import type { AgentContext } from "../context.ts";
 import { missingFrom } from "../../../backup/started_copy.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
-import { readManifestHead } from "../../../backup/local/backup_files.ts";
 import { rebuildOptions } from "../jobs/service.ts";
+import { createCopyCalls } from "../jobs/copy_calls.ts";
+import { pagesNotChecked } from "../jobs/rebuild_host.ts";
 import { backupOptions } from "../jobs/job_kinds.ts";
 import { connect } from "./local_log.ts";
 
@@ -82,36 +86,55 @@ async function backUp(context: JobContext): Promise<string> {
     await catchUp(context);
     const { settings: server } = await observeSettings((sql) => query(context, sql));
     await realDirectories.removeTree(staging);
-    await copy(context, staging);
-    const path = `${staging}/${backupsIn(await realDirectories.list(staging) ?? []).at(-1)}`;
-    const { gtids } = await readManifestHead(path);
-    await untilLeader(
-      context,
-      "The copy has transactions that the primary has not committed",
-      (committed) => missingFrom(committed, gtids),
-    );
-    await task.save({ step: "upload", checkpoint: null });
-    task.report("Uploading the verified copy");
-    const bytes = await runInWorker(
-      settings,
-      { task: "upload", params: { ...params, path, server } },
-      following(task),
-    );
-    return bytes === null
-      ? exists
-      : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
+    return await copy(context, staging, async (path, facts) => {
+      await untilLeader(
+        context,
+        "The copy has transactions that the primary has not committed",
+        (committed) => missingFrom(committed, facts.gtids),
+      );
+      const bytes = await upload(context, settings, { path, facts, server });
+      return bytes === null
+        ? exists
+        : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
+    });
   } finally {
     if (!task.agentIsStopping()) await realDirectories.removeTree(staging);
   }
 }
 
+/** Returns the stored bytes, or null if another member has stored this backup. The donor learns the result of the page check. */
+async function upload(
+  { config, location, peers, task, params }: JobContext,
+  settings: RepositorySettings,
+  backup: Pick<Upload, "path" | "facts" | "server">,
+): Promise<number | null> {
+  await task.save({ step: "upload", checkpoint: null });
+  task.report("Uploading the copy, and computing its checksums");
+  const mysqld = config.backup.checkPages ? location.mysqld : undefined;
+  if (mysqld === undefined) task.report(pagesNotChecked);
+  const request = { task: "upload", params: { ...params, ...backup, mysqld } } as const;
+  const result = await runInWorker(settings, request, following(task));
+  const [{ source }, calls] = [backup.facts, createCopyCalls(peers)];
+  if ("damaged" in result) {
+    await calls.checked(source, result.damaged);
+    throw new DamagedPages(result.damaged, `The copy of ${source}`);
+  }
+  if (result.isChecked) await calls.checked(source, null);
+  return result.storedBytes;
+}
+
 /** Makes a verified copy below `staging`. With the clone plugin the server copies itself, and needs no other member. */
-async function copy(context: JobContext, staging: string): Promise<void> {
+async function copy(
+  context: JobContext,
+  staging: string,
+  store?: BackupOptions["store"],
+): Promise<string> {
   const { config, location, task } = context;
   const base = backupOptions(config, location, rebuildOptions(context));
   const local = has(await versionOf(location.mysqld), "the plugin clone");
-  await takeBackup({
+  return await takeBackup({
     ...base,
+    ...store && { store },
     host: local ? { ...base.host, self: "" } : base.host,
     retention: { keepCount: 0, keepDays: 0 },
     reserveBytes: reservedBytes,

@@ -2,7 +2,8 @@
 import { Archiver, type ArchiveRound, type LocalLog } from "../../../backup/archive/archiver.ts";
 import { removeRestore } from "../../../backup/recovery/restore_state.ts";
 import { recordApplierError, runDrill } from "../../../backup/recovery/drill.ts";
-import { freeBackupName, uploadBackup } from "../../../backup/repository/backups.ts";
+import { DamagedPages } from "../../../backup/copy_method.ts";
+import { freeBackupName, type Upload, uploadBackup } from "../../../backup/repository/backups.ts";
 import { maintain, type MaintenanceOptions } from "../../../backup/archive/maintenance.ts";
 import {
   type Drill,
@@ -14,7 +15,6 @@ import { keysNeeded } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { NoRepository, Repository } from "../../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import type { ServerSettings } from "../../../backup/server_settings.ts";
 import { formatLine } from "../../../mysql/gtid.ts";
 import type { ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
 import { overviewOf } from "../../shared/backup/overview.ts";
@@ -123,17 +123,25 @@ export class WorkerTasks {
     return repository.id;
   }
 
-  /** Returns the stored bytes, or null if another member has stored this backup. */
-  async upload(
-    task: JobParams & { readonly path: string; readonly server?: ServerSettings },
-  ): Promise<number | null> {
+  /** `storedBytes` is null if another member has stored this backup. `damaged` names a file. */
+  async upload(task: JobParams & Omit<Upload, "onPart">): Promise<
+    { storedBytes: number | null; isChecked: boolean } | { damaged: string }
+  > {
     let bytesDone = 0;
-    const record = await uploadBackup(await this.#open(task.repository, true), {
-      ...task,
-      onPart: (bytes) =>
-        this.#emit({ step: "upload", bytesDone: bytesDone += bytes, bytesTotal: null }),
-    });
-    return record?.parts.reduce((sum, { bytes }) => sum + bytes, 0) ?? null;
+    const onPart = (bytes: number) =>
+      this.#emit({ step: "upload", bytesDone: bytesDone += bytes, bytesTotal: null });
+    const repository = await this.#open(task.repository, true);
+    try {
+      const { record, isChecked } = await uploadBackup(repository, { ...task, onPart }, {
+        signal: this.#signal,
+        report: (report) => this.#emit({ report }),
+        progress: (progress) => this.#emit({ step: "upload", ...progress }),
+      });
+      return { storedBytes: record === null ? null : bytesDone, isChecked };
+    } catch (error) {
+      if (error instanceof DamagedPages) return { damaged: error.file };
+      throw error;
+    }
   }
 
   async drill(task: DrillTask): Promise<Drill> {

@@ -31,6 +31,8 @@ export type RebuildTools = Pick<
 
 /** Agents answer from memory. */
 const statusMs = 2_000;
+export const pagesNotChecked =
+  "warning: page checksums were not checked, because backup.check-pages is off";
 
 /** Implements a rebuild's `Host` port with a running node. */
 export function createRebuildHost(
@@ -62,11 +64,7 @@ export function createRebuildHost(
     inventory: calls.inventory,
     donorTables: calls.tables,
     async checkPages(files, control) {
-      if (!backup.checkPages) {
-        return control.report(
-          "warning: page checksums were not checked, because backup.check-pages is off",
-        );
-      }
+      if (!backup.checkPages) return control.report(pagesNotChecked);
       const { member } = files;
       try {
         const isChecked = await checkPages(files, control);

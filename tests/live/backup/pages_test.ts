@@ -1,6 +1,9 @@
 /** Page checksums in every table format and MySQL series, and in a backup that was stored unchecked. */
 import assert from "node:assert/strict";
 import { checkPages } from "../../../backup/pages.ts";
+import { StreamedPages } from "../../../backup/repository/streamed_pages.ts";
+import { reusedBlocks, throughPrograms } from "../../../backup/repository/streams.ts";
+import { TarReader } from "../../../backup/repository/tar_reader.ts";
 import { runDrill } from "../../../backup/recovery/drill.ts";
 import { listedRanges } from "../../../backup/recovery/ranges.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
@@ -57,6 +60,12 @@ async function checkFormats(mysqld: string, encrypts: boolean): Promise<void> {
   await check(true);
   await sandbox.server.shutdown({ termMs: 120_000 });
   await check();
+  const sound = await streamed(mysqld, dataDirectory, ".");
+  const flagsOf = (table: string) =>
+    new DataView(Deno.readFileSync(`${dataDirectory}/shop/${table}.ibd`).buffer).getUint32(54);
+  for (const table of Object.keys(tables)) {
+    assert.equal(sound.includes(flagsOf(table)), table in formats, table);
+  }
   const places = [
     ...Object.keys(formats).map((table) =>
       [table, table === "zipped" ? 6 * 4_096 + 512 : undefined, 0x5a] as const
@@ -70,6 +79,7 @@ async function checkFormats(mysqld: string, encrypts: boolean): Promise<void> {
       new RegExp(`damaged InnoDB page in shop/${table}.ibd`),
       `${table} ${offset} ${byte}`,
     );
+    assert.ok(!(await streamed(mysqld, dataDirectory, "shop")).includes(flagsOf(table)), table);
     if (offset !== 0) await assert.rejects(check(true), new RegExp(`${table}.ibd`));
     repair();
   }
@@ -78,6 +88,19 @@ async function checkFormats(mysqld: string, encrypts: boolean): Promise<void> {
     await run([tool, "--write=innodb", `${dataDirectory}/shop/plain.ibd`], { deadlineMs: 60_000 }),
   );
   await check();
+}
+
+/** The page formats that a stream of these files confirms. */
+async function streamed(mysqld: string, directory: string, name: string) {
+  await using pages = await StreamedPages.open(mysqld);
+  const reader = new TarReader((file) => pages.observe(file));
+  const tar = ["tar", "--create", "--format=gnu", "--file=-", "--directory", directory, name];
+  for await (const chunk of throughPrograms([tar], undefined, reusedBlocks)) {
+    reader.write(chunk);
+    await pages.drained();
+  }
+  assert.equal(reader.state, "ended");
+  return await pages.validFlags();
 }
 
 Deno.test(

@@ -1,7 +1,9 @@
 /** Merging and the indexes, with failures, damage and concurrent readers. */
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { listedRanges } from "../../../backup/recovery/ranges.ts";
+import { copied } from "../../../backup/repository/streams.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { backupSchema } from "../../../backup/repository/records.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
@@ -154,13 +156,12 @@ Deno.test("a repeated download fetches only the parts that its cache lacks", asy
   );
   const repository = await archive.open();
   const download = () =>
-    repository.downloadInto(["tee", `${cache}/out`], { name: "x", parts, cache }, () => {});
+    Array.fromAsync(copied(repository.downloadLarge({ name: "x", parts, cache }, () => {})));
   s3.intercept = ({ url }, serve) => url.endsWith("2") ? s3Error(403, "AccessDenied") : serve();
   await assert.rejects(download(), /AccessDenied/);
   await Deno.truncate(`${cache}/000001`, 10);
   s3.intercept = ({ url }, serve) => url.endsWith("0") ? s3Error(403, "AccessDenied") : serve();
-  await download();
-  assert.ok(data.equals(await Deno.readFile(`${cache}/out`)));
+  assert.ok(data.equals(Buffer.concat(await download())));
 });
 
 Deno.test("a restore that was interrupted during its download keeps the parts", async () => {

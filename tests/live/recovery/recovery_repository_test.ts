@@ -2,11 +2,19 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
+import { copyFiles, openManifest } from "../../../backup/local/backup_files.ts";
+import { backupName } from "../../../backup/local/directory.ts";
+import { downloadBackup, uploadBackup } from "../../../backup/repository/backups.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { maintain } from "../../../backup/archive/maintenance.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { type RepositoryOptions, settingsOf } from "../../../backup/repository/settings.ts";
-import { mapAhead } from "../../../backup/repository/streams.ts";
+import {
+  copied,
+  mapAhead,
+  reusedBlocks,
+  throughPrograms,
+} from "../../../backup/repository/streams.ts";
 import { program } from "../../../lab/checkout.ts";
 import { run } from "../../../lib/process.ts";
 import { findS3Server, S3Server } from "../../../lab/s3_server.ts";
@@ -167,7 +175,7 @@ Deno.test({
 async function withoutZstd(options: RepositoryOptions): Promise<void> {
   using directory = new TemporaryDirectory();
   const { path } = directory;
-  await shell(`cd ${path}; mkdir bin repository; ln -s $(command -v cat tee) bin`, "");
+  await shell(`cd ${path}; mkdir bin repository; ln -s $(command -v cat) bin`, "");
   await Deno.writeFile(`${path}/it's in`, data);
   const repository = await Repository.open(settingsOf({ ...options, url: `${path}/repository` }), {
     create: true,
@@ -176,14 +184,17 @@ async function withoutZstd(options: RepositoryOptions): Promise<void> {
   try {
     for (const [writing, reading] of [[usual, `${path}/bin`], [`${path}/bin`, usual]] as const) {
       Deno.env.set("PATH", writing);
-      const parts = await repository.uploadOutput("x/data", ["cat", `${path}/it's in`], () => {});
-      await assert.rejects(
-        repository.uploadOutput("x/none", ["cat", `${path}/none`], () => {}),
-        /cat.* failed/,
-      );
+      const upload = (name: string) =>
+        repository.uploadLarge(
+          "x/data",
+          throughPrograms([["cat", `${path}/${name}`]], undefined, reusedBlocks),
+          () => {},
+        );
+      await assert.rejects(upload("none"), /cat.* failed/);
+      const parts = await upload("it's in");
       Deno.env.set("PATH", reading);
-      await repository.downloadInto(["tee", `${path}/out`], { name: "x/data", parts }, () => {});
-      assert.ok(data.equals(await Deno.readFile(`${path}/out`)));
+      const chunks = repository.downloadLarge({ name: "x/data", parts }, () => {});
+      assert.ok(data.equals(Buffer.concat(await Array.fromAsync(copied(chunks)))));
     }
   } finally {
     Deno.env.set("PATH", usual);
@@ -234,3 +245,49 @@ async function markDamage(repository: Repository, options: RepositoryOptions): P
   assert.deepEqual(await keysIn(repository, "binlog/"), objects);
   await plan(repository, latest);
 }
+
+Deno.test(
+  skippable(
+    "a backup is one ordinary tar file, with the checksum of every file",
+    whyMissing("zstd"),
+  ),
+  async () => {
+    using directory = new TemporaryDirectory();
+    const { path } = directory;
+    const long = `${"é".repeat(70)}/${"a b".repeat(60)}`;
+    const sizes = { empty: 0, block: 512, odd: 513, [long]: 2 ** 20 - 1_024, large: data.length };
+    await shell(
+      `cd ${path}; mkdir -p in/data/none in/data/${"é".repeat(70)} repository out stock to`,
+      "",
+    );
+    for (const [name, bytes] of Object.entries(sizes)) {
+      await Deno.writeFile(`${path}/in/data/${name}`, data.subarray(0, bytes));
+    }
+    const location = { kind: "directory", path: `${path}/repository` } as const;
+    const repository = await Repository.open({ location, keyFile: null, bytesPerSecond: 0 }, {
+      create: true,
+    });
+    const now = new Date().toISOString();
+    const facts = {
+      format: 1,
+      method: "clone",
+      serverVersion: "8.4.0",
+      source: "a",
+      gtids: "",
+      startedAt: now,
+      endedAt: now,
+    } as const;
+    const upload = { name: backupName(new Date()), history: 1, onPart() {} };
+    const control = { signal: new AbortController().signal, report() {}, progress() {} };
+    await uploadBackup(repository, { ...upload, path: `${path}/in`, facts }, control);
+    await downloadBackup(repository, { ...upload, into: `${path}/out` });
+    await shell(
+      `cd ${path}; cat repository/backups/*/data.tar.zst.* | zstd -d | tar -x -C stock && diff -r in out && diff -r in stock`,
+      "",
+    );
+    const backup = `${path}/out`;
+    // This compares each file with the result of sha256sum.
+    const copy = { backup, to: `${path}/to`, manifest: await openManifest(backup) };
+    assert.equal(await copyFiles(copy, control), Object.keys(sizes).length);
+  },
+);
