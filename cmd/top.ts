@@ -1,12 +1,11 @@
 /** `xenon top`: live status and events. Works on any member, even if the local agent is down. */
 import { askHistory } from "../agent/shared/cluster/history.ts";
-import { assessCluster } from "../agent/shared/cluster/verdict.ts";
 import { type Change, lastChange } from "../agent/shared/cluster/changes.ts";
 import { describeChange, joinLines, oneLine, statusMessage } from "../agent/shared/cluster/text.ts";
 import type { Gathered, Unanswered } from "../agent/shared/cluster/gather.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { gatherAnywhere } from "./calls/gather.ts";
-import { nodeLines } from "./cluster/brief.ts";
+import { overviewLines } from "./cluster/brief.ts";
 import { command } from "./command.ts";
 import { success } from "./exit.ts";
 import { wrap } from "./output/blocks.ts";
@@ -42,8 +41,8 @@ export const topCommand = command({
   },
 });
 
-/** With three nodes, the screen then fits 24 rows. */
-const eventsMax = 8;
+/** With three healthy nodes, the screen then fits 24 rows. */
+const eventsMax = 7;
 
 /** Remembers each node's status message, and lists changes as events. */
 export class TopView {
@@ -69,10 +68,8 @@ export class TopView {
     return joinLines([
       `${timeOf(date)}  press q to quit`,
       "",
-      ...wrap(assessCluster(gathered).message, columns),
-      ...estimate,
-      "",
-      ...nodeLines(gathered, columns),
+      ...overviewLines(gathered, columns),
+      ...estimate.length === 0 ? [] : ["", ...estimate],
       ...change,
       ...events.length === 0 ? [] : ["", ...events],
     ]);

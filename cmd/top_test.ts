@@ -35,13 +35,16 @@ Deno.test("top shows the primary and changed status messages", async () => {
     before,
     `15:58:00Z  press q to quit
 
-${leader} is the primary and writable. 3/3 voters healthy; tolerates 1
-failure.
-Expected write downtime if ${leader} fails now: about 1.4 s
+${leader} is the primary and writable.
+3/3 voters healthy; tolerates 1 failure.
+
+Primary:    ${leader}, MySQL at 192.168.0.155:5001
 
   LEADER    ${leader}  writable
   FOLLOWER  ${first}  caught up
   FOLLOWER  ${second}  caught up
+
+Expected write downtime if ${leader} fails now: about 1.4 s
 `,
   );
   assert.match(after, /^15:58:01Z[^]*\n! UNKNOWN +192.168.0.155:8801 /);

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { stripVTControlCharacters } from "node:util";
 import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "./fakes/cluster.ts";
+import { degradedClusters } from "./fakes/degraded.ts";
 import { createFakePages } from "./fakes/pages.ts";
 import { createFakeScreen } from "./fakes/screen.ts";
 import { createFakeEnvironment } from "./fakes/environment.ts";
@@ -104,6 +105,14 @@ Deno.test("cluster status names the nodes to bring back if the majority is lost"
     "cluster_status_lost.txt",
     `${table}\n${await printed("cluster status -o brief", changes)}`,
   );
+});
+
+Deno.test("xenon status shows each problem once, worst first", async () => {
+  const texts = [];
+  for (const [title, nodes] of Object.entries(degradedClusters)) {
+    texts.push(`# ${title}\n${await printed("status", nodes, { columns: 80 })}`);
+  }
+  compare("status.txt", texts.join("\n"));
 });
 
 Deno.test("xenon why explains a healthy cluster and a lost majority", async () => {

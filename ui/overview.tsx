@@ -1,4 +1,4 @@
-/** The first page: key figures, what needs attention, and the topology. */
+/** The first page: key figures, the topology, and what needs attention, which can be a long list. */
 import type { ClusterDocument, Warning } from "../agent/shared/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { capitalize, dateTime, duration } from "./format.ts";
@@ -19,12 +19,12 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
   return (
     <>
       <RecentFailover cluster={cluster} />
-      <Warnings warnings={cluster.warnings} />
-      <PendingRestarts cluster={cluster} />
       <Figures cluster={cluster} />
       <Card title="Topology" aside={actions}>
         <Topology cluster={cluster} />
       </Card>
+      <Warnings warnings={cluster.warnings} />
+      <PendingRestarts cluster={cluster} />
       {cluster.jobs.length > 0 && <Jobs title="Running jobs" jobs={cluster.jobs} />}
     </>
   );

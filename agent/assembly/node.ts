@@ -187,7 +187,12 @@ export class Node implements RunningNode {
       cooldown: this.#parts.cooldown(),
       downtime: this.#parts.downtime.now(protocol, this.state),
     });
-    return { ...status, ...this.#parts.standby.status() };
+    const { vip } = this.#services;
+    return {
+      ...status,
+      ...this.#parts.standby.status(),
+      ...vip.address !== "" && { vip: { address: vip.address, held: vip.holds() } },
+    };
   }
 
   leader(): { readonly leader: string; readonly mysql: string; readonly term: number } | null {

@@ -1,4 +1,4 @@
-/** `xenon status`, and `cluster status` on a narrow terminal: the verdict, then one line per node with any problem. */
+/** `xenon status`, and `cluster status` on a narrow terminal. */
 import { assessMember } from "../../agent/shared/cluster/assessment.ts";
 import {
   type ClusterView,
@@ -7,19 +7,24 @@ import {
   type StatusResult,
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
-import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
 import {
   joinLines,
-  oneLine,
+  listed,
   repositoryLines,
   standbyLines,
 } from "../../agent/shared/cluster/text.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
-import { verdictMessage } from "../../agent/shared/cluster/verdict.ts";
+import {
+  assessWrites,
+  describePause,
+  describeSchedule,
+} from "../../agent/shared/cluster/verdict.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
 import { zoneLines } from "../../agent/shared/cluster/explain.ts";
+import { unprotected } from "../../agent/shared/cluster/prediction.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
+import { problemLines } from "./problem_list.ts";
 import { wrap } from "../output/blocks.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
@@ -33,24 +38,81 @@ const jobLabels: Readonly<Record<string, string>> = {
 };
 
 export function statusBrief(gathered: Gathered, columns: number): string {
-  const below = [
-    ...standbyLines(gathered.view),
+  const { view } = gathered;
+  const notes = [
+    ...view.switchover?.refused === null ? [describeSchedule(view)] : [],
+    ...view.cooldown ? [view.cooldown.sentence] : [],
+    ...standbyLines(view),
     ...zoneLines(gathered),
     ...gathered.nodes.flatMap(readerLines),
-    ...repositoryLines(gathered.view),
+    ...repositoryLines(view),
     ...verificationLines(gathered),
     ...coldLines(gathered),
     ...pendingRestartLines(gathered),
     ...mixedVersionLines(gathered),
-  ].flatMap(
-    (line) => wrap(line, columns),
-  );
+  ].flatMap((line) => wrap(line, columns));
   return joinLines([
-    ...wrap(verdictMessage(gathered), columns),
-    "",
-    ...nodeLines(gathered, columns),
-    ...below,
+    ...overviewLines(gathered, columns),
+    ...notes.length > 0 ? [""] : [],
+    ...notes,
   ]);
+}
+
+/** The verdict, where clients connect, the members and the problems. */
+export function overviewLines(gathered: ClusterView, columns: number): readonly string[] {
+  const hosts = hostNames(gathered);
+  // Several members can share a host.
+  const nameOf = (id: string) => {
+    const host = hosts.get(id);
+    return host && [...hosts.values()].filter((other) => other === host).length === 1 ? host : id;
+  };
+  const { name, summary, outlook = "" } = assessWrites(gathered, nameOf);
+  // The leader then describes the problem instead of counting voters.
+  const isUnsafe = gathered.view?.margin.reasons.some(({ name }) => unprotected.has(name));
+  const verdict = [
+    describePause(gathered.nodes),
+    summary,
+    isUnsafe ? "A FAILOVER MAY LOSE WRITES" : outlook,
+  ];
+  return [
+    ...verdict.flatMap((line) => line === "" ? [] : wrap(`${line}.`, columns)),
+    "",
+    ...addressLines(gathered, nameOf),
+    ...nodeLines(gathered, hosts, columns),
+    ...problemLines(gathered, { verdict: name, nameOf, columns }),
+  ];
+}
+
+/** By id. The others remember the name of an unreachable member. */
+function hostNames(gathered: ClusterView): ReadonlyMap<string, string> {
+  const { nodes } = withLocalNode(gathered);
+  const known = statusesOf(nodes).map(({ names }) => names?.members);
+  return new Map(nodes.map((node) => {
+    const own = "ok" in node ? node.ok.names?.host : undefined;
+    return [node.id, own ?? known.map((names) => names?.[node.id]).find(Boolean) ?? ""];
+  }));
+}
+
+function addressLines({ nodes, view }: ClusterView, nameOf: (id: string) => string) {
+  if (!view?.cluster) return [];
+  const statuses = statusesOf(nodes);
+  const reported = statuses.map(({ leader }) => leader)
+    .find((id) => nodes.some((node) => node.id === id && "failed" in node));
+  const primary = view.role === "LEADER"
+    ? `${nameOf(view.id)}, MySQL at ${view.mysql.endpoint}`
+    : reported === undefined
+    ? "none known"
+    : `${nameOf(reported)}, unreachable`;
+  const address = statuses.find(({ vip }) => vip)?.vip?.address;
+  const holders = statuses.filter(({ vip }) => vip?.held).map(({ id }) => nameOf(id));
+  // Agents up to 0.5.0 do not report it.
+  const allTell = nodes.every((node) => "ok" in node && (node.ok.vip || node.id === view.witness));
+  const where = holders.length > 0
+    ? `on ${listed(holders, "and")}`
+    : allTell
+    ? "ON NO HOST"
+    : "host unknown";
+  return [`Primary:    ${primary}`, ...address ? [`Virtual IP: ${address}, ${where}`] : [], ""];
 }
 
 /** Empty if all reachable agents have the same version. */
@@ -61,17 +123,20 @@ export function mixedVersionLines({ nodes }: Gathered): readonly string[] {
 }
 
 /** The leader first, then unhealthy nodes, then the rest. */
-export function nodeLines(gathered: ClusterView, columns: number): readonly string[] {
+function nodeLines(gathered: ClusterView, hosts: ReadonlyMap<string, string>, columns: number) {
   const { nodes } = withLocalNode(gathered);
   const shown = nodes.map((node) => {
     const flagged = assessMember(gathered, node).advice.length > 0;
     return { node, flagged, rank: isLeader(node) ? 0 : flagged ? 1 : 2 };
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
+  const hostWidth = Math.max(...[...hosts.values()].map((host) => host.length));
   return shown.flatMap(({ node, flagged }) => {
     const { role, state } = labelsOf(node, gathered);
-    const line = `${flagged ? "!" : " "} ${role.padEnd(9)} ${node.id.padEnd(idWidth)}  ${state}`;
-    return [line, ...(flagged ? wrap(reasonOf(node, gathered), columns, "    ") : [])];
+    const host = hostWidth === 0 ? "" : `${(hosts.get(node.id) ?? "").padEnd(hostWidth)}  `;
+    const member = `${flagged ? "!" : " "} ${role.padEnd(9)} ${host}${node.id}`;
+    const line = `${member}${" ".repeat(idWidth - node.id.length)}  ${state}`;
+    return line.length <= columns ? [line] : [member, ...wrap(state, columns, "    ")];
   });
 }
 
@@ -110,9 +175,4 @@ function labelsOf(
 
 function isUp(node: StatusResult | undefined): boolean {
   return node !== undefined && "ok" in node && node.ok.mysql.state === "ALIVE";
-}
-
-function reasonOf(node: StatusResult, gathered: ClusterView): string {
-  if ("ok" in node) return statusWithConditions(node, gathered);
-  return oneLine(node.failed.message).replace(`Node ${node.id} `, "");
 }

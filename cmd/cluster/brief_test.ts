@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import type { StatusResult } from "../../agent/shared/cluster/gather.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
-import { nodeLines } from "./brief.ts";
+import { overviewLines } from "./brief.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
 
 function lineOf(status: NodeStatus, source: StatusResult): string {
   const nodes = [source, { id: replica, ok: status } as const];
-  return nodeLines({ nodes, view: status }, 200).find((line) =>
+  return overviewLines({ nodes, view: status }, 200).find((line) =>
     line.includes(`FOLLOWER  ${replica}`)
   ) ?? "";
 }
@@ -26,4 +26,27 @@ Deno.test("a replica is shown as caught up only with recent data and a reachable
     lineOf({ ...status, mysql: { ...status.mysql, secondsBehind: "" } }, up),
     /lag unknown$/,
   );
+});
+
+function overviewOf(changes: (id: string) => Partial<NodeStatus>): string {
+  const nodes = guideNodes.map((id) => ({ id, ok: statusOf(id, changes(id)) }));
+  return overviewLines({ nodes, view: statusOf(primary, changes(primary)) }, 200).join("\n");
+}
+
+Deno.test("members that share a host are named by their addresses", () => {
+  const shown = overviewOf(() => ({ names: { cluster: "", host: "laptop" } }));
+  assert.ok(shown.startsWith(`${primary} is the primary`), shown);
+});
+
+Deno.test("the virtual IP is not reported as lost if an older agent may have it", () => {
+  const vip = { address: "10.0.0.100", held: false };
+  assert.match(overviewOf(() => ({ vip })), /ON NO HOST/);
+  assert.doesNotMatch(overviewOf((id) => id === primary ? {} : { vip }), /ON NO HOST/);
+  assert.doesNotMatch(overviewOf(() => ({})), /Virtual IP/);
+});
+
+Deno.test("a health warning of a newer agent is shown once", () => {
+  const troubles = [{ name: "future_check", sentence: "something new is wrong" }];
+  const shown = overviewOf(() => ({ troubles, sentence: "something new is wrong" }));
+  assert.equal(shown.match(/something new/g)?.length, 1, shown);
 });

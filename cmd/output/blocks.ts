@@ -54,8 +54,19 @@ function pack(cells: readonly Named[], columns: number, tint: Tint): readonly st
 
 /** Word-wraps text and indents every line. */
 export function wrap(text: string, columns: number, indent = ""): readonly string[] {
+  return fill(wordsOf(text), columns, indent);
+}
+
+/** `command` is never broken across lines, so that it can be copied. */
+export function wordsOf(text: string, command = ""): readonly string[] {
+  const whole = command === "" ? "" : `\\S*${RegExp.escape(command)}\\S*|`;
+  return text.match(new RegExp(`${whole}\\S+`, "g")) ?? [];
+}
+
+/** Puts as many words on each line as fit. */
+export function fill(words: readonly string[], columns: number, indent: string): readonly string[] {
   const lines: string[] = [];
-  for (const word of text.split(/\s+/).filter((part) => part !== "")) {
+  for (const word of words) {
     const longer = `${lines.at(-1)} ${word}`;
     if (lines.length > 0 && displayWidth(longer) <= columns) lines[lines.length - 1] = longer;
     else lines.push(indent + word);

@@ -151,6 +151,8 @@ export const nodeStatusSchema = v.object({
     /** The last known host names of the other members, by id. */
     members: v.exactOptional(v.record(v.string(), name)),
   })),
+  /** The virtual IP, and whether this host has it; absent without one. */
+  vip: v.exactOptional(v.object({ address: name, held: v.boolean() })),
   /** The changed configuration keys that need a restart of the agent; absent if there are none. */
   pendingSettings: v.exactOptional(v.pipe(v.array(name), v.readonly())),
   role: v.picklist(roles),

@@ -31,9 +31,7 @@ export function assessWithAdvice(
   const verdict = assessCluster(gathered);
   const all = [
     ...gathered.nodes.flatMap((node) => assessMember(gathered, node).advice),
-    ...tooFewVoters(gathered),
-    ...zoneAdvice(gathered),
-    ...failedSwitchover(gathered),
+    ...clusterAdvice(gathered),
   ];
   const outage = outageAdvice(gathered, verdict);
   const isNew = ({ node, name }: Advice) =>
@@ -59,6 +57,11 @@ export function assessMember(
   if (advice.length === 0) return { rating: rating(cluster ? "ok" : "neutral", label), advice };
   const concern = troubles.length > 0 ? "with a warning" : "not ready for a failover";
   return { rating: rating("warn", `${label}, ${concern}`), advice };
+}
+
+/** The advice that concerns no single member, apart from an outage. */
+export function clusterAdvice(gathered: ClusterView): readonly Advice[] {
+  return [...tooFewVoters(gathered), ...zoneAdvice(gathered), ...failedSwitchover(gathered)];
 }
 
 function tooFewVoters({ view }: ClusterView): readonly Advice[] {

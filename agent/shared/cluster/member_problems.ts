@@ -21,8 +21,8 @@ import { fromReleased } from "../../base/schemas/released_keys.ts";
 export interface Problem extends Omit<Advice, "node"> {
   /** Replaces the member's usual state, such as "Read-only", in its rating. */
   readonly state?: readonly [level: "warn" | "bad", label: string];
-  /** When to run a command that cannot run now. */
-  readonly deferred?: string;
+  /** For a command that cannot run now: the message without its condition, and when to run it. */
+  readonly deferred?: { readonly message: string; readonly fix: string; readonly when: string };
 }
 
 export const lagWarningSeconds = 10;
@@ -162,7 +162,8 @@ function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
 /** A command that cannot run now is not offered, and the message names its condition. */
 function whenPossible(problem: Problem, status: NodeStatus, cluster: Gathered): Problem {
   const { fix, ...rest } = problem;
-  const condition = fix === undefined ? null : precondition(fix, status, cluster);
+  if (fix === undefined) return problem;
+  const condition = precondition(fix, status, cluster);
   if (condition === null) return problem;
   // These messages name the lack of another primary themselves.
   const complete = ["diverged", "server_crashing"].includes(problem.name) &&
@@ -170,14 +171,14 @@ function whenPossible(problem: Problem, status: NodeStatus, cluster: Gathered): 
   if (complete) return rest;
   return {
     ...rest,
-    deferred: `run "${fix}" only ${condition}`,
+    deferred: { message: rest.message, fix, when: `run "${fix}" only ${condition}` },
     message: `${condition}: ${rest.message}`,
   };
 }
 
 /** A node's status message knows nothing of the other members, so its advice may have to wait. */
 export function statusWithConditions(node: StatusResult, cluster: ClusterView): string {
-  const deferred = problemsOf(node, cluster).flatMap((problem) => problem.deferred ?? []);
+  const deferred = problemsOf(node, cluster).flatMap((problem) => problem.deferred?.when ?? []);
   return [statusMessage(node), ...new Set(deferred)].join("; ");
 }
 
@@ -203,7 +204,10 @@ function serverProblem({ id, witness, role, mysql, mysqld }: NodeStatus): Sympto
 
 function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
   const { id, cluster, role, mysql, errant } = status;
-  const own = oneLine(status.sentence);
+  // The status message also lists the health warnings, which are problems of their own.
+  const own = status.troubles.length > 0
+    ? "see the node's status message"
+    : oneLine(status.sentence);
   if (cluster === null) return null;
   if (role === "LEADER" && id === view.id) {
     const blocked = ["bad", "Commits are blocked"] as const;

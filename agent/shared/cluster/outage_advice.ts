@@ -17,7 +17,10 @@ import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
 
 /** Empty while a primary can commit, or is about to be elected. */
-export function outageAdvice(cluster: ClusterView, { name }: Verdict): readonly Advice[] {
+export function outageAdvice(
+  cluster: ClusterView,
+  { name }: Pick<Verdict, "name">,
+): readonly Advice[] {
   if (cluster.view === null || cluster.view.cluster === null || name === "leader_silent") return [];
   const { view, nodes } = cluster;
   if (view.role === "LEADER" && !isFailingPromotion(view)) {

@@ -246,7 +246,7 @@ export interface ZoneLoss extends Omit<Loss, "node"> {
 }
 
 /** The reasons for which a commit may be confirmed before a member has received it. */
-const unprotected = new Set(["semi_sync_loose", "outsider_acknowledges"]);
+export const unprotected = new Set(["semi_sync_loose", "outsider_acknowledges"]);
 
 /** Empty without zones, and if writes are down already. */
 export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {

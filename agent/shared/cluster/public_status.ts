@@ -61,6 +61,7 @@ export function redactStatus(status: NodeStatus): NodeStatus {
     ...pick(status, openKeys),
     ...status.names &&
       { names: { cluster: hide(status.names.cluster), host: hide(status.names.host) } },
+    ...status.vip && { vip: { ...status.vip, address: redacted } },
     ...pause !== undefined && { pause: pause && { ...pause, reason: hide(pause.reason) } },
     ...status.readOnly !== undefined &&
       { readOnly: status.readOnly && { reason: hide(status.readOnly.reason) } },

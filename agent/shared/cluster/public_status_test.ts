@@ -23,6 +23,7 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     pause: { number: 1, leftMs: 1, until: "", reason: text },
     cooldown: null,
     names: { cluster: text, host: text },
+    vip: { address: text, held: true },
     features: [],
     readOnly: { reason: text },
     readOnlyPrimary: true,

@@ -41,25 +41,27 @@ export function verdictMessage(gathered: Gathered): string {
 }
 
 export function assessCluster(gathered: ClusterView): Verdict {
-  const { name, message } = assessWrites(gathered);
+  const { name, summary, outlook = "", warning = "" } = assessWrites(gathered);
   const cooldown = oneLine(gathered.view?.cooldown?.sentence ?? "");
   const parts = [
     describePause(gathered.nodes),
-    message,
+    summary,
+    outlook,
+    warning,
     describeSchedule(gathered.view),
     cooldown.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
   ];
   return { name, message: `${parts.filter((part) => part !== "").join(". ")}.` };
 }
 
-function describePause(nodes: readonly StatusResult[]): string {
+export function describePause(nodes: readonly StatusResult[]): string {
   const pause = pauseOf(nodes);
   if (pause === null) return "";
   const reason = pause.reason === "" ? "" : ` (${oneLine(pause.reason)})`;
   return `FAILOVERS ARE PAUSED until ${timeOf(pause.until)}${reason}`;
 }
 
-function describeSchedule(view: NodeStatus | null): string {
+export function describeSchedule(view: NodeStatus | null): string {
   if (!view?.switchover) return "";
   const { to, at, refused } = view.switchover;
   const target = to === null ? "" : ` to ${to}`;
@@ -75,47 +77,53 @@ export function pauseOf(nodes: readonly StatusResult[]): NonNullable<NodeStatus[
   return last !== undefined && last.leftMs > 0 ? last : null;
 }
 
-function assessWrites(gathered: ClusterView): Verdict {
+/** The verdict's sentences about writes, without full stops. */
+interface Writes {
+  readonly name: Verdict["name"];
+  readonly summary: string;
+  /** The failure tolerance, or what must happen before writes return. */
+  readonly outlook?: string;
+  /** The health warning that blocks writes. */
+  readonly warning?: string;
+}
+
+/** `nameOf` gives the name by which the reader knows a member. */
+export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id): Writes {
   const { view } = gathered;
   if (view === null) {
-    const message = "No agent is reachable, so the state of the primary is unknown. " +
-      `Check ${listed(gathered.voters, "and")}`;
-    return { name: "nobody_answers", message };
+    const summary = "No agent is reachable, so the state of the primary is unknown";
+    return { name: "nobody_answers", summary, outlook: `Check ${listed(gathered.voters, "and")}` };
   }
+  const node = nameOf(view.id);
   if (view.cluster === null) {
-    const message =
-      `${view.id} is in no cluster: its agent only observes, and there is no failover`;
-    return { name: "no_cluster", message };
+    const summary = `${node} is in no cluster: its agent only observes, and there is no failover`;
+    return { name: "no_cluster", summary };
   }
-  if (view.role !== "LEADER") return withoutLeader(gathered);
+  if (view.role !== "LEADER") return withoutLeader(gathered, nameOf);
   if (hasLostQuorum(view)) {
-    const message = `No quorum: the primary ${view.id} cannot reach enough voters, ` +
+    const summary = `No quorum: the primary ${node} cannot reach enough voters, ` +
       "and is fenced within seconds unless they return";
-    return { name: "majority_silent", message };
+    return { name: "majority_silent", summary };
   }
   if (view.mysqld.overloaded) {
-    const message = `${view.id} is the primary, but its MySQL is overloaded and writes may be slow`;
-    return { name: "writes_wait", message };
+    const summary = `${node} is the primary, but its MySQL is overloaded and writes may be slow`;
+    return { name: "writes_wait", summary };
   }
   const waiting = primaryServesClients(gathered);
   if (waiting !== null) {
     const cause = lacksServers(gathered)
       ? "; too few servers are reachable to acknowledge writes"
       : "";
-    return { name: "leader_opening", message: `Writes are not possible yet: ${waiting}${cause}` };
+    return { name: "leader_opening", summary: `Writes are not possible yet: ${waiting}${cause}` };
   }
+  const tolerance = oneLine(view.margin.sentence);
   if (view.readOnlyPrimary) {
-    return {
-      name: "read_only",
-      message: `${describeReadOnly(view)}. ${oneLine(view.margin.sentence)}`,
-    };
+    return { name: "read_only", summary: describeReadOnly(view, node), outlook: tolerance };
   }
-  const lock = readLockOf(view);
-  if (lock !== null) {
-    return {
-      name: "writes_wait",
-      message: `${view.id} is the primary, but WRITES ARE BLOCKED. ${lock}`,
-    };
+  const warning = readLockOf(view);
+  if (warning !== null) {
+    const summary = `${node} is the primary, but WRITES ARE BLOCKED`;
+    return { name: "writes_wait", summary, warning };
   }
   const blocked = commitsWait(view);
   // A server with a full disk fails writes and otherwise looks healthy.
@@ -127,46 +135,47 @@ function assessWrites(gathered: ClusterView): Verdict {
     "failed" in node && view.voters.includes(node.id) && view.margin.losses > 0 &&
     !view.margin.reasons.some((reason) => reason.node === node.id)
   );
-  const tolerance = `${onlyFromHere ? "As seen from there: " : ""}${oneLine(view.margin.sentence)}`;
-  const message = `${view.id} is the primary${state}. ${tolerance}`;
-  return { name: blocked ? "writes_wait" : "writes_open", message };
+  return {
+    name: blocked ? "writes_wait" : "writes_open",
+    summary: `${node} is the primary${state}`,
+    outlook: `${onlyFromHere ? "As seen from there: " : ""}${tolerance}`,
+  };
 }
 
-function describeReadOnly({ id, readOnly, pause, upstream }: NodeStatus): string {
+function describeReadOnly({ readOnly, pause, upstream }: NodeStatus, node: string): string {
   if (upstream) {
-    return `${id} is the primary of a READ-ONLY STANDBY of ${describeUpstream(upstream)}`;
+    return `${node} is the primary of a READ-ONLY STANDBY of ${describeUpstream(upstream)}`;
   }
   if (!readOnly && pause?.leftMs) {
-    return `${id} is the primary, but REJECTS WRITES because read_only or offline_mode was set by hand. ` +
+    return `${node} is the primary, but REJECTS WRITES because read_only or offline_mode was set by hand. ` +
       'To avoid a failover when the pause ends, undo that or run "xenon cluster read-only"';
   }
   const reason = readOnly?.reason ? ` (${oneLine(readOnly.reason)})` : "";
   const next = readOnly?.replacedBy === undefined
     ? ' until "xenon cluster read-write"'
     : '; "xenon cluster follow" makes it a standby';
-  return `${id} is the primary, and THE CLUSTER IS READ-ONLY${reason}${next}`;
+  return `${node} is the primary, and THE CLUSTER IS READ-ONLY${reason}${next}`;
 }
 
 /** Distinguishes a lost quorum from an election in progress, which no single node can do. */
-function withoutLeader(gathered: Gathered): Verdict {
+function withoutLeader(gathered: Gathered, nameOf: (id: string) => string): Writes {
   const { nodes, view: { voters, quorum } } = gathered;
   // Followers forget a leader whose heartbeats stop, so this one may be unreachable only from here.
   const followed = nodes.filter((node) => "failed" in node).find(({ id }) =>
     statusesOf(nodes).some(({ leader }) => leader === id)
   );
   if (followed !== undefined) {
-    const message =
-      `Other members report ${followed.id} as the primary, but it is unreachable from here, ` +
-      "so it may or may not be writable. Check its agent and the network";
-    return { name: "leader_silent", message };
+    const summary = `Other members report ${nameOf(followed.id)} as the primary, ` +
+      "but it is unreachable from here, so it may or may not be writable";
+    return { name: "leader_silent", summary, outlook: "Check its agent and the network" };
   }
   const missing = nodes.filter((node) => "failed" in node && voters.includes(node.id))
-    .map(({ id }) => id);
+    .map(({ id }) => nameOf(id));
   const reachable = voters.length - missing.length;
   const count = `${reachable}/${voters.length} voters reachable`;
   if (reachable >= quorum.q) {
-    const message = `No primary: writes are down. ${count}; ${expectedElection(gathered)}`;
-    return { name: "leader_missing", message };
+    const outlook = `${count}; ${expectedElection(gathered, nameOf)}`;
+    return { name: "leader_missing", summary: "No primary: writes are down", outlook };
   }
   const needed = quorum.q - reachable;
   const which = needed === missing.length
@@ -174,8 +183,8 @@ function withoutLeader(gathered: Gathered): Verdict {
     : needed === 1
     ? listed(missing, "or")
     : `${needed} of ${listed(missing, "and")}`;
-  const message = `No quorum: ${writesWithoutQuorum(gathered)}. ${count}; bring back ${which}`;
-  return { name: "majority_silent", message };
+  const summary = `No quorum: ${writesWithoutQuorum(gathered)}`;
+  return { name: "majority_silent", summary, outlook: `${count}; bring back ${which}` };
 }
 
 /** The unreachable voters may be running, and have a quorum on the other side of a partition. */
@@ -189,11 +198,11 @@ function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): str
   return hidden.length >= quorum.q ? "writes are down as seen from here" : "writes are down";
 }
 
-function expectedElection(gathered: Gathered): string {
+function expectedElection(gathered: Gathered, nameOf: (id: string) => string): string {
   const { winner, chances, votes, needed, interim, uncertain, fetching } = nextLeader(gathered);
   if (winner !== null) {
     const once = interim ? `, once it has received the transactions that only ${interim} has` : "";
-    return `${winner} should be promoted within seconds${once}`;
+    return `${nameOf(winner)} should be promoted within seconds${once}`;
   }
   if (uncertain.length > 0) {
     const absent = gathered.nodes.filter((node) =>
@@ -202,7 +211,7 @@ function expectedElection(gathered: Gathered): string {
     return `none of them provably has every acknowledged write, because ${
       listed(uncertain, "and")
     } ` +
-      `may have lost some. The election also needs ${listed(absent, "and")}`;
+      `may have lost some. The election also needs ${listed(absent.map(nameOf), "and")}`;
   }
   if (votes >= needed && fetching !== undefined) {
     return `${fetching} can be promoted once it has fetched the last writes from another member's logs`;

@@ -13,6 +13,8 @@ const pollsPerReport = 5;
 const coldShare = 0.2;
 /** The same after a load, which would otherwise seem complete. */
 const incompleteShare = 0.05;
+/** A server reads this much from disk within seconds. */
+const negligibleBytes = 16 * 2 ** 20;
 
 /** Returns true if it took so long that the cluster may have changed. */
 export async function warmTarget(
@@ -85,7 +87,9 @@ function describeCold(
 ): string | null {
   const share = (bytes: number) =>
     `${Math.round(100 * bytes / listedBytes)}% of the primary's ${megabytes(listedBytes)}`;
-  if (missingBytes + unmatchedBytes <= shareMin * listedBytes) return null;
+  if (missingBytes + unmatchedBytes <= Math.max(shareMin * listedBytes, negligibleBytes)) {
+    return null;
+  }
   if (missingBytes > Math.min(unmatchedBytes, coldShare * listedBytes)) {
     return `is cold: it lacks ${share(missingBytes)}`;
   }

@@ -198,6 +198,7 @@ async function brokenReplica({ cluster, page, home }: Scene) {
   await source.query(insert, limit);
   await page.getByText("Applier stopped", { exact: true }).waitFor();
   await heading(page, /^Needs attention/);
+  assert.match((await page.locator("h2").allTextContents()).join(), /Topology.*Needs attention/);
   await page.locator(".banner p", { hasText: replica.id }).getByText("Applier stopped").waitFor();
   assert.equal(await page.getByText("applier_stopped").count(), 0);
   await assertAccessible(page, "incident");

@@ -25,7 +25,7 @@ const steps: Steps = {
     );
     const blocked = primary.sql(update);
     await advised(primary, "global_read_lock");
-    assert.match(await primary.xenonOk("status"), /LEADER .* commits are blocked/);
+    assert.match(await primary.xenonOk("status"), /LEADER .*\s+commits are blocked/);
     for (const command of [["switchover", "--dry-run"], ["switchover"]]) {
       const named = new RegExp(`Cannot switch over: .*session ${holder.id} .* KILL ${holder.id};`);
       await assert.rejects(primary.xenonOk(...command), named);

@@ -1,0 +1,154 @@
+/** The problems in `xenon status`: each once, the worst first, with its members and its remedy. */
+import { checks, severityOf } from "../../agent/base/schemas/checks.ts";
+import type { Advice } from "../../agent/shared/cluster/advice.ts";
+import { clusterAdvice } from "../../agent/shared/cluster/assessment.ts";
+import { hasWarning } from "../../agent/shared/cluster/conditions.ts";
+import {
+  type ClusterView,
+  type StatusResult,
+  withLocalNode,
+} from "../../agent/shared/cluster/gather.ts";
+import { type Problem, problemsOf } from "../../agent/shared/cluster/member_problems.ts";
+import { outageAdvice } from "../../agent/shared/cluster/outage_advice.ts";
+import { oneLine } from "../../agent/shared/cluster/text.ts";
+import { describeSchedule, type Verdict } from "../../agent/shared/cluster/verdict.ts";
+import { fill, wordsOf, wrap } from "../output/blocks.ts";
+
+/** The problems that are not checks, by name. Their messages have only the remedy. */
+const titles: Readonly<Record<string, string>> = {
+  agent_gone: "The agent is not running",
+  agent_late: "The agent does not respond",
+  agent_unreachable: "The agent is unreachable",
+  agent_refuses: "The agent refuses this command",
+  disabled: "Disabled by an operator",
+  server_stopped: "MySQL was stopped by an operator",
+  server_stalled: "MySQL is stalled",
+  transactions_extra: "Has transactions that the primary lacks",
+  transactions_skipped: "Lacks transactions that replication skips",
+  transactions_uncertain: "May have lost received transactions",
+  transactions_lost: "Has lost transactions",
+  committed_missing: "Lacks transactions that the former primary committed",
+  replication_held: "Replication was stopped by an operator",
+  replica_delayed: "A delayed replica is not promoted",
+  replica_lagging: "Replication lags",
+  paused: "The pause prevents a failover",
+  state_file_new: "The state file is lost",
+  no_member: "Not a member",
+  member_removed: "Removed from the cluster",
+  left_out: "Evicted by a forced failover",
+  successor_awaited: "No other member can take over",
+  voters_few: "Too few voters",
+  zone_loses_writes: "The loss of a zone can lose writes",
+  switchover_refused: "A scheduled switchover failed",
+};
+
+/** The verdict says the same. */
+const inVerdict = ["writes_wait", "quorum_silent", "election_pending"];
+
+interface Options {
+  readonly verdict: Verdict["name"];
+  readonly nameOf: (id: string) => string;
+  readonly columns: number;
+}
+
+interface Paragraph {
+  /** Empty for the whole cluster. */
+  readonly node: string;
+  readonly text: string;
+  readonly command?: string | undefined;
+}
+
+interface Entry {
+  readonly node: string;
+  readonly title: string;
+  /** Lower is worse. */
+  readonly rank: number;
+  readonly paragraphs: readonly Paragraph[];
+}
+
+/** Empty for a healthy cluster. */
+export function problemLines(gathered: ClusterView, options: Options): readonly string[] {
+  const entries = [
+    ...withLocalNode(gathered).nodes.flatMap((node) =>
+      problemsOf(node, gathered).filter(({ name }) => !inVerdict.includes(name))
+        .map((problem) => memberEntry(node, problem, node.id === gathered.view?.leader))
+    ),
+    ...clusterAdvice(gathered).map((advice) => clusterEntry(advice, gathered)),
+  ].sort((one, other) => one.rank - other.rank);
+  const problems = [...Map.groupBy(entries, ({ title }) => title).values()]
+    .flatMap((group, at) => groupLines(group, `${at + 1}.`.padEnd(3), options));
+  // A host is replaced only after the outage.
+  const steps = outageAdvice(gathered, { name: options.verdict })
+    .filter(({ name }) => name !== "host_replacement")
+    .flatMap(({ node, message, fix }) => {
+      const text = `On ${options.nameOf(node)}, ${message}`;
+      return hanging("-  ", wordsOf(text, fix), options.columns);
+    });
+  const lines = [
+    ...problems.length > 0 ? ["", "Problems, worst first", ...problems] : [],
+    ...steps.length > 0 ? ["", "If that does not restore writes", ...steps] : [],
+  ];
+  const more = '"xenon why" adds the status messages, and what the next failure would do.';
+  return lines.length === 0 ? [] : [...lines, "", ...wrap(more, options.columns)];
+}
+
+function memberEntry(member: StatusResult, problem: Problem, isPrimary: boolean): Entry {
+  const [{ id: node }, { name, state, deferred }] = [member, problem];
+  const isWarning = "ok" in member && hasWarning(member.ok, name);
+  const check = Object.entries(checks).find(([key]) => key === name)?.[1][1];
+  const command = deferred?.fix ?? problem.fix ?? problem.sql;
+  const texts = [
+    isWarning ? "" : causeOf(member, name),
+    deferred?.message ?? problem.message,
+    deferred?.when ?? "",
+  ];
+  // A check that is only a warning does not affect the next failover.
+  const level = state?.[0] === "bad" ? 0 : !isWarning ? 2 : severityOf(name) === "error" ? 1 : 3;
+  return {
+    node,
+    title: (isWarning ? check : titles[name] ?? state?.[1]) ?? "Not ready for a failover",
+    // A fault of the primary affects clients now.
+    rank: isPrimary && level < 2 ? level - 2 : level,
+    paragraphs: texts.filter(Boolean).map((text) => ({ node, text, command })),
+  };
+}
+
+/** The details that a title lacks, such as a network error or a GTID set. */
+function causeOf(member: StatusResult, name: string): string {
+  if ("failed" in member) return name === "agent_unreachable" ? member.failed.message : "";
+  const { sentence = "", reasons: [reason] = [] } = member.ok.unfit ?? {};
+  const hasDetails = reason?.name === name && Object.keys(reason).length > 1;
+  return hasDetails && name in titles ? sentence : "";
+}
+
+function clusterEntry({ name, message, fix }: Advice, { view }: ClusterView): Entry {
+  const texts = [name === "switchover_refused" ? describeSchedule(view) : "", message];
+  const paragraphs = texts.filter(Boolean).map((text) => ({ node: "", text, command: fix }));
+  return { node: "", title: titles[name] ?? name, rank: 4, paragraphs };
+}
+
+/** A paragraph that applies to only some of the group's members starts with their names. */
+function groupLines(group: readonly Entry[], number: string, { nameOf, columns }: Options) {
+  const namesOf = (list: readonly { readonly node: string }[]) =>
+    [...new Set(list.map(({ node }) => node && nameOf(node)))].join(", ");
+  const all = namesOf(group);
+  const same = [...Map.groupBy(group.flatMap((one) => one.paragraphs), ({ text }) => text)];
+  // The members' own details come before the remedy that they share.
+  const { own = [], shared = [] } = Object.groupBy(
+    same,
+    ([, members]) => namesOf(members) === all ? "shared" : "own",
+  );
+  const paragraphs = [...own, ...shared].flatMap(([text, members]) => {
+    const names = namesOf(members);
+    const words = wordsOf(oneLine(names === all ? text : `${names}: ${text}`), members[0]?.command);
+    return hanging("   - ", words, columns);
+  });
+  const heading = [all, group[0]?.title].filter(Boolean).join(": ");
+  return [...hanging(number, wordsOf(heading), columns), ...paragraphs];
+}
+
+/** Starts with `marker`, and indents the further lines by its width. */
+function hanging(marker: string, words: readonly string[], columns: number): readonly string[] {
+  return fill(words, columns, " ".repeat(marker.length))
+    .map((line, at) => at === 0 ? marker + line.trimStart() : line);
+}

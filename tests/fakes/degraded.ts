@@ -1,0 +1,111 @@
+/** The guide's cluster with host names and a virtual IP, and with typical faults. */
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { type FakeNode, guideNodes, statusOf } from "./cluster.ts";
+
+const [db1 = "", db2 = "", db3 = ""] = guideNodes;
+const members = { [db1]: "db1", [db2]: "db2", [db3]: "db3" };
+
+type Changes = Partial<Omit<NodeStatus, "mysql">> & {
+  readonly mysql?: Partial<NodeStatus["mysql"]>;
+};
+
+function up(id: string, changes: Changes = {}): FakeNode {
+  const status = statusOf(id, {
+    names: { cluster: "", host: members[id] ?? "", members },
+    vip: { address: "192.168.0.100", held: id === db3 },
+    ...changes,
+    mysql: { ...statusOf(id).mysql, ...changes.mysql },
+  });
+  // As in a real status message.
+  const sentence = [status, ...status.troubles].map(({ sentence }) => sentence).join("; ");
+  return { kind: "up", status: { ...status, sentence } };
+}
+
+function cluster(...nodes: readonly FakeNode[]): Readonly<Record<string, FakeNode>> {
+  return Object.fromEntries(nodes.map((node, at) => [guideNodes[at], node]));
+}
+
+function tolerance(sentence: string, reasons: NodeStatus["margin"]["reasons"]): Changes {
+  return { margin: { losses: 0, sentence, reasons } };
+}
+
+const hanging = { kind: "hanging" } as const;
+const keyless = {
+  name: "keyless_tables",
+  sentence: "shop.audit has no primary key, which slows replication: add one",
+};
+const diskFull = (directory: string) => ({
+  name: "disk_nearly_full",
+  sentence: `the disk of "${directory}" is nearly full, and commits stop when it is: ` +
+    "free some space there",
+});
+const applierStopped = {
+  name: "applier_stopped",
+  sentence: "the applier stopped with error 1062 (Duplicate entry '7' for key 'orders.PRIMARY'): " +
+    'rebuild the replica: run "xenon mysql rebuildme" on it',
+  fix: "xenon mysql rebuildme",
+};
+const readLock = {
+  name: "global_read_lock",
+  sentence: "session 81 of backup@localhost holds the global read lock: end it with KILL 81",
+  sql: "KILL 81",
+};
+const noLeader: Changes = {
+  leader: "",
+  ...tolerance("only the leader knows the failure tolerance", []),
+  mysql: { receiverRunning: false, secondsBehind: "" },
+};
+const stopped: Changes = {
+  reasons: [{ name: "server_stopped" }],
+  unfit: { sentence: "MySQL is down", reasons: [{ name: "server_unavailable" }] },
+  mysqld: { running: "NOTRUNNING", monitor: "OFF" },
+  mysql: { state: "DEAD", option: "", receiverRunning: false, applierRunning: false },
+};
+const held = "the applier was stopped by an operator";
+const unsafe = "WRITES ARE NOT SAFE: semi-sync is OFF and must wait for 1; " +
+  'repair it with "xenon raft enablechecksemisync"';
+
+export const degradedClusters = {
+  "healthy": cluster(up(db1), up(db2), up(db3)),
+  "a lost host, a failed applier, and a warning on every member": cluster(
+    up(db1, { troubles: [keyless, applierStopped], mysql: { applierRunning: false } }),
+    hanging,
+    up(db3, {
+      troubles: [keyless],
+      ...tolerance("1/3 voters healthy; no lossless failover is possible now", [
+        { name: "applier_stopped", node: db1 },
+        { name: "silent", node: db2 },
+      ]),
+    }),
+  ),
+  "a read lock, full disks and lag": cluster(
+    up(db1, { troubles: [diskFull("/var/lib/mysql")] }),
+    up(db2, { mysql: { secondsBehind: "340" } }),
+    up(db3, { troubles: [diskFull("/data"), readLock] }),
+  ),
+  "maintenance on both replicas during a pause": cluster(
+    up(db1, stopped),
+    up(db2, {
+      unfit: { sentence: held, reasons: [{ name: "replication_held", cause: held }] },
+      mysql: { receiverRunning: false, applierRunning: false },
+    }),
+    up(db3, {
+      pause: { number: 1, leftMs: 600_000, until: "2026-07-31T16:08:00.000Z", reason: "patching" },
+      mysql: { semiSync: { source: true, replica: false, k: 1, clients: 0 } },
+      ...tolerance("1/3 voters healthy; commits need 1 acknowledgement", [
+        { name: "server_unavailable", node: db1 },
+        { name: "replication_held", node: db2 },
+      ]),
+    }),
+  ),
+  "semi-sync is off, and the virtual IP is lost": cluster(
+    up(db1),
+    up(db2),
+    up(db3, {
+      vip: { address: "192.168.0.100", held: false },
+      ...tolerance(unsafe, [{ name: "semi_sync_loose", node: null }]),
+    }),
+  ),
+  "a failover in progress": cluster(up(db1, noLeader), up(db2, noLeader), hanging),
+  "no quorum": cluster(up(db1, noLeader), hanging, hanging),
+};
