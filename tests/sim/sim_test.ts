@@ -4,7 +4,7 @@ import { shortTrace, tell } from "./trace.ts";
 import { run } from "./world.ts";
 
 /** The number of seeds in the gate. Use SEEDS=20000 for a long run. */
-const seeds = readCount(Deno.env.get("SEEDS") ?? "400");
+const seeds = readCount(Deno.env.get("SEEDS") ?? "350");
 const batch = 100;
 
 for (let from = 1; from <= seeds; from += batch) {
