@@ -93,33 +93,40 @@ export class DamagedPages extends Error {
   }
 }
 
-/** The donor's activity or failure ended a copy. `retry` is the donor for the next attempt. */
+/**
+ * The donor's activity or failure ended a copy. `retry` is the donor for the next attempt; with "any",
+ * one that has recovered may be selected again.
+ */
 export class CopyInterrupted extends Error {
-  constructor(message: string, readonly retry: "same" | "other") {
+  constructor(message: string, readonly retry: "same" | "other" | "any") {
     super(message);
   }
 }
 
 /** Decides which failed copies of one job are repeated. */
 export class CopyRetries {
-  /** The donors that were given up, with their errors. */
-  readonly failed = new Map<string, string>();
+  /** The last error of each donor. */
+  readonly errors = new Map<string, string>();
+  /** The donors that were given up. */
+  readonly excluded = new Set<string>();
   #repeated = false;
 
   /** `named`: the operator chose this donor. */
   constructor(readonly named: boolean) {}
 
-  /** Returns the donor of the next attempt, or throws the error. */
-  after(error: unknown, donor: string): "same" | "other" {
-    if (error instanceof CopyInterrupted && error.retry === "same") {
+  /** Whether the next attempt keeps the donor, or selects one. Otherwise throws the error. */
+  after(error: unknown, donor: string): "same" | "select" {
+    const retry = error instanceof CopyInterrupted ? error.retry : "other";
+    if (retry === "same") {
       if (this.#repeated) throw error;
       this.#repeated = true;
       return "same";
     }
     const isDonorFault = error instanceof DamagedPages || error instanceof CopyInterrupted;
     if (!isDonorFault || this.named) throw error;
-    this.failed.set(donor, error.message);
-    return "other";
+    if (retry === "other" || this.errors.has(donor)) this.excluded.add(donor);
+    this.errors.set(donor, error.message);
+    return "select";
   }
 }
 

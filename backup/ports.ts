@@ -72,6 +72,8 @@ export interface LocalNode {
   readonly acknowledges?: boolean;
   /** It has everything that the primary had when the receiver connected. */
   readonly caughtUp: boolean;
+  /** Its applier is stopped or more than a moment behind, without an operator's delay. */
+  readonly lags?: boolean;
   /** The executed plus retrieved GTID set; null while the server does not respond. */
   readonly position: string | null;
   readonly executed: string;

@@ -253,7 +253,7 @@ async function cloneOnce(
     const isLost = error instanceof CopyInterrupted ||
       error instanceof DatabaseError && networkErrors.includes(error.errno) ||
       !await takesConnections(request.donor.mysql, connectMs);
-    throw isLost ? new CopyInterrupted(message, "other") : new Error(message);
+    throw isLost ? new CopyInterrupted(message, "any") : new Error(message);
   } finally {
     watch.abort();
     // Killing the scratch server, which follows, also ends the statement.
@@ -290,9 +290,9 @@ async function monitorProgress(
     const silence = `sent no data for ${Math.round((now - movedAt) / 1_000)} s`;
     const { min, max } = unreachableMs;
     if (now - reachedAt > Math.min(max, Math.max(min, (movedAt - startedAt) / 10))) {
-      throw new CopyInterrupted(`the donor's MySQL server is unreachable and ${silence}`, "other");
+      throw new CopyInterrupted(`the donor's MySQL server is unreachable and ${silence}`, "any");
     }
-    if (now - movedAt > stalledMs) throw new CopyInterrupted(`the donor ${silence}`, "other");
+    if (now - movedAt > stalledMs) throw new CopyInterrupted(`the donor ${silence}`, "any");
   }
 }
 

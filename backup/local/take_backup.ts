@@ -72,7 +72,7 @@ interface Backup {
 export async function takeBackup(options: BackupOptions, task: JobTask): Promise<string> {
   if (task.resumed) return await discardInterrupted(options, task);
   for (const retries = new CopyRetries(decodeBackupRequest(task.request).from !== null);;) {
-    const backup = await reserve(options, await choose(options, task, retries.failed));
+    const backup = await reserve(options, await choose(options, task, retries));
     try {
       const done = await make(options, backup, task);
       if (options.store !== undefined) return done;
@@ -149,16 +149,16 @@ async function discardInterrupted(
 async function choose(
   options: BackupOptions,
   task: JobTask,
-  failed: ReadonlyMap<string, string>,
+  { errors, excluded }: CopyRetries,
 ): Promise<Backup> {
   const { host, limits } = options;
   const request = decodeBackupRequest(task.request);
   await task.save({ step: "S1", checkpoint: null });
   const cluster = await host.cluster(request.from);
-  const untried = cluster.members.filter(({ id }) => !failed.has(id));
+  const untried = cluster.members.filter(({ id }) => !excluded.has(id));
   const choice = chooseDonor(untried, { self: host.self, from: request.from });
   const { owner, problems } = await checkDestination(options, request.to);
-  if (choice.kind === "none") throw cannot([...failed.values(), ...choice.problems, ...problems]);
+  if (choice.kind === "none") throw cannot([...errors.values(), ...choice.problems, ...problems]);
   const { id, status } = choice.donor;
   if (status === null) throw cannot([`${id} is not responding`, ...problems]);
   const { mysql, version, executed } = status;

@@ -55,7 +55,7 @@ Deno.test("a lost donor is replaced, unless commits need the old data back", asy
         one.id === "b:1" ? { ...one, status: null } : one
       );
       node.cluster = { ...node.cluster, members };
-      return Promise.reject(new CopyInterrupted("b:1 is gone", "other"));
+      return Promise.reject(new CopyInterrupted("b:1 is gone", "any"));
     };
     return rebuildServer(optionsOf(node, { ...method, copy }), taskOf().task, request);
   };
@@ -76,6 +76,28 @@ Deno.test("a lost donor is replaced, unless commits need the old data back", asy
     quorum: 3,
   };
   assert.equal(await rebuild(spare), "completed OK!");
+});
+
+Deno.test("a donor that has recovered is preferred to the primary once", async () => {
+  const node = new FakeNode();
+  const [method, donors] = [methodOf(node), [] as string[]];
+  const copy: CopyMethod["copy"] = (asked, control) =>
+    donors.push(asked.donor.id) < 3
+      ? Promise.reject(new CopyInterrupted("it restarted", "any"))
+      : method.copy(asked, control);
+  await rebuildServer(optionsOf(node, { ...method, copy }), taskOf().task, rebuildRequest);
+  assert.deepEqual(donors, ["b:1", "b:1", "c:1"]);
+});
+
+Deno.test("the old data stays until the new server has applied its backlog", async () => {
+  const node = new FakeNode();
+  const options = slowly(node, (_, host) => ({
+    local: () => ({ ...host.local(), executed: `${others}:1-5`, lags: true }),
+  }));
+  await assert.rejects(
+    rebuildServer(options, taskOf().task, rebuildRequest),
+    /did not apply what it has received.*the old data is kept/,
+  );
 });
 
 Deno.test("fetching the backlog may take hours, but must not stall", async () => {

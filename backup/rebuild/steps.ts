@@ -236,14 +236,14 @@ async function copy(
 async function withNextDonor(
   run: Run,
   checkpoint: RebuildCheckpoint,
-  { method, retries: { failed } }: { readonly method: CopyMethod; readonly retries: CopyRetries },
+  { method, retries }: { readonly method: CopyMethod; readonly retries: CopyRetries },
 ): Promise<RebuildCheckpoint> {
   const { options: { host, limits }, task } = run;
   const { donor } = checkpoint;
   const cluster = await host.cluster(donor.id);
-  const members = cluster.members.filter(({ id }) => !failed.has(id));
+  const members = cluster.members.filter(({ id }) => !retries.excluded.has(id));
   const choice = chooseDonor(members, { self: host.self, from: null });
-  const errors = [...failed.values()];
+  const errors = [...retries.errors.values()];
   if (choice.kind === "none" || choice.donor.status === null) throw new Error(errors.join("; "));
   // Writes would be down for the whole copy, whereas a rollback brings a replica back at once.
   const isLost = !cluster.members.find(({ id }) => id === donor.id)?.status?.alive;
@@ -255,7 +255,7 @@ async function withNextDonor(
     );
   }
   const { id, status: { mysql, version } } = choice.donor;
-  task.report(`${errors.at(-1)}: trying ${id} (${choice.why})`);
+  task.report(`${retries.errors.get(donor.id)}: trying ${id} (${choice.why})`);
   const suspect = isSuspect(members, id);
   const at = { ...checkpoint, donor: { ...donor, id, mysql, version }, suspect };
   const problems = await method.check(copyRequestOf(at, limits), task);
@@ -414,6 +414,13 @@ async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   task.report("Replicating from the primary");
   await run.record.write(checkpoint, "S17");
   await until(run, "catch up with the primary", ({ caughtUp }) => caughtUp);
+  // The applier is the last test of the copy. Under heavy writes, its lag may never be small.
+  const received = run.options.host.local().position ?? "";
+  await until(
+    run,
+    "apply what it has received",
+    ({ executed, lags }) => !lags || missingFrom(executed, received) === null,
+  );
   task.report("Caught up with the primary");
   await run.record.write(checkpoint, "S18");
 }

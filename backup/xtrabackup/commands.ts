@@ -178,11 +178,6 @@ export function failedOnDdl(output: string): boolean {
   return /An optimized ?\(without redo logging\) DDL/.test(output);
 }
 
-/** Whether this line of the tool's output reports that the server has stopped. */
-export function lostServer(line: string): boolean {
-  return /Lost connection to MySQL server|MySQL server has gone away/.test(line);
-}
-
 /** The file that this line of the tool's output reports as damaged, if any. */
 export function damagedFileIn(line: string): string | undefined {
   return /failed to read page after \d+ retries\. File (.+) seems to be corrupted/.exec(line)

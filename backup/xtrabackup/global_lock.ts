@@ -10,6 +10,7 @@
 import { pause, stopwatch } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Connection } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { integer, type Row, text } from "../../mysql/sql/rows.ts";
 import { type LockStage, longQuerySeconds } from "./commands.ts";
 
@@ -20,7 +21,7 @@ export interface GlobalLockParts {
   /** Gets the description of the session that the copy waits for. */
   readonly onWait: (session: string) => void;
   /** Must stop the tool. */
-  readonly giveUp: (reason: string) => void;
+  readonly giveUp: (reason: string, retry: "other" | "any") => void;
 }
 
 /** The wait for a session lasts as long as the copy has taken so far, within these limits. */
@@ -71,7 +72,7 @@ export class GlobalLock implements AsyncDisposable {
 
   /** Call it before the tool starts. */
   static async open(parts: GlobalLockParts): Promise<GlobalLock> {
-    const gate = new Gate(parts.connect);
+    const gate = new Gate(parts);
     await gate.close();
     return new GlobalLock(parts, gate);
   }
@@ -88,7 +89,7 @@ export class GlobalLock implements AsyncDisposable {
     if (order.indexOf(stage) <= order.indexOf(before)) return;
     this.#stage = stage;
     if (before !== "copying" || stage === "unlocked") return;
-    this.#watching = this.#watch().catch((error) => this.#parts.giveUp(messageOf(error)));
+    this.#watching = this.#watch().catch((error) => this.#parts.giveUp(messageOf(error), "other"));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -188,20 +189,20 @@ function describe(row: Row): string {
 
 /** A statement that uses no table and takes no lock. It is repeated if a query killer ends it. */
 class Gate {
-  readonly #connect: () => Promise<Connection>;
+  readonly #parts: GlobalLockParts;
   #session: Connection | null = null;
   #isWanted = false;
   firstId = 0;
 
-  constructor(connect: () => Promise<Connection>) {
-    this.#connect = connect;
+  constructor(parts: GlobalLockParts) {
+    this.#parts = parts;
   }
 
   async close(): Promise<void> {
     this.#isWanted = true;
     if (this.#session !== null) return;
     await using stack = new AsyncDisposableStack();
-    const session = stack.use(await this.#connect());
+    const session = stack.use(await this.#parts.connect());
     // The process list computes a statement's age from the session's timestamp.
     await session.query(`SET timestamp = UNIX_TIMESTAMP() - ${longQuerySeconds}`, queryLimits);
     if (!this.#isWanted || this.#session !== null) return;
@@ -213,8 +214,15 @@ class Gate {
       this.#session = null;
       session.destroy();
       await pause(pollMs);
+      if (!this.#isWanted) return;
       // Without the gate, the tool's own check and the limits on blocking remain.
-      if (this.#isWanted) await this.close().catch(() => {});
+      await this.close().catch((error) => {
+        if (!(error instanceof DatabaseError) || !["refused", "unreachable"].includes(error.kind)) {
+          return;
+        }
+        // The tool would copy all files before it notices.
+        this.#parts.giveUp("its MySQL server has stopped", "any");
+      });
     };
     session.query(gateSql, { deadlineMs: 1_000 * gateSeconds }).then(repeat, repeat);
   }
@@ -226,7 +234,7 @@ class Gate {
     this.#session = null;
     if (session === null) return;
     session.destroy();
-    await using connection = await this.#connect().catch(() => null);
+    await using connection = await this.#parts.connect().catch(() => null);
     await connection?.query(`KILL ${session.id}`, queryLimits).catch(() => {});
   }
 }

@@ -18,13 +18,13 @@ import {
   sshTargetProblem,
 } from "./ssh.ts";
 import { sendCopy } from "./stream.ts";
+import type { CopyInterrupted } from "../copy_method.ts";
 import { missingGrants } from "../grants.ts";
 import {
   backupCommand,
   damagedFileIn,
   failedOnDdl,
   lockStageIn,
-  lostServer,
   optionFile,
   passedVariables,
   readToolVersion,
@@ -75,8 +75,7 @@ export interface SendOutcome {
   /** Null if everything was sent. */
   readonly reason: string | null;
   readonly bytes: number;
-  /** The donor from which another attempt may succeed. */
-  readonly retry?: "same" | "other";
+  readonly retry?: CopyInterrupted["retry"];
   /** A file with a damaged page, relative to the data directory. */
   readonly damaged?: string;
 }
@@ -188,15 +187,14 @@ export class Sending {
       // MySQL 8 refuses to stop the applier while the tool holds its instance lock.
       pauseApplier: highestIds === null ? null : pauseApplier,
       onWait,
-      giveUp: (reason) => failure.abort({ reason, retry: "other" }),
+      giveUp: (reason, retry) => failure.abort({ reason, retry }),
     });
     Deno.writeTextFileSync(`${workDirectory}/${gateName}`, String(lock.gateId));
-    let [ranDdl, isLost] = [false, false];
+    let ranDdl = false;
     const onLine = (line: string) => {
       const [stage, file] = [lockStageIn(line), damagedFileIn(line)];
       if (stage !== undefined) lock.reached(stage);
       ranDdl ||= failedOnDdl(line);
-      isLost ||= lostServer(line);
       if (file === undefined) return;
       // The tool would copy all other files before it exits.
       const damaged = relative(variables.get("datadir") ?? "", file);
@@ -210,7 +208,7 @@ export class Sending {
     if (failure.signal.aborted) return { ...failure.signal.reason, bytes };
     if (ranDdl) return { reason: `${ddlReason} (${reason})`, bytes, retry: "same" };
     // The agent is stopping, unless the recipient has canceled the copy.
-    return { reason, bytes, ...(isLost || signal.aborted) && { retry: "other" } };
+    return { reason, bytes, ...signal.aborted && { retry: "any" } };
   }
 
   /**

@@ -45,7 +45,7 @@ export const sentSchema = v.variant("state", [
   v.object({
     state: v.literal("failed"),
     because: message,
-    retry: v.exactOptional(v.picklist(["same", "other"])),
+    retry: v.exactOptional(v.picklist(["same", "other", "any"])),
     damaged: v.exactOptional(message),
   }),
 ]);

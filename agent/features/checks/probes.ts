@@ -21,7 +21,7 @@ type Options =
   & LoginProbesOptions
   & MemberProbesOptions
   & BinaryLogCheckOptions
-  & Pick<Context, "date" | "seed">
+  & Pick<Context, "date" | "seed" | "jobs">
   & {
     readonly certificates?: Certificates;
     /** What this host lacks for a promotion. */
@@ -50,7 +50,7 @@ export class HealthProbes {
       const applies = of === "primary" || applyingMsOf(state().server, clock.now()) > 1_000;
       // A server that does not respond is reported elsewhere.
       const found = applies ? await administration.locks(of).catch(() => []) : [];
-      const findings = locks.next(of, found);
+      const findings = locks.next(of, found, options.jobs().backupState === "BACKUPING");
       // The advice is to kill sessions, whose numbers another process gives to others.
       const isCurrent = ({ health, incarnation: now } = state().server) =>
         health !== "dead" && sameRun(incarnation, now);
@@ -89,15 +89,20 @@ function locksOutReplica({ protocol, state }: Options): boolean {
 export class LockCheck {
   #previous: readonly Lock[] = [];
 
-  next(of: "primary" | "applier", found: readonly Lock[]): readonly Finding[] {
+  next(of: "primary" | "applier", found: readonly Lock[], isDonor = false): readonly Finding[] {
     const lasting = lastingLocks(this.#previous, found);
     this.#previous = found;
     const report = (name: Finding["name"], impact: string, kind?: Lock["kind"]) => {
       const locks = lasting.filter((lock) => lock.kind === (kind ?? lock.kind));
       const message = `${describeLocks(locks)}, which blocks ${impact}`;
-      return locks.length === 0
-        ? []
-        : [{ name, message, ...releaseLocks(locks), countsAt: Infinity }];
+      const release = releaseLocks(locks);
+      const remedy = isDonor && locks.some((lock) => lock.kind === "global")
+        ? {
+          fix:
+            `wait if the lock is XtraBackup's, which ends within seconds; otherwise ${release.fix}`,
+        }
+        : release;
+      return locks.length === 0 ? [] : [{ name, message, ...remedy, countsAt: Infinity }];
     };
     return of === "applier" ? report("applier_blocked", "the applier") : [
       ...report("global_read_lock", "all writes", "global"),

@@ -7,7 +7,7 @@ import type { Peers } from "../../base/schemas/calls.ts";
 import { position } from "../../base/schemas/positions.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type CopyControl, DamagedPages } from "../../../backup/copy_method.ts";
-import { canAcknowledge } from "../../shared/cluster/conditions.ts";
+import { canAcknowledge, isDelayed } from "../../shared/cluster/conditions.ts";
 import { candidateOf } from "../../shared/cluster/donor_candidate.ts";
 import { statusOrNull } from "../peer_calls.ts";
 import { type AgentContext, nodeOf, type RunningNode } from "../context.ts";
@@ -92,6 +92,7 @@ function localOf(node: RunningNode): LocalNode {
     acknowledges: canAcknowledge(status),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
       state.durable.uncertain === null,
+    lags: role !== "LEADER" && !isDelayed(status) && !["0", "1"].includes(mysql.secondsBehind),
     position: alive ? formatLine(union(parse(mysql.executed), parse(mysql.received))) : null,
     executed: mysql.executed,
     readPosition: `${mysql.sourceLogFile}:${mysql.sourceLogPosition}`,

@@ -128,7 +128,10 @@ async function copy(
     deadlineMs: callMs,
     errorPrefix,
   });
-  control.report(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
+  control.report(
+    `${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}; if it is the ` +
+      "primary, writes will wait for XtraBackup's lock near the end",
+  );
   try {
     await follow(options, { id, request, control });
     return await tools.verify(target);
@@ -171,7 +174,7 @@ async function follow(
       }
     } else if (clock.now() - heardAt > unresponsiveMsMax) {
       const lost = `the donor's agent ${donor.id} is unreachable or has restarted`;
-      throw new CopyInterrupted(`The transfer failed: ${lost}`, "other");
+      throw new CopyInterrupted(`The transfer failed: ${lost}`, "any");
     }
     await waitUnless(signal, clock, pollEveryMs);
   }

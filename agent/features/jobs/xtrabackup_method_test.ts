@@ -238,7 +238,7 @@ Deno.test("copy() survives a short outage of the donor's agent, but not a long o
     clock.after(unreachableMs, sent.resolve);
     const copying = settled(clock, method.copy(request, control()));
     if (outcome === "done") assert.equal(await copying, copied);
-    else await assert.rejects(copying, { message: /donor:8801 is unreachable/, retry: "other" });
+    else await assert.rejects(copying, { message: /donor:8801 is unreachable/, retry: "any" });
   }
 });
 

@@ -54,11 +54,11 @@ export const donorSteps: Steps = {
     assert.match(outputOf(await rebuild), /ADD INDEX.*An optimized.*: repeating the copy$/m);
     await assertSameShop(cluster);
   },
-  "a donor whose agent is killed during the lock replicates again, and is replaced": async (
+  "a donor whose agent is killed during the lock replicates and sends again": async (
     copies,
   ) => {
     const { cluster } = copies;
-    const { primary, replica, other: donor } = await rolesWithShop(cluster);
+    const { replica, other: donor } = await rolesWithShop(cluster);
     using slow = new DisposableStack();
     slow.use(copies.addOption("--debug-sleep-before-unlock=600000"));
     const stops = receiverStarts(donor);
@@ -78,7 +78,7 @@ export const donorSteps: Steps = {
       !(await donor.host.pids()).some((pid) => commandLineOf(pid).includes("--backup"))
     );
     await donor.startAgent();
-    assert.match(outputOf(await rebuild), new RegExp(`has restarted: trying ${primary.id}`));
+    assert.match(outputOf(await rebuild), new RegExp(`has restarted: trying ${donor.id}`));
     await assertSameShop(cluster);
     assert.doesNotMatch(donor.log(), /An operator stopped/);
   },
@@ -149,6 +149,16 @@ export const rarerDonorSteps: Steps = {
     const said = refusal(await replica.xenon([...rebuildme, "--from", primary.id]));
     assert.match(said, /blocked writes for 10 s .*rolled back to the old data/);
     assert.equal(await copies.cluster.waitHealthy(), primary);
+  },
+  "a crash of the donor's server ends its transfer at once": async (copies) => {
+    const { replica, other: donor } = await rolesWithShop(copies.cluster);
+    using _slow = copies.addOption("--throttle=1");
+    const rebuild = replica.xenon([...rebuildme, "--from", donor.id]);
+    await toolOptions(donor);
+    await donor.signalServer("SIGKILL");
+    assert.match(refusal(await rebuild), /failed: its MySQL server has stopped.*rolled back/);
+    await copies.cluster.waitHealthy();
+    await assertSameShop(copies.cluster);
   },
   "a killed ssh on the donor is named as the cause": async ({ cluster }) => {
     const { replica, other: donor } = await rolesWithShop(cluster);
