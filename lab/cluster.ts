@@ -250,9 +250,9 @@ export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDis
     const states = await this.describe();
     assertSafe(lost === 0, `${lost} acknowledged writes are lost: ${missing}\n${states}`);
     assertSafe(ghosts === 0, `${ghosts} refused writes are present\n${states}`);
-    assertSafe(behind.length === 0, `${behind} did not catch up\n${states}`);
     const nodes = this.nodes.filter(({ mysql }) => checked.includes(mysql));
     if (nodes.length > 1) await assertSameData(nodes);
+    if (behind.length > 0) throw new Deno.errors.TimedOut(`${behind} did not catch up\n${states}`);
   }
 
   /** Kills all processes and removes the directory. Safe to call while `start` is running. */

@@ -95,6 +95,7 @@ export async function isWritable(server: Server): Promise<boolean> {
   return Number(row?.["closed"]) === 0;
 }
 
+/** A timeout is no SafetyError, because load alone can cause it. */
 export async function catchUp(
   source: Server,
   others: readonly Server[],
@@ -110,8 +111,8 @@ export async function catchUp(
       deadlineMs: 1_000 * seconds + connectMs,
       values: [executed, seconds],
     });
-    assertSafe(
-      Number(waited?.["late"]) === 0,
+    if (Number(waited?.["late"]) === 0) continue;
+    throw new Deno.errors.TimedOut(
       `${nameOf(server)} lacks transactions of ${nameOf(source)} after ${seconds} s: ${executed}`,
     );
   }

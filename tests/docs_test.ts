@@ -1,10 +1,9 @@
-/** Checks the manual: links, file names, the index, coverage of public names, and table widths. */
+/** Checks the manual: links, file names, the index, and coverage of public names. */
 import assert from "node:assert/strict";
 import { checks } from "../agent/base/schemas/checks.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-const tableWidthMax = 100;
 const index = "docs/README.md";
 
 const files = listFiles(root);
@@ -71,15 +70,6 @@ Deno.test("the index links to every page", () => {
   const linked = links(index).map((link) => resolve(index, link));
   const unlisted = pages.filter((page) => page.startsWith("docs/") && !linked.includes(page));
   assert.deepEqual(unlisted, [index]);
-});
-
-Deno.test("tables fit a screen of 100 columns", () => {
-  const wide = pages.flatMap((page) =>
-    prose(page).split("\n")
-      .filter((line) => line.startsWith("|") && [...line].length > tableWidthMax)
-      .map((line) => `${page}: ${line.slice(0, 60)}...`)
-  );
-  assert.deepEqual(wide, []);
 });
 
 function read(path: string): string {

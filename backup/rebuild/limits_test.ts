@@ -243,7 +243,10 @@ Deno.test("--discard-old deletes only if two healthy servers have all commits af
         return Promise.resolve({ ...healthy, members });
       };
       const options = { ...slowly(node, () => ({ cluster })), methods: [methodOf(node, "fails")] };
-      await assert.rejects(rebuildServer(options, taskOf().task, { ...discarding, force }));
+      await assert.rejects(
+        rebuildServer(options, taskOf().task, { ...discarding, force }),
+        /nothing was (changed|lost)|Cannot clone b:1/,
+      );
       if (node.data === "old") return assert.deepEqual(filesOf(node), oldFiles);
       deletions++;
       assert.deepEqual({ ...after }, { donor: {}, primary: {}, applied: 11 });

@@ -150,7 +150,7 @@ Deno.test("a restarted agent rolls back an interrupted copy and ends its process
   );
   while (!node.calls.includes("copy")) await Promise.resolve();
   first.abort.abort("agentIsStopping");
-  await assert.rejects(running);
+  await assert.rejects(running, /agentIsStopping/);
   assert.notEqual(node.data, "old", "the agent that ends leaves everything as it is");
   assert.match(first.journal.controlReason ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, first.journal.checkpoint, true);
@@ -171,7 +171,7 @@ Deno.test("a restarted agent resumes once the new data is in place", async () =>
     return Promise.reject(new Error("the agent is gone"));
   };
   const dying = { ...options, host: { ...options.host, executed } };
-  await assert.rejects(rebuildServer(dying, first.task, rebuildRequest));
+  await assert.rejects(rebuildServer(dying, first.task, rebuildRequest), /agentIsStopping/);
   const next = taskOf(undefined, first.journal.checkpoint, true);
   assert.equal(await rebuildServer(optionsOf(node), next.task, rebuildRequest), "completed OK!");
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
@@ -217,7 +217,10 @@ Deno.test("settings fixed at initialization are compared before any file moves",
   const node = new FakeNode();
   node.donorSettings = { lower_case_table_names: "1", innodb_page_size: "16384" };
   const { task, lines } = taskOf();
-  await assert.rejects(rebuildServer(optionsOf(node), task, { ...rebuildRequest, dryRun: true }));
+  await assert.rejects(
+    rebuildServer(optionsOf(node), task, { ...rebuildRequest, dryRun: true }),
+    /Cannot rebuild this node/,
+  );
   const problems = lines.filter((line) => line.startsWith("problem: "));
   assert.equal(problems.length, 1);
   assert.match(

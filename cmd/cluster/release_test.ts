@@ -78,7 +78,7 @@ Deno.test("a release that is interrupted at any call is finished from any member
     for (const local of guideNodes) {
       const agents = new Agents();
       agents.unreachableFrom = call;
-      await assert.rejects(agents.release(primary));
+      await assert.rejects(agents.release(primary), /no answer/);
       agents.unreachableFrom = Infinity;
       await agents.release(local);
       assert.deepEqual([agents.violations, agents.finished.size], [[], 3], `call ${call}`);
@@ -99,7 +99,7 @@ Deno.test("--force finishes an interrupted release without a lost member, and na
   const agents = new Agents();
   for (let call = 0; agents.left.size === 0; call++) {
     agents.unreachableFrom = agents.calls + call;
-    await assert.rejects(agents.release(primary));
+    await assert.rejects(agents.release(primary), /no answer/);
   }
   agents.unreachableFrom = Infinity;
   agents.lost = last;

@@ -7,7 +7,10 @@ Deno.test("failed checks back off, and a new term resets the backoff", async () 
   const sessions = { get: () => Promise.reject(new Error("it is locked")) };
   const keeper = new EventScheduler({ sessions, statementMs: () => 1, now: () => now });
   const keep = async (term: number) => {
-    await assert.rejects(keeper.keep(null as never, { facts: followerFacts, term, account: null }));
+    await assert.rejects(
+      keeper.keep(null as never, { facts: followerFacts, term, account: null }),
+      /it is locked/,
+    );
     asked++;
   };
   for (; now < 3_600_000; now += 1_000) if (keeper.isDue(1)) await keep(1);

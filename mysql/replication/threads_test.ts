@@ -85,7 +85,7 @@ Deno.test("an applier that is first seen stopped beside a running receiver is he
 Deno.test("a STOP of the agent that takes effect late is not taken for an operator's", async () => {
   const replica = running();
   const late = new DatabaseError("late", { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
-  await assert.rejects(replica.threads.track("stopReceiver", () => Promise.reject(late)));
+  await assert.rejects(replica.threads.track("stopReceiver", () => Promise.reject(late)), late);
   replica.poll();
   assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" })));
 });

@@ -282,7 +282,7 @@ Deno.test("a starting agent gives waiting commits a second to be acknowledged", 
 Deno.test("a candidate that never became writable is waited for, and the status says so", async () => {
   const stage = Object.assign(new Stage(), { frozen: true });
   stage.promoting = () => Promise.reject(new Error("Cannot stop the applier"));
-  await assert.rejects(stage.lead());
+  await assert.rejects(stage.lead(), { actual: ["opFailed"] });
   stage.fenced = slow;
   stage.interpreter.interpret({ kind: "fence", op: 2, reason: { name: "agent_stopping" } });
   await settle();
@@ -337,7 +337,7 @@ Deno.test("the next leadership's start command waits for a slow stop command", a
   await settle();
   stage.posted.length = 0;
   const again = stage.lead();
-  await assert.rejects(again, "it is not promoted yet");
+  await assert.rejects(again, { actual: [] }, "it is not promoted yet");
   assert.deepEqual(ran, ["stop begins"]);
   await stage.clock.advance(3_000);
   assert.deepEqual(ran, ["stop begins", "stop ends", "start begins", "start ends"]);
@@ -348,7 +348,7 @@ Deno.test("a failing check command aborts the promotion and makes the node ineli
   const stage = new Stage();
   const reason = { name: "leading_vetoed", cause: "not here (exit code 1)" } as const;
   stage.allowed = () => Promise.reject(new Vetoed(reason));
-  await assert.rejects(stage.lead());
+  await assert.rejects(stage.lead(), { actual: ["opFailed"] });
   assert.deepEqual(stage.kinds, ["opFailed"]);
   assert.deepEqual(stage.ineligible, [reason]);
 });

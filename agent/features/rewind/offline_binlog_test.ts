@@ -55,7 +55,7 @@ Deno.test("if the transactions cannot be saved, nothing is truncated or recorded
   using server = new StoppedServer(fakeBinaryLog({ transactions }));
   Deno.removeSync(`${server.data}/auto.cnf`);
   Deno.mkdirSync(`${server.data}/auto.cnf`);
-  await assert.rejects(cutTail(server.options, `${uuid}:3`));
+  await assert.rejects(cutTail(server.options, `${uuid}:3`), /auto\.cnf/);
   assert.equal(await gtidsIn(server.options), `${uuid}:1-3`);
   assert.deepEqual([...Deno.readDirSync(server.keepIn)], []);
 });

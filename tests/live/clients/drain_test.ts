@@ -63,11 +63,12 @@ async function closesTheRest(cluster: NamespaceCluster): Promise<void> {
   await using reader = await connect(targetOf(cluster, old));
   const read = assert.rejects(
     reader.query("/* report */ SELECT SLEEP(60)", { deadlineMs: 90_000 }),
+    { kind: "lost" },
   );
   outputOf(await old.xenon(switchover));
   assert.equal(await sessionCount(cluster, old), 0);
   await read;
-  await assert.rejects(idle.query("COMMIT", limit));
+  await assert.rejects(idle.query("COMMIT", limit), { kind: "lost" });
 
   // A pool whose host name has not moved yet reconnects to the former primary.
   await using late = await connect(targetOf(cluster, old));

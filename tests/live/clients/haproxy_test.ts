@@ -95,8 +95,8 @@ async function drains({ cluster, write }: Stage): Promise<void> {
 
   assert.equal(await statusOf(old, "/primary"), 503);
   assert.equal(await serverBehind(exporter), oldId);
-  await assert.rejects(serverBehind(locker));
-  await assert.rejects(serverBehind(running));
+  await assert.rejects(serverBehind(locker), { kind: "lost" });
+  await assert.rejects(serverBehind(running), { kind: "lost" });
   const [lock] = await admin.query("SELECT IS_FREE_LOCK('job') AS free", limit);
   assert.equal(Number(lock?.["free"]), 1);
 }

@@ -140,7 +140,7 @@ async function stopsWrites(cluster: NamespaceCluster, primary: ClusterNode): Pro
   const result = JSON.parse(
     await primary.xenonOk("cluster", "read-only", "--reason", "cutover", "-o", "json"),
   );
-  await assert.rejects(xa.query("XA PREPARE 'b'", limits));
+  await assert.rejects(xa.query("XA PREPARE 'b'", limits), { kind: "lost" });
   await assert.rejects(primary.sql(insert), /read-only/);
   await reader.query("SELECT 1", limits);
   assert.match(await primary.xenonOk("status"), /READ-ONLY \(cutover\)/);

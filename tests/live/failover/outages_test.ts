@@ -95,7 +95,7 @@ Deno.test("writes return if only a replica whose applier has failed received the
   const dumps = `SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = '${user}'`;
   for (const { id } of await primary.sql(dumps)) await primary.sql(`KILL ${id}`);
   await cluster.waitFor(async () => (await primary.sql(dumps)).length === 0);
-  const commit = assert.rejects(primary.sql("INSERT shop.t VALUES (2, 0)"));
+  const commit = assert.rejects(primary.sql("INSERT shop.t VALUES (2, 0)"), { kind: "lost" });
   await cluster.waitFor(async () => await received() !== before, "the commit was not received");
   await primary.kill();
   await commit;

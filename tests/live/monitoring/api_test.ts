@@ -7,7 +7,13 @@ import { startCluster } from "../../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import type { AuditEntry } from "../../../agent/base/schemas/auth.ts";
 import { run, succeeded } from "../../../lib/process.ts";
-import { ApiError, type ClusterDocument, createApiClient, createClient } from "../../../mod.ts";
+import {
+  ApiError,
+  type CallError,
+  type ClusterDocument,
+  createApiClient,
+  createClient,
+} from "../../../mod.ts";
 import { Contract, send } from "./api_checks.ts";
 import { assertSameData } from "../../../lab/safety.ts";
 import { noSchedules } from "../recovery/repository_steps.ts";
@@ -119,7 +125,10 @@ async function refusals({ cluster, contract, viewer, operator }: Scene): Promise
   await post(403, "/rpc", { node: agent, method: "jobs.submit", params: { kind: "restore" } });
   await post(200, "/rpc", { node: primary.id, method: "node.ping" });
   using impostor = createClient({ secret: operator });
-  await assert.rejects(impostor.status(agent));
+  await assert.rejects(
+    impostor.status(agent),
+    (error: CallError) => error.failure.kind === "denied",
+  );
   assert.equal(await cluster.primary(), primary);
 }
 

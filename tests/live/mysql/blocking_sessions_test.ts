@@ -81,7 +81,7 @@ async function holdUp(test: Deno.TestContext, [a, b]: Pair, held: Holding): Prom
     for (const sql of held.writes) await write(a, sql);
     const said = await lead([b, a]);
     assert.ok(said.some((one) => held.sentence.test(one)), said.join("; "));
-    await assert.rejects(client.query("SELECT 1", quick), "its session is gone");
+    await assert.rejects(client.query("SELECT 1", quick), { kind: "lost" }, "its session is gone");
     await write(b, `REPLACE INTO lab.t (a, b) VALUES (9, ${term})`);
     // Switch back to the first node, without any locks.
     assert.doesNotMatch((await lead([a, b])).join(), /killed/);

@@ -85,7 +85,7 @@ Deno.test("xenon and a real server agree on GTID sets", async (test) => {
     for (const text of [`${uuids[0]}:9223372036854775807`, `${uuids[0]}:0`, "nonsense"]) {
       assert.throws(() => parse(text), SyntaxError);
       const asked = connection.query("SELECT GTID_SUBSET(?, '')", { deadlineMs, values: [text] });
-      await assert.rejects(asked);
+      await assert.rejects(asked, { code: "ER_MALFORMED_GTID_SET_SPECIFICATION" });
     }
   });
 

@@ -42,7 +42,7 @@ async function testSessions(t: Deno.TestContext, mysqld?: string): Promise<void>
   await t.step("a demotion closes reads with long texts, and later the idle sessions", async () => {
     const [pool, readers] = [await idlePool(), await open(20)];
     const read = `/* ${"é".repeat(2_000)} */ SELECT SLEEP(600), '${"x".repeat(200_000)}'`;
-    const reads = readers.map((one) => assert.rejects(one.query(read, limit)));
+    const reads = readers.map((one) => assert.rejects(one.query(read, limit), { kind: "lost" }));
     await waitFor(async () => await count("STATE = 'User sleep'") === readers.length);
     await demote();
     await using late = (await open(1))[0]!;
@@ -61,7 +61,7 @@ async function testSessions(t: Deno.TestContext, mysqld?: string): Promise<void>
   await t.step("an idle XA transaction does not outlast the demotion", async () => {
     const pool = await idlePool("XA START 'x'");
     await demote();
-    await assert.rejects(pool[0]!.query("XA END 'x'", limit));
+    await assert.rejects(pool[0]!.query("XA END 'x'", limit), { kind: "lost" });
     await closed(pool);
   });
 }

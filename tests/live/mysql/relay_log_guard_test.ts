@@ -78,6 +78,6 @@ async function checkGuard(test: Deno.TestContext, lines: string[], mysqld?: stri
     await pruneSavedRelayLogs({ ...await replica.facts(), serverUuid: "rebuilt" });
     assert.ok(Deno.statSync(directory));
     assert.deepEqual(await pruneSavedRelayLogs(await replica.facts()), []);
-    assert.throws(() => Deno.statSync(directory));
+    assert.throws(() => Deno.statSync(directory), Deno.errors.NotFound);
   });
 }

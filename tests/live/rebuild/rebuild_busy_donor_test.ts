@@ -44,9 +44,12 @@ async function suspendClone(donor: ClusterNode, recipient: ArchivedServer) {
   const settings = `clone_max_network_bandwidth = 1, clone_valid_donor_list = '127.0.0.1:${port}'`;
   await recipient.sql(install, `SET GLOBAL ${settings}`);
   const { dataDirectory, pidFile } = recipient.sandbox;
-  const failed = assert.rejects(recipient.sql(
-    `CLONE INSTANCE FROM other@'127.0.0.1':${port} IDENTIFIED BY 'other' DATA DIRECTORY = '${dataDirectory}.clone'`,
-  ));
+  const failed = assert.rejects(
+    recipient.sql(
+      `CLONE INSTANCE FROM other@'127.0.0.1':${port} IDENTIFIED BY 'other' DATA DIRECTORY = '${dataDirectory}.clone'`,
+    ),
+    { kind: /^(lost|timeout)$/ },
+  );
   const copying =
     "SELECT 1 FROM performance_schema.clone_progress WHERE STAGE = 'FILE COPY' AND STATE = 'In Progress'";
   await waitFor(async () => (await recipient.sql(copying))[0] ?? null);

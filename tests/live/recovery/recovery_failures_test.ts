@@ -358,6 +358,7 @@ async function resumeReplay(
   const options = { repository, request: requestFor(latest), directory };
   await assert.rejects(
     lab.run({ ...options, signal: abort.signal, reporter: { ...reporter, progress } }),
+    /aborted/,
   );
   const expected = await tableChecksums(server.sandbox);
   // --latest keeps the meaning that it had in the first run.

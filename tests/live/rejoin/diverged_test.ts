@@ -28,7 +28,9 @@ Deno.test("a rewound commit does not overwrite a later one", async () => {
   // One acknowledgement is not enough among five.
   await stray.stopAgent("SIGKILL");
   await shutOut(first, others);
-  const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'rewound'"]));
+  const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'rewound'"]), {
+    kind: "lost",
+  });
   await shows(stray, "rewound");
   await first.signalServer("SIGKILL");
   await unanswered;

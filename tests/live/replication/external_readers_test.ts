@@ -98,7 +98,7 @@ async function crashWithReadersAhead(
       // Its replica has already left for the election.
     });
   }
-  const waiting = assert.rejects(primary.sql("CREATE DATABASE rewound"));
+  const waiting = assert.rejects(primary.sql("CREATE DATABASE rewound"), { kind: "lost" });
   await waitFor(received);
   await primary.kill();
   await waiting;

@@ -158,7 +158,9 @@ async function exhaust(step: Step, [a, b]: Pair): Promise<void> {
     const waiting = client.query("INSERT INTO mysql.lab VALUES (2)", { deadlineMs: 60_000 });
     waiting.catch(() => {});
     await b.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
-    for (let time = 0; time < 2; time++) await assert.rejects(b.database.commitNoop(2_000));
+    for (let time = 0; time < 2; time++) {
+      await assert.rejects(b.database.commitNoop(2_000), /no answer within|was canceled/);
+    }
     for (let time = 0; time < 3; time++) await b.database.commitNoop(2_000);
     const facts = await b.facts();
     const nudges = ofSource(parse(facts.owned), purposeUuid(facts.serverUuid));

@@ -84,7 +84,9 @@ async function rewindUpstream({ east, west, network }: Sites): Promise<Cluster> 
   await network.fault(
     replicas.map((node) => ({ from: hostOf(primary), to: hostOf(node), fromTcpPort: mysqlPort })),
   );
-  const insert = assert.rejects(primary.sql(`INSERT INTO ${tableName} VALUES (-1)`));
+  const insert = assert.rejects(primary.sql(`INSERT INTO ${tableName} VALUES (-1)`), {
+    kind: "lost",
+  });
   await west.waitFor(async () => {
     const [channel] = await standby.sql("SHOW REPLICA STATUS FOR CHANNEL 'xenon_upstream'");
     return !contains(

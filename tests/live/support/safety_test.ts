@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
 import { LabServer } from "./lab.ts";
-import { assertSameData, SafetyError } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../lab/safety.ts";
 
 const schema = [
   "CREATE DATABASE `a``b`",
@@ -44,6 +44,6 @@ Deno.test("differing data is a SafetyError that names the table", async (test) =
   await test.step("a transaction that never arrives", async () => {
     await execute(one, ["SET sql_log_bin = 1", "CREATE DATABASE other"]);
     const comparing = assertSameData([one.sandbox, two.sandbox], { catchUpSeconds: 1 });
-    await assert.rejects(comparing, SafetyError);
+    await assert.rejects(comparing, Deno.errors.TimedOut);
   });
 });
