@@ -5,15 +5,15 @@ import { decodeNodeStatus, nodeStatusSchema } from "../../base/schemas/status.ts
 
 const [id = "", other = ""] = guideNodes;
 const text = "Duplicate entry 'ann@example.com' in /srv/mysql";
+const reasons = [{
+  name: "server_unfit",
+  because: text,
+  nested: [{ text }],
+  node: other,
+  count: 2,
+}];
 
 Deno.test("the open status keeps its keys and names, and passes on no free text", () => {
-  const reasons = [{
-    name: "server_unfit",
-    because: text,
-    nested: [{ text }],
-    node: other,
-    count: 2,
-  }];
   const status = statusOf(id, {
     sentence: text,
     pendingSettings: ["raft.priority"],
