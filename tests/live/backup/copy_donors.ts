@@ -153,7 +153,10 @@ export const rarerDonorSteps: Steps = {
   "a crash of the donor's server ends its transfer at once": async (copies) => {
     const { replica, other: donor } = await rolesWithShop(copies.cluster);
     using _slow = copies.addOption("--throttle=1");
+    const copying = () => timesLogged(replica, "Copying data from");
+    const before = copying();
     const rebuild = replica.xenon([...rebuildme, "--from", donor.id]);
+    await waitFor(() => copying() > before, () => replica.logTail());
     await toolOptions(donor);
     await donor.signalServer("SIGKILL");
     assert.match(refusal(await rebuild), /failed: its MySQL server has stopped.*rolled back/);
