@@ -39,9 +39,11 @@ const beforeForeignText = new RegExp(
       /the applier (of \S+ )?stopped with (an error \(|error \d+: ")/,
       /did not get all data from the binary logs of \S+ \(|the last start of MySQL failed \(/,
       /(temporary (MySQL )?server( crashed)?|The replay stopped before .*?|xtrabackup did not finish): /,
+      /the receiver stopped with an error \(\d+: |its receiver does not connect: |receiver error: /,
       // The error of a statement, and the output of a program.
       /Cannot run ".*?" on \S+: /,
       /(exited with code \d+|was terminated by \w+|was still running|was canceled) (after|and) [\w ]+: /,
+      /\b(age|age-keygen|tar|zstd|ssh to \S+) failed: |The backup worker exited with \d+ /,
       // MySQL's own words, wherever they are quoted.
       /(?=\[(System|Note|Warning|ERROR)\] |unknown (variable|option) ')/,
       /failed executing transaction [^;]*end_log_pos \d+; /,

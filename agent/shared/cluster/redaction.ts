@@ -25,8 +25,8 @@ const onlyTables =
 
 /** A failed hook's last output line follows the name of the hook, or precedes the way that it ended. */
 const hookOutput = [
-  /^(.*?command (?:failed|rejected)[^:]*: ).*/s,
-  /^(.*?publish[^:]*: )?.+(?= \((?:exit code \d+|it was (?:terminated|still running|canceled)[^)]*)\))/is,
+  /^(.*?[-.]command (?:failed|rejected)[^:]*: ).*/s,
+  /^(Cannot publish: )?.+(?= \((?:exit code \d+|it was (?:terminated|still running|canceled)[^)]*)\))/s,
 ];
 
 /** Keeps the structure of a JSON value. */

@@ -25,6 +25,12 @@ const quoting = [
   `Cannot run "ALTER TABLE t" on /s: Incorrect value 4711`,
   `the applier stopped with error 1366: "a 4711"`,
   "the applier of b:1 stopped with an error (a 4711): repair it",
+  "the receiver stopped with an error (13122: a 4711)",
+  "its receiver does not connect: a 4711",
+  "receiver error: a 4711",
+  `age | zstd | tar failed: age: error: unknown identity type: "4711"`,
+  "ssh to db2 failed: a 4711",
+  "The backup worker exited with 1 error: Uncaught 4711",
 ];
 
 Deno.test("values in MySQL's errors are removed, wherever the text was truncated", () => {
@@ -70,6 +76,9 @@ Deno.test("the output of a failed hook is removed", () => {
     "Cannot publish: url: ?token=X (exit code 1); retrying":
       "Cannot publish: (redacted) (exit code 1); retrying",
     "url: ?token=X (it was terminated by SIGKILL)": "(redacted) (it was terminated by SIGKILL)",
+    "?token=X: cannot publish the record: 401 (exit code 1)": "(redacted) (exit code 1)",
+    "?token=X: the command failed: 401 (exit code 1)": "(redacted) (exit code 1)",
+    "because publish.command failed: ?token=X": "because publish.command failed: (redacted)",
     "Following db1:8801": "Following db1:8801",
   };
   assert.deepEqual(withoutRowValues(Object.keys(texts)), Object.values(texts));
