@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { acceptedSettings } from "../../agent/shared/backup/recorded_settings.ts";
 import { parseConfig } from "../../agent/base/config/config.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { exitCodes } from "../exit.ts";
@@ -330,6 +331,7 @@ Deno.test("init writes the socket of a stopped server, and what a restore has le
       "replication.user": "rep",
       "repository.url": "/backup",
       "repository.keep-days": 90,
+      ...acceptedSettings({ "repository.drill-schedule": "", "publish.command": "id" }),
     },
   };
   const files = { "/etc/xenon/restored.json": JSON.stringify(restored) };
@@ -338,5 +340,7 @@ Deno.test("init writes the socket of a stopped server, and what a restore has le
   assert.deepEqual(mysql.variables, { max_connections: "500", time_zone: "+09:00" });
   assert.deepEqual(mysql.password, { kind: "file", path: "/m" });
   assert.deepEqual([replication.user, repository.url, repository.keepDays], ["rep", "/backup", 90]);
+  assert.equal(repository.drillSchedule, "");
+  assert.doesNotMatch(written["/etc/xenon/xenon.toml"]!, /publish/);
   assert.match(written["/etc/xenon/xenon.toml"]!, /admin = "xenon_admin".*socket = "\/s"/s);
 });

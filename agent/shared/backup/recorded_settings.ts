@@ -25,7 +25,10 @@ export function recordedSettings(config: Config): Settings {
 
 /** Whoever can write to the repository must not be able to configure a command. */
 export function acceptedSettings(recorded: Settings): Settings {
+  // An empty schedule means never, unlike the default.
   return Object.fromEntries(
-    Object.entries(recorded).filter(([key, value]) => Object.hasOwn(readers, key) && value !== ""),
+    Object.entries(recorded).filter(([key, value]) =>
+      Object.hasOwn(readers, key) && (value !== "" || key.endsWith("schedule"))
+    ),
   );
 }
