@@ -130,6 +130,7 @@ const spans = {
     from: "8.0.16",
     source: "manual, The INFORMATION_SCHEMA CHECK_CONSTRAINTS Table",
   },
+  "histograms": { from: "8.0.3", source: "manual, Optimizer Statistics" },
   "the table LIBRARIES": { from: "9.2.0", source: notes("9.2.0") },
   "error summary tables": { from: "8.0.11", source: "manual, Error Summary Tables" },
   "the table log_status": { from: "8.0.11", source: "manual, The log_status Table" },

@@ -34,6 +34,7 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "agent/features/settings/server_variables.ts": "SET PERSIST",
   "backup/clone/clone.ts": "the plugin clone",
   "backup/recovery/copy_expressions.ts": "expressions in the data dictionary",
+  "backup/recovery/copy_histograms.ts": "histograms",
   "backup/recovery/copy_json.ts": "the function JSON_TABLE",
   "mysql/operations/clone_donor.ts": "the plugin clone",
   "mysql/operations/upstream.ts": "the applier's current transaction",

@@ -166,6 +166,7 @@ export const impureFiles: readonly string[] = [
   "backup/rebuild/saved_transactions.ts",
   "backup/recovery/copy_definition.ts",
   "backup/recovery/copy_expressions.ts",
+  "backup/recovery/copy_histograms.ts",
   "backup/recovery/copy_objects.ts",
   "backup/recovery/copy_plan.ts",
   "backup/recovery/copy_rows.ts",

@@ -47,6 +47,8 @@ export interface ExactDefinition {
   readonly zoneSetting: string;
   /** The clauses without which ALTER TABLE would round a default. */
   readonly floatDefaults: readonly string[];
+  /** The columns with DEFAULT NULL, which CREATE TABLE also gives to one whose default was dropped. */
+  readonly nullDefaults: readonly string[];
   readonly foreignKeys: readonly ForeignKey[];
   /** Whether an INSERT computes a generated column, a functional index or a CHECK constraint. */
   readonly computes: boolean;
@@ -95,6 +97,7 @@ export async function readDefinition(
     values,
     zoneSetting,
     floatDefaults,
+    nullDefaults: items.filter((item) => masked(item).includes(" DEFAULT NULL")).map(nameOf),
     foreignKeys: splitDefinition(fromBytes(created), name.schema).foreignKeys,
     computes: /GENERATED ALWAYS AS \(| CHECK \(|KEY [`_]+ .*[(,]\(/.test(masked(created)),
     computedIndexes: items.slice(rows.length).filter((item) => isComputedIndex(item, rows)).map(
@@ -197,8 +200,9 @@ function withValues(item: string, { members, fallback }: StoredValues): string {
 }
 
 /**
- * Names a part of the original that the copy lacks; null if they are equal. Foreign keys are left out.
- * `reworded` accepts other expressions, which ALTER TABLE stores with their implicit conversions.
+ * Names a part of the original that the copy lacks; null if they are equal. Foreign keys and
+ * `nullDefaults` are left out. `reworded` accepts other expressions, which ALTER TABLE stores with
+ * their implicit conversions.
  */
 export function differenceOf(
   original: ExactDefinition,
@@ -225,7 +229,7 @@ export function differenceOf(
 function linesOf(body: string): readonly string[] {
   const { items, after } = splitAtList(body, list)!;
   const optional =
-    / CHARACTER SET \w+| COLLATE \w+(?![^(]*\))|(?<=int|year)\(\d+\)(?! unsigned zerofill)| AUTO_INCREMENT=\d+/g;
+    / CHARACTER SET \w+| COLLATE \w+(?![^(]*\))|(?<=int|year)\(\d+\)(?! unsigned zerofill)| AUTO_INCREMENT=\d+| DEFAULT NULL/g;
   return [...items, after.slice(1).replace(/ \/\*!80016 ENCRYPTION='N' \*\//, "")].map((item) => {
     const dropped = [...masked(item).matchAll(optional)].reverse();
     return dropped.reduce(

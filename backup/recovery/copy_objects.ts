@@ -6,7 +6,7 @@ import { quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { readBytes, runDdlBytes, withSettings } from "./copy_session.ts";
+import { computingSettings, readBytes, runDdlBytes, withSettings } from "./copy_session.ts";
 import { fromBytes, renameSchema, toBytes, triggerBody } from "./copy_sql.ts";
 
 export interface ObjectName extends TableName {
@@ -67,9 +67,8 @@ export async function readObject(
   { kind, ...name }: ObjectName,
   schema = name.schema,
 ): Promise<StoredObject> {
-  // The text of a view omits the default schema.
-  if (kind === "VIEW") await server.query("USE information_schema");
-  const row = await readBytes(server, `SHOW CREATE ${kind} ${quoteTable(name)}`);
+  const show = () => readBytes(server, `SHOW CREATE ${kind} ${quoteTable(name)}`);
+  const row = kind === "VIEW" ? await qualifiedView(server, show) : await show();
   const created =
     Object.entries(row).find(([column]) => /^(Create |SQL Original)/.test(column))![1];
   const settings = Object.fromEntries(
@@ -87,6 +86,16 @@ export async function readObject(
     settings,
     schemaCollation: row["Database Collation"],
   };
+}
+
+/** The text of a view omits the default schema, so it is longest in one that the view does not use. */
+async function qualifiedView(server: TableReader, show: () => ReturnType<typeof readBytes>) {
+  const rows = [];
+  for (const schema of ["information_schema", "performance_schema", "mysql"]) {
+    await server.query(`USE ${schema}`);
+    rows.push(await show());
+  }
+  return rows.sort((a, b) => b["Create View"]!.length - a["Create View"]!.length)[0]!;
 }
 
 /** The triggers of a table as they would be on `target`, in the order in which they fire. */
@@ -139,7 +148,10 @@ export async function createObject(primary: TableReader, object: StoredObject): 
     `${name} = ${quoteString(value)}`
   );
   await primary.query(`USE ${quoteIdentifier(schema)}`);
-  await withSettings(primary, `SET SESSION ${assignments}`, () => runDdlBytes(primary, statement));
+  const set = object.kind === "VIEW"
+    ? `${(await computingSettings(primary)).forViews}, ${assignments}`
+    : `SET SESSION ${assignments}`;
+  await withSettings(primary, set, () => runDdlBytes(primary, statement));
 }
 
 /** Without what the MySQL series spell differently. */
@@ -155,7 +167,8 @@ function portable(settings: StoredObject["settings"]): StoredObject["settings"] 
 
 export function isSameObject(one: StoredObject, other: StoredObject): boolean {
   const [left, right] = [one, other].map(({ statement, settings }) => [
-    statement.replaceAll("utf8mb3", "utf8"),
+    // MySQL keeps a final semicolon only if it was inside a versioned comment, as in a dump.
+    statement.replaceAll("utf8mb3", "utf8").replace(/[\s;]+$/, ""),
     portable(settings),
   ]);
   return isDeepStrictEqual(left, right);

@@ -21,6 +21,7 @@ const batchRows = 2_000;
 const subqueryBytes = 8_192;
 const comparedRows = 100_000;
 const checkMs = 24 * 3_600_000;
+const scaled = /^(float|double)\(.*\)/;
 
 export async function copyRows(options: CopyOptions, copy: TableCopy): Promise<void> {
   const { source, primary, progress, jsonAsText } = options;
@@ -69,7 +70,8 @@ export async function copyRows(options: CopyOptions, copy: TableCopy): Promise<v
 
 /**
  * An expression such as DATE(stamp) must be computed with the server's settings. Values that need UTC
- * then pass through a temporary table.
+ * then pass through a temporary table. So do those of FLOAT(M,D) and DOUBLE(M,D), which may have more
+ * digits after ALTER TABLE or INSERT ... SELECT: MySQL rounds a literal, but not a column.
  */
 async function prepareInsert(
   primary: TableReader,
@@ -81,10 +83,11 @@ async function prepareInsert(
   const insert = `INSERT INTO ${quoteTable(staging)} (${names})`;
   const direct = (rows: string) => run(`${insert} VALUES ${rows}`);
   const done = { [Symbol.asyncDispose]: () => Promise.resolve() };
-  if (!computes) return { ...done, insert: direct };
+  const rounds = columns.some(({ type }) => scaled.test(type));
+  if (!computes && !rounds) return { ...done, insert: direct };
   const { forLiterals, forTable } = await computingSettings(primary);
   await closeTable(primary, staging);
-  if (!columns.some(({ type }) => /^(timestamp|json)/.test(type))) {
+  if (!rounds && !columns.some(({ type }) => /^(timestamp|json)/.test(type))) {
     return {
       ...done,
       insert: (rows: string) => withSettings(primary, forLiterals, () => direct(rows)),
@@ -94,7 +97,9 @@ async function prepareInsert(
   const definitions = columns.map(({ name, type, collation }) =>
     isNumbered(type)
       ? `${name} BIGINT UNSIGNED`
-      : `${name} ${type} ${collation && `COLLATE ${quoteIdentifier(collation)}`} NULL`
+      : `${name} ${type.replace(scaled, "$1")} ${
+        collation && `COLLATE ${quoteIdentifier(collation)}`
+      } NULL`
   );
   await run(`CREATE TEMPORARY TABLE ${batch} (${definitions}) ENGINE=InnoDB`);
   return {

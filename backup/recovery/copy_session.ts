@@ -18,10 +18,12 @@ const lockAttempts = 20;
 const lockErrors = [1205, 1213];
 
 const lenientMode = tableCreationSettings.find(({ name }) => name === "sql_mode")!;
+const wholeLists = { name: "group_concat_max_len", value: "4294967295" };
 
 /** Values and definitions travel in UTC, which has no ambiguous hour. */
 const transferSettings = setSession([
   lenientMode,
+  wholeLists,
   ...sessionSettings.filter(({ name }) => /^(time_zone|character_set_|collation_)/.test(name)),
 ]);
 
@@ -38,7 +40,7 @@ export async function prepareSessions(source: TableReader, primary: TableReader)
   const common = [
     lenientMode,
     ...computingVariables.map((name) => ({ name, value: "DEFAULT" })),
-    { name: "group_concat_max_len", value: "4294967295" },
+    wholeLists,
     { name: "information_schema_stats_expiry", value: "0", since: 80003 },
   ];
   // The source's result waits for the primary and its replicas.
@@ -52,10 +54,14 @@ export async function computingSettings(primary: TableReader) {
   const modes = text(row, "modes").match(computingModes) ?? [];
   const withMode = (mode: string) =>
     `SET SESSION time_zone = DEFAULT, sql_mode = ${quoteString([mode, ...modes].join())}`;
-  // Without ALLOW_INVALID_DATES, MySQL copies the values of another table instead of converting them.
+  const lenient = lenientMode.value.slice(1, -1);
+  const strict = text(row, "modes").match(/STRICT_\w+/g) ?? [];
   return {
-    forLiterals: withMode(lenientMode.value.slice(1, -1)),
+    forLiterals: withMode(lenient),
+    // Without ALLOW_INVALID_DATES, MySQL copies the values of another table instead of converting them.
     forTable: withMode("NO_AUTO_VALUE_ON_ZERO"),
+    // These decide the types of a view's columns, and whether they are nullable.
+    forViews: `${withMode([lenient, ...strict].join())}, group_concat_max_len = DEFAULT`,
   };
 }
 

@@ -13,6 +13,7 @@ import { integer, text } from "../../mysql/sql/rows.ts";
 import { storesRows, tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { differenceOf, readDefinition } from "./copy_definition.ts";
+import { copyHistograms } from "./copy_histograms.ts";
 import {
   createObject,
   isSameObject,
@@ -31,7 +32,14 @@ import {
   temporaryNames,
 } from "./copy_plan.ts";
 import { copyRows, verifyRows } from "./copy_rows.ts";
-import { prepareSessions, runDdl, runDdlBytes, withSettings, writeMs } from "./copy_session.ts";
+import {
+  computingSettings,
+  prepareSessions,
+  runDdl,
+  runDdlBytes,
+  withSettings,
+  writeMs,
+} from "./copy_session.ts";
 import { changeList, type ForeignKey, toBytes } from "./copy_sql.ts";
 
 export type { CopyOptions };
@@ -68,7 +76,10 @@ export async function copyTables(options: CopyOptions): Promise<readonly string[
     const renames = tables.map(({ staging, target }) =>
       `${quoteTable(staging)} TO ${quoteTable(target)}`
     );
-    if (renames.length > 0) await runDdl(primary, `RENAME TABLE ${renames.join(", ")}`);
+    // It also resolves the columns of the views that waited for these tables.
+    const rename = () => runDdl(primary, `RENAME TABLE ${renames.join(", ")}`);
+    const { forViews } = await computingSettings(primary);
+    if (renames.length > 0) await withSettings(primary, forViews, rename);
     return [...lines, ...await copyObjects(copying, ofKind("VIEW", "EVENT"))];
   } catch (error) {
     await dropLeftovers(primary).catch(() =>
@@ -148,9 +159,15 @@ async function copyTable(
   const statement = toBytes(`CREATE TABLE ${quoteTable(staging)}`) + body;
   await withSettings(primary, copy.zoneSetting, () => runDdlBytes(primary, statement));
   await implied("DEFAULT");
-  await compareDefinition(primary, copy, { keys, altered: false });
+  const { nullDefaults } = await compareDefinition(primary, copy, { keys, altered: false });
+  const dropped = nullDefaults.filter((name) => !copy.nullDefaults.includes(name));
+  const clauses = dropped.map((name) => `ALTER COLUMN ${quoteIdentifier(name)} DROP DEFAULT`);
+  if (clauses.length > 0) await alterCopy(primary, copy, { clauses, keys });
   if (storesRows(table)) await copyRows(copying, copy);
   const result = storesRows(table) ? await verifyRows(copying, copy) : "only its definition";
+  // A table with STATS_AUTO_RECALC = 0 would keep the statistics of an empty one.
+  if (storesRows(table)) await primary.scan(table, `ANALYZE TABLE ${quoteTable(staging)}`);
+  await copyHistograms(copying, copy);
   for (const trigger of triggers) await create(copying, trigger);
   const found = triggers.length === 0 ? [] : await readTriggers(primary, staging, staging);
   const changed = triggers.find((trigger) => !found.some((other) => isSameObject(trigger, other)));
@@ -170,13 +187,16 @@ async function compareDefinition(
   const plain = (key: ForeignKey) => ({
     ...key,
     actions: key.actions.replace(/ ON \w+ (RESTRICT|NO ACTION)/g, ""),
+    // Their spelling is that of the parent only if it existed first.
+    parentColumns: key.parentColumns.map((name) => name.toLowerCase()),
   });
   const lacking = keys.find((key) =>
     !found.foreignKeys.some((other) => isDeepStrictEqual(plain(key), plain(other)))
   );
+  const added = found.nullDefaults.find((name) => altered && !copy.nullDefaults.includes(name));
   const difference = differenceOf(copy, found, altered) ??
-    (lacking && `the foreign key ${lacking.name} differs`);
-  if (difference === undefined) return;
+    (lacking && `the foreign key ${lacking.name} differs`) ?? (added && `${added} has a default`);
+  if (difference === undefined) return found;
   throw new Error(`The copy of ${tableLabel(copy.table)} has another definition: ${difference}`);
 }
 
@@ -266,9 +286,17 @@ function clauseOf({ name, columns, parent, parentColumns, actions }: ForeignKey)
 
 async function addForeignKeys(primary: TableReader, copy: TableCopy, keys: readonly ForeignKey[]) {
   if (keys.length === 0) return;
-  const clauses = [...keys.map((key) => `ADD ${clauseOf(key)}`), ...copy.floatDefaults];
   // Another algorithm would compute the checked indexes again.
-  const sql = `ALTER TABLE ${quoteTable(copy.staging)} ${clauses.join(", ")}, ALGORITHM=INPLACE`;
+  const clauses = [...keys.map((key) => `ADD ${clauseOf(key)}`), "ALGORITHM=INPLACE"];
+  await alterCopy(primary, copy, { clauses, keys });
+}
+
+async function alterCopy(
+  primary: TableReader,
+  copy: TableCopy,
+  { clauses, keys }: { readonly clauses: readonly string[]; readonly keys: readonly ForeignKey[] },
+) {
+  const sql = `ALTER TABLE ${quoteTable(copy.staging)} ${[...copy.floatDefaults, ...clauses]}`;
   await withSettings(primary, copy.zoneSetting, () => runDdl(primary, sql));
   await compareDefinition(primary, copy, { keys, altered: true });
 }

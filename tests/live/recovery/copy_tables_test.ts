@@ -66,6 +66,7 @@ Deno.test("tables are copied", async (t) => {
   );
   await t.step("what cannot be exact is refused", () => refuse({ source, primary }));
   await t.step("views, routines and events arrive too", () => copyObjects({ source, primary }));
+  await t.step("earlier statements leave their effects", () => copyAltered({ source, primary }));
   await t.step("a failed copy leaves no table", () => fail({ source, primary }));
 });
 
@@ -282,4 +283,61 @@ async function copyObjects(servers: Servers): Promise<void> {
     await copy(servers, ["app"], { into: "third" }),
     /app.live, which names the schema app/,
   );
+}
+
+const altered = [
+  "CREATE DATABASE altered",
+  "USE altered",
+  "SET foreign_key_checks = OFF",
+  `CREATE TABLE zone (id INT PRIMARY KEY, price DOUBLE, rate FLOAT, note CHAR(9) DEFAULT '', parent INT,
+    FOREIGN KEY (parent) REFERENCES parent (id) ON DELETE CASCADE) STATS_AUTO_RECALC = 0`,
+  "CREATE TABLE parent (ID INT PRIMARY KEY)",
+  "INSERT INTO parent VALUES (1)",
+  "INSERT INTO zone VALUES (1, 0.123456, 7.777, 'a', 1), (2, -1.005, 1, NULL, NULL)",
+  "ALTER TABLE zone MODIFY price DOUBLE(10,2), MODIFY rate FLOAT(10,2), ALTER note DROP DEFAULT",
+  "ANALYZE TABLE zone /*!80003 UPDATE HISTOGRAM ON note WITH 7 BUCKETS */ /*!80400 AUTO UPDATE */",
+  "/*!50003 CREATE TRIGGER dumped BEFORE UPDATE ON zone FOR EACH ROW SET NEW.note = 'b'; */",
+  "CREATE VIEW notes AS SELECT GROUP_CONCAT(note) AS notes, CONCAT(id, '') AS label FROM zone GROUP BY id",
+  "CREATE VIEW names AS SELECT TABLE_NAME FROM information_schema.TABLES",
+];
+
+async function copyAltered(servers: Servers): Promise<void> {
+  const { source, primary } = servers;
+  await source.sql(...altered);
+  const queries = [
+    ...["IS_NULLABLE", "COLUMN_TYPE"].map((field) =>
+      `SELECT TABLE_NAME, COLUMN_NAME, ${field} FROM information_schema.COLUMNS
+        WHERE TABLE_SCHEMA = 'altered' ORDER BY 1, 2`
+    ),
+    "SELECT price + 0e0, rate + 0e0 FROM altered.zone",
+  ];
+  if (has(source.sandbox.version, "histograms")) {
+    queries.push(
+      "SELECT TABLE_NAME, JSON_REMOVE(HISTOGRAM, '$.\"last-updated\"') FROM information_schema.COLUMN_STATISTICS",
+    );
+  }
+  const read = (node: ArchivedServer) => Promise.all(queries.map((sql) => node.sql(sql)));
+  assert.match(await copy(servers, ["altered"]), /^(Copied .*\n){4}$/);
+  const expected = await read(source);
+  assert.deepEqual(await read(primary), expected);
+  // The views and the other table of the foreign key stay in use.
+  for (const dropped of ["zone", "parent"]) {
+    await assert.rejects(
+      primary.sql("INSERT INTO altered.zone (id) VALUES (3)"),
+      /'note' doesn't have a default/,
+    );
+    await primary.sql("SET foreign_key_checks = OFF", `DROP TABLE altered.${dropped}`);
+    assert.match(
+      await copy(servers, ["altered"]),
+      /^Not copied: .* exists on the primary\nCopied .*\n$/,
+    );
+    // MySQL resolves such a view again without strict mode, which changes only IS_NULLABLE.
+    assert.deepEqual((await read(primary)).slice(1), expected.slice(1));
+  }
+  const [{ n_rows } = {}] = await primary.sql(
+    "SELECT n_rows FROM mysql.innodb_table_stats WHERE table_name = 'zone'",
+  );
+  assert.equal(Number(n_rows), 2);
+  const left = await primary.sql("DELETE FROM altered.parent", "SELECT id FROM altered.zone");
+  assert.deepEqual(left, [{ id: 2 }]);
 }
