@@ -117,8 +117,9 @@ function memberEntry(member: StatusResult, problem: Problem, isPrimary: boolean)
 function causeOf(member: StatusResult, name: string): string {
   if ("failed" in member) return name === "agent_unreachable" ? member.failed.message : "";
   const { sentence = "", reasons: [reason] = [] } = member.ok.unfit ?? {};
-  const hasDetails = reason?.name === name && Object.keys(reason).length > 1;
-  return hasDetails && name in titles ? sentence : "";
+  // The messages of the other reasons repeat the title or the remedy.
+  const hasDetails = reason !== undefined && "transactions" in reason && name !== "left_out";
+  return hasDetails && reason.name === name && name in titles ? sentence : "";
 }
 
 function clusterEntry({ name, message, fix }: Advice, { view }: ClusterView): Entry {
