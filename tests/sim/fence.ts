@@ -2,7 +2,11 @@
  * Runs the agent's real `Fencer`, kill decision and fence plan against a simulated server. Only the loop
  * of mysql/operations/fence.ts, which sends the plan's statements, is modeled.
  */
-import { Fencer, type FencerOptions } from "../../agent/features/failover/fencer.ts";
+import {
+  Fencer,
+  fenceRequestOf,
+  type FencerOptions,
+} from "../../agent/features/failover/fencer.ts";
 import type { FenceResult } from "../../mysql/database_types.ts";
 import { isAlreadyReadOnly } from "../../mysql/operations/demote.ts";
 import {
@@ -77,17 +81,16 @@ export class SimFencer {
     });
   }
 
-  *fence({ name }: Reason): Procedure {
+  *fence(why: Reason): Procedure {
     const site = this.#site();
     const { server, clock, flaws } = site;
     if (flaws.fenceLies) return { kind: "fenced" };
     if (flaws.candidateIsPrimary && this.real.hasLed || flaws.startIsShutdown && server.starting) {
       this.real.setWritable(true);
     }
-    if (name !== "fence_failed") this.#since = clock.now;
-    const superseded = name === "later_term" || name === "later_leader";
-    const orderly = name === "successor_missing" && !flaws.killsLastCommits;
-    const steps = this.real.steps(identityOf(server), { superseded, orderly });
+    if (why.name !== "fence_failed") this.#since = clock.now;
+    const request = { ...fenceRequestOf(why), ...flaws.killsLastCommits && { orderly: false } };
+    const steps = this.real.steps(identityOf(server), request);
     let run: SqlFence | null = null;
     let next = steps.next();
     while (!next.done) {

@@ -32,3 +32,7 @@ Deno.test("without a leader, status and the dry run predict the election", () =>
   assert.deepEqual(violations, []);
   assert.deepEqual([...predictions].sort(), ["blocked", "elected", "uncertain"]);
 });
+
+Deno.test("seed 363: a leader without a quorum killed a server whose replicas still acknowledged", () => {
+  assert.equal(run(363, leaderlessRun()).violation?.message, undefined);
+});

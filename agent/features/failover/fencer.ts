@@ -7,6 +7,7 @@ import { wait } from "../../../lib/clock.ts";
 import type { FenceResult, UnfinishedFence } from "../../../mysql/database_types.ts";
 import { killReason, type Writable } from "../../../mysql/server/kill_decision.ts";
 import { quorum } from "../../../raft/quorum.ts";
+import type { Reason } from "../../../raft/reason.ts";
 import { formatDuration } from "../../../raft/reason_messages.ts";
 import { isReadOnly } from "../../../raft/state.ts";
 import type { Incarnation, ServerView } from "../../../raft/types.ts";
@@ -29,6 +30,8 @@ export interface FenceRequest {
   readonly superseded?: boolean;
   /** The replicas still acknowledge, so waiting commits get time to complete. */
   readonly orderly?: boolean;
+  /** No quorum of agents answers, but their servers may still acknowledge. */
+  readonly isolated?: boolean;
   /** An operator is waiting for the server to stop. */
   readonly stopping?: boolean;
   /** When the service manager shuts the server down in any case. */
@@ -50,6 +53,15 @@ const unpromotedFenceMs = 5_000;
 const commitsMs = 1_000;
 const retryMs = 200;
 const exitPollMs = 5;
+
+/** The request for a fence that the Raft core has ordered. */
+export function fenceRequestOf({ name }: Reason): FenceRequest {
+  return {
+    superseded: name === "later_term" || name === "later_leader",
+    orderly: name === "successor_missing",
+    isolated: name === "quorum_silent",
+  };
+}
 
 export class Fencer {
   /** Whether this agent has begun to promote the server and has not fenced it since. */
@@ -156,7 +168,8 @@ export class Fencer {
     const { config, clock, watch } = this.#options;
     const { stopping = false, orderly = false, shutdownAt = Infinity, since } = request;
     const elapsedMs = clock.now() - since;
-    if (result.kind === "unsafe" && (orderly || !this.hasLed) && elapsedMs < commitsMs) return null;
+    const mayComplete = orderly || !this.hasLed || request.isolated && this.#lossless;
+    if (result.kind === "unsafe" && mayComplete && elapsedMs < commitsMs) return null;
     const { process = null, is = "no" } = this.#writable ?? {};
     return killReason({
       kind: "fence",

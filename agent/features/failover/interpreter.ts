@@ -21,7 +21,7 @@ import { position } from "../../base/schemas/positions.ts";
 import type { OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
 import { RaftSender } from "./raft_sender.ts";
 import { hasWorked } from "../../../mysql/server/process_use.ts";
-import { Fencer } from "./fencer.ts";
+import { Fencer, fenceRequestOf } from "./fencer.ts";
 import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip/vip.ts";
 import { incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
@@ -324,10 +324,9 @@ export class Interpreter {
     }
     this.#hooks.stop();
     vip.rejectClients();
-    const superseded = why.name === "later_term" || why.name === "later_leader";
-    const orderly = why.name === "successor_missing";
-    const fence = this.fencer.fence({ superseded, orderly });
-    if (orderly) {
+    const request = fenceRequestOf(why);
+    const fence = this.fencer.fence(request);
+    if (request.orderly) {
       this.#lastCommits = atMost(successionMs(protocol) / 2, clock, fence).then(() =>
         this.#lastCommits = null
       );
