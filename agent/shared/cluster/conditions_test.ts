@@ -12,6 +12,7 @@ import {
 } from "./conditions.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { Gathered, StatusResult } from "./gather.ts";
+import { writeOutage } from "./restart_plan.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
@@ -97,4 +98,20 @@ Deno.test("canAcknowledge() counts a replica with a failed applier before it is 
     statusOf(first, { mysql: quiet, unfit, quorum: quorumOf(2) }),
   ];
   assert.deepEqual(statuses.map(canAcknowledge), [true, true, false, false, false]);
+});
+
+Deno.test("a restart does not rely on a receiver that has yet to connect", () => {
+  const connecting = gathered({ [second]: { acknowledges: "restarting" } });
+  assert.match(writeOutage(connecting, first) ?? "", /too few replicas remain/);
+  assert.equal(writeOutage(connecting, second), null);
+  const both = gathered({ [first]: { acknowledges: "restarting" }, [second]: null });
+  assert.match(writeOutage(both, first) ?? "", /too few replicas remain/);
+});
+
+Deno.test("the primary of two voters can restart, although its replica does not acknowledge", () => {
+  const pair = { voters: [first, leader], quorum: quorumOf(2), acknowledges: "no" } as const;
+  const outage = (replica: Partial<NodeStatus> | null) =>
+    writeOutage(gathered({ [first]: replica, [second]: null, [leader]: pair }), leader);
+  assert.equal(outage(pair), null);
+  assert.match(outage(null) ?? "", /no replica can take over/);
 });

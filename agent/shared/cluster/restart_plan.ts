@@ -5,7 +5,13 @@ import type { JobSummary } from "../../base/schemas/jobs.ts";
 import type { ClusterRestartRequest, RestartInspection } from "../../base/schemas/restart.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { canAcknowledge, primaryServesClients, unhealthy } from "./conditions.ts";
+import {
+  canAcknowledge,
+  isAcknowledging,
+  primaryServesClients,
+  receiverRuns,
+  unhealthy,
+} from "./conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "./gather.ts";
 import { listed, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
@@ -151,9 +157,13 @@ export function writeOutage(
   expected: readonly string[] = [],
 ): string | null {
   const { role, leader, quorum, voters } = gathered.view;
+  const runs = (status: NodeStatus) => {
+    // With k = 0, no replica acknowledges.
+    if (status.id === leader || quorum.k === 0) return receiverRuns(status);
+    return status.id === id ? canAcknowledge(status) : isAcknowledging(status);
+  };
   const running = statusesOf(gathered.nodes).filter((status) =>
-    voters.includes(status.id) && (expected.includes(status.id) ||
-      (status.id === leader ? status.mysql.state === "ALIVE" : canAcknowledge(status)))
+    voters.includes(status.id) && (expected.includes(status.id) || runs(status))
   );
   if (role !== "LEADER" || !running.some((status) => status.id === id)) return null;
   const outage = `Writes stop while MySQL on ${id} restarts, because`;
