@@ -41,6 +41,8 @@ export interface Rejection {
 }
 
 const pollMs = 250;
+/** A restart blocks "mysql stop" and "mysql start", and the refused logins may have another cause. */
+const automaticStartMsMax = 60_000;
 
 export async function restartServer(
   options: ServerRestartOptions,
@@ -105,7 +107,7 @@ export async function restartServer(
  * with the previous ones, unless that would stop writes.
  */
 export async function restartIfUnusable(options: ServerRestartOptions): Promise<void> {
-  const { cluster, self, log, appliedVariables } = options;
+  const { cluster, self, log, clock, appliedVariables } = options;
   const rejected = await appliedVariables.rejectStart();
   if (rejected === null) return;
   const gathered = await gatherCluster(cluster, restartCallMs);
@@ -120,7 +122,8 @@ export async function restartIfUnusable(options: ServerRestartOptions): Promise<
   options.recordEvent("mysql_restart", message);
   await nodeOf(options).restartServer({ force: false, report }, async ({ stop, start }) => {
     await stop();
-    await start();
+    const endsAt = clock.now() + automaticStartMsMax;
+    await start(() => clock.now() >= endsAt);
   });
 }
 
