@@ -39,6 +39,17 @@ Deno.test("a server started while the donor catches up is stopped before its dat
   assert.equal(node.data, "new");
 });
 
+Deno.test("no file moves under a server that was started while the bound was read", async () => {
+  const node = new FakeNode();
+  const options = watched(node);
+  const host = { ...options.host, recordBound: () => Promise.resolve(void (node.running = true)) };
+  await assert.rejects(
+    rebuildServer({ ...options, host }, taskOf().task, rebuildRequest),
+    /MySQL was started outside this job.*rolled back to the old data/,
+  );
+  assert.deepEqual([Object.fromEntries(node.disk.files), node.running], [oldFiles, true]);
+});
+
 Deno.test("a server started while files move is not mistaken for the new one", async () => {
   // The last old entry to move, and the last new one.
   for (const last of ["/db/data/.xenon-old-7/shop", "/db/data/mysqld-auto.cnf"]) {

@@ -77,6 +77,7 @@ export async function replace(
   early.donorReady();
   await stopAgain(run);
   await host.recordBound();
+  await ensureStopped(run);
   at = await run.record.enter(at, "movingAside", "S8");
   const moved = await moveOld(directories, at);
   await ensureStopped(run);
