@@ -29,6 +29,7 @@ export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log
 const inTransitMs = 3_000;
 /** A new primary removes its old channel within this time. */
 const cleanupMs = 3_000;
+const installMs = 3_000;
 const diskEveryMs = 10_000;
 /** A warning that returns within this time is not logged again. */
 const relogMs = 600_000;
@@ -38,6 +39,7 @@ export class Health {
   readonly #options: HealthOptions;
   #replication = new ReplicationChecks();
   #lackingSince: number | null = null;
+  #installingSince: number | null = null;
   #diskAt = -Infinity;
   readonly #bySource = new Map<string, () => readonly Finding[]>();
   /** When each message was last true, oldest first. */
@@ -78,9 +80,17 @@ export class Health {
     const [state, now] = [this.#options.state(), clock.now()];
     const replicates = state.role === "follower" && state.leader !== null &&
       state.following !== null && !isHeld(facts);
+    // The agent installs the plugins when the server first needs them.
+    const lacksPlugin = !facts.semiSyncSource.installed || !facts.semiSyncReplica.installed;
+    this.#installingSince = lacksPlugin && state.following?.acknowledge
+      ? this.#installingSince ?? now
+      : null;
     this.found("server", [
       ...this.#replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
-      ...checkServer(withoutClosedLog(facts, state), state.following?.acknowledge ?? false),
+      ...checkServer(
+        withoutClosedLog(facts, state),
+        now - (this.#installingSince ?? now) > installMs,
+      ),
       ...isLeading(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
       ...this.#replication.history(facts, now),
     ]);

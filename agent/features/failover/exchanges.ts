@@ -7,11 +7,17 @@ import type { Reason } from "../../../raft/reason.ts";
 import { formatDuration, reasonMessage } from "../../../raft/reason_messages.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { LeaderChecks, type LeaderChecksOptions } from "./check_commands.ts";
-import { type Finding, promotionBlocker, switchoverBlocker } from "../../base/schemas/checks.ts";
+import {
+  describe,
+  type Finding,
+  promotionBlocker,
+  switchoverBlocker,
+} from "../../base/schemas/checks.ts";
 import type { Health } from "../checks/health.ts";
 import { inventory } from "../../../raft/forced_quorum.ts";
 import type { StateDirectoryCheck } from "../checks/state_directory.ts";
 import type { Counters } from "../status/counters.ts";
+import { probeAsSuccessor, type SuccessorProbeOptions } from "./successor_probe.ts";
 import { AutoEnable } from "./auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../transport/rpc/requests.ts";
 import { effectOfDisabling } from "../../shared/cluster/prediction.ts";
@@ -25,6 +31,7 @@ import type { Context } from "../context.ts";
 
 export interface ExchangesOptions extends
   LeaderChecksOptions,
+  SuccessorProbeOptions,
   Pick<
     Context,
     "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state" | "post"
@@ -37,8 +44,8 @@ export interface ExchangesOptions extends
 /** Added to the switchover timeout for an operator's command. */
 const operatorExtraMs = 5_000;
 
-/** Longer than the operator's check command may take. */
-const mayLeadMs = 6_000;
+/** Longer than the successor's probe and the operator's check command may take. */
+const mayLeadMs = 15_000;
 
 const enabled = "Enabled: if this node is a voter, it votes and acknowledges commits again";
 
@@ -66,6 +73,7 @@ export class Exchanges {
       "raft.tryToLeader": () => this.#campaign(),
       "raft.mayLead": async () => {
         refuseWith(promotionBlocker(this.#options.health.warnings));
+        refuseWith(await probeAsSuccessor(this.#options));
         refuseFor(await this.checks.asSuccessor());
         return {};
       },
@@ -152,6 +160,7 @@ export class Exchanges {
     if (now.role !== "follower" || now.leader === null) return await campaign();
     // Checked first, while writes and replication still run.
     refuseWith(switchoverBlocker(this.#options.health.warnings));
+    refuseWith(await probeAsSuccessor(this.#options));
     refuseFor(await this.checks.beforeCampaign());
     return await campaign().finally(() => this.checks.campaignEnded());
   }
@@ -196,7 +205,7 @@ export class Exchanges {
 }
 
 function refuseWith(finding: Finding | undefined): void {
-  if (finding) throw new RpcError("refused", finding.message);
+  if (finding) throw new RpcError("refused", describe(finding));
 }
 
 function refuseFor(reason: Reason | null): void {

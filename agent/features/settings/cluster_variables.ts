@@ -9,6 +9,7 @@ import {
   resultVariables,
   variableRefusal,
 } from "../../../mysql/sql/cluster_variables.ts";
+import { connectionsOf, connectionsQuery } from "../../../mysql/client/connection_limit.ts";
 import { callEach } from "../../base/schemas/calls.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Params } from "../../base/schemas/methods.ts";
@@ -53,6 +54,14 @@ export class ClusterVariables {
     await ServerSession.use(this.#context.config, async (session) => {
       for (const [name, value] of Object.entries(variables)) {
         await new ServerVariable(this.#context, session, name).check(value);
+      }
+      // The replica that tries the value has fewer sessions.
+      const { role, members } = nodeOf(this.#context).status();
+      if (role !== "LEADER" || members.length === 1) return;
+      const { connected } = connectionsOf((await session.query(connectionsQuery))[0] ?? {});
+      const { max_connections: limit } = variables;
+      if (connected > Number(limit)) {
+        throw new Error(`max_connections=${limit} is below the primary's ${connected} sessions`);
       }
     });
   }
@@ -175,7 +184,8 @@ export function variableFindings(own: MemberVariables, primary?: MemberVariables
       return { name: "variable_not_set", message: refusal, command, fix: `run "${command}"` };
     }
     const { command, fix } = remedy(name, own.variables[name] ?? own.running?.[name] ?? "VALUE");
-    return { name: "variable_not_set", message, command, fix: `${fix}, or set another value` };
+    const otherwise = `set another value, or remove it with "xenon cluster set --reset ${name}"`;
+    return { name: "variable_not_set", message, command, fix: `${fix}, ${otherwise}` };
   });
   if (own.revision !== primary?.revision) return unset;
   const edited = Object.entries({ ...own.variables, ...primary.variables })

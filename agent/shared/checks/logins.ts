@@ -124,12 +124,17 @@ export function checkReachable(id: string, statuses: readonly NodeStatus[]): rea
   if (first === undefined || others.length - failing.length >= Math.max(1, first.quorum.k)) {
     return [];
   }
-  return [{
+  const fix = "see their warnings for the cause";
+  return [{ ...unreachableFrom(failing.map(({ id }) => id), id), fix }];
+}
+
+export function unreachableFrom(others: readonly string[], id: string): Finding {
+  return {
     name: "server_unreachable",
-    message: `${failing.map(({ id }) => id).join(" and ")} cannot log in to MySQL on ${id}, so ` +
-      "it could not commit as a new primary",
-    fix: "see their warnings for the cause",
-  }];
+    message: `${others.join(" and ")} cannot log in to MySQL on ${id}, so it could not commit as ` +
+      "a new primary",
+    fix: remedies.network(id),
+  };
 }
 
 function agentLoginFix({ reason, errorNumber, code }: Failed): string {

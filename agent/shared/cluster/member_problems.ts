@@ -34,6 +34,12 @@ const rebuild = remedy(
 );
 
 const waitForJob = symptom("server_unavailable", ["warn", "Job running"], "wait for its job");
+const awaitVote: Problem = {
+  ...waitForJob,
+  message:
+    'wait for its job, whose progress "xenon jobs" shows on that host. It then votes again, ' +
+    "and writes return by themselves if a replica has every acknowledged write",
+};
 
 /** The health warnings that tell why MySQL is down. */
 export const startFailures: readonly string[] = ["option_invalid", "start_failed"];
@@ -82,6 +88,10 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
         "extra transactions to files",
       `xenon mysql rebuildme --from=${on} --force`,
     ),
+    replicas_unconnected: {
+      message:
+        "no replica could connect to it as the new primary: check its firewall and bind_address",
+    },
     successor_awaited: {
       message:
         "bring back a node that may be writable, or set [raft] priority above 0 here and restart the agent",
@@ -100,7 +110,9 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   const { ok: status } = node;
   const view = cluster.view ?? status;
   // The other problems are those of the data that the job replaces.
-  if (isStoppedByJob(status)) return [waitForJob];
+  if (isStoppedByJob(status)) {
+    return [view.leader === "" && view.voters.includes(status.id) ? awaitVote : waitForJob];
+  }
   const [warnings, reasons] = [warningsOf(status, view), reasonsOf(status, view)];
   const symptom = serverProblem(status) ?? roleProblem(status, view);
   // A cause has the better remedy, but a health warning may be unrelated.

@@ -414,7 +414,10 @@ function unableBy(
   if (reply.ineligible !== null && !isNeverPrimary(state, id)) {
     return reply.ineligibleName ?? "server_unfit";
   }
-  if (reply.healthWarning !== null && !lastChoices.has(reply.healthWarning)) {
+  // A failed login counts against the member that nobody can reach.
+  const isExcused = reply.healthWarning === "replica_login_failed" &&
+    Object.values(state.replies).some((other) => other?.healthWarning === "server_unreachable");
+  if (reply.healthWarning !== null && !lastChoices.has(reply.healthWarning) && !isExcused) {
     return reply.healthWarning;
   }
   if (gapToOthers(config, state, id) !== null) return "transactions_out_of_reach";

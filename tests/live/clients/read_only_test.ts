@@ -156,7 +156,7 @@ async function reverts(
   for (
     const [node, setting, advice] of [
       [primary, "read_only = OFF", "xenon cluster read-write"],
-      [replica, "innodb_flush_log_at_trx_commit = 2", "xenon cluster remove"],
+      [replica, "innodb_flush_log_at_trx_commit = 2", "flush_log_at_trx_commit to 1"],
       [replica, "read_only = OFF", "xenon cluster switchover"],
     ] as const
   ) {

@@ -82,8 +82,13 @@ async function logins(cluster: Cluster): Promise<void> {
     set(primary, "protocol_compression_algorithms=zstd,zlib"),
     /nothing was changed[^]*protocol_compression_algorithms/,
   );
+  const replicas = cluster.nodes.filter((node) => node !== primary);
+  if (replicas.length > 0) {
+    await using _ = await occupy(cluster, [primary]);
+    await assert.rejects(set(primary, "max_connections=32"), /below the primary's \d+ sessions/);
+  }
   {
-    await using _ = await occupy(cluster, cluster.nodes);
+    await using _ = await occupy(cluster, replicas.length > 0 ? replicas : [primary]);
     await assert.rejects(
       set(primary, "max_connections=32", "net_retry_count=11"),
       /nothing was changed[^]*with max_connections=32, a new login[^]*undone/,

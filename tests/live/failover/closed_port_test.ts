@@ -12,8 +12,17 @@ await testWithHosts("a member that no replica can connect to is not the primary"
   const workload = cluster.startWorkload({ everyMs: 50 });
   await workload.waitForWrites();
 
-  await test.step("its promotion yields, although one voter is down", async () => {
+  await test.step("a switchover to it is refused before any periodic probe has failed", async () => {
     await closePort(closed);
+    for (const flags of [["--dry-run"], ["--yes"]]) {
+      const switchover = other.xenonOk("cluster", "switchover", "--to", closed.id, ...flags);
+      await assert.rejects(switchover, /cannot\s+log\s+in\s+to\s+MySQL[^]*firewall/);
+    }
+    assert.doesNotMatch(primary.log(), /fencing MySQL/);
+    assert.equal(await cluster.waitForPrimary(), primary);
+  });
+
+  await test.step("its promotion yields, although one voter is down", async () => {
     // Only the closed member has the last writes, so it must be elected first.
     await cluster.network.fault([{
       from: primary.host.name,
@@ -36,6 +45,10 @@ await testWithHosts("a member that no replica can connect to is not the primary"
     assert.match(refused.stderrTail, /cannot log in to MySQL/);
     assert.ok(!succeeded(await closed.xenon(["raft", "trytoleader"])));
     assert.equal(await cluster.waitForPrimary(), other);
+    await other.waitForStatus(({ margin }) =>
+      margin.reasons.map(({ node, name }) => `${node} ${name}`).join() ===
+        `${closed.id} server_unreachable`
+    );
   });
 
   await test.step("the warning ends when the port is open", async () => {
