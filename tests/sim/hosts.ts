@@ -44,7 +44,7 @@ export class Hosts {
   readonly #passes = new Map<Fault, number>();
   readonly operators: Operators;
   /** Servers that an operator has started. */
-  readonly #wished = new Set<number>();
+  readonly #startedByOperator = new Set<number>();
   onForcedFailover: (index: number) => void = () => {};
   onRelease: (index: number) => void = () => {};
   /** The fault phase is over, and everything recovers. */
@@ -100,13 +100,13 @@ export class Hosts {
    */
   startServers(): void {
     for (const { index, alive } of this.#cluster.servers) {
-      if (!alive && !this.down.has(index)) this.#wished.add(index);
+      if (!alive && !this.down.has(index)) this.#startedByOperator.add(index);
     }
   }
 
   /** A job starts the server, without a rewind. */
   startServer(index: number): void {
-    this.#wished.add(index);
+    this.#startedByOperator.add(index);
     this.#serverReturns(index, startAgainMs);
   }
 
@@ -421,7 +421,7 @@ export class Hosts {
     clock.after(afterMs, () => {
       if (server.alive || server.starting || this.down.has(index)) return;
       if (server.damage === "broken") return;
-      const wished = this.#wished.delete(index);
+      const wished = this.#startedByOperator.delete(index);
       const position = !wished && (agents[index]?.holdsStart(clock.now - dueAt) ?? false);
       if (position) return this.#serverReturns(index, startAgainMs, dueAt);
       this.#note(index, "server starts");

@@ -33,7 +33,7 @@ async function warned(
   return { sentence: (await told).at(-1) ?? "", asked: asked.join("") };
 }
 
-const [healthy, deaf, silent] = ["yes", "restarting", "no"] as const;
+const [healthy, reconnecting, silent] = ["yes", "restarting", "no"] as const;
 const waits =
   "Writes are blocked: commits need 1 acknowledgement, and 0 other replicas can acknowledge now";
 const three = "The cluster still has 3 voters: an election needs 2 of the others";
@@ -43,7 +43,7 @@ Deno.test("raft disable warns if no replica is left to acknowledge", async () =>
   assert.deepEqual(await warned(ids, { c: [healthy] }), { sentence: three, asked: "c" });
   assert.equal((await warned(ids, { c: ["spare"] })).sentence, three, "c is delayed");
   assert.equal((await warned(ids, {})).sentence, waits, "c is dead");
-  assert.equal((await warned(ids, { c: [deaf] })).sentence, waits, "c cannot receive");
+  assert.equal((await warned(ids, { c: [reconnecting] })).sentence, waits, "c cannot receive");
   assert.equal((await warned(ids, { c: [silent] })).sentence, waits, "c is disabled too");
   assert.equal((await warned(["a", "b", "w"], {})).sentence, waits, "a witness has no data");
 });
@@ -59,7 +59,7 @@ Deno.test("raft disable counts all required acknowledgements", async () => {
 });
 
 Deno.test("raft disable waits for replicas that are connecting to a new primary", async () => {
-  const { sentence, asked } = await warned(["a", "b", "c"], { c: [deaf, healthy] });
+  const { sentence, asked } = await warned(["a", "b", "c"], { c: [reconnecting, healthy] });
   assert.deepEqual([sentence, asked], [three, "cc"]);
 });
 
