@@ -96,6 +96,7 @@ export class RestoreFixture implements Disposable {
           quorum: 0,
           ...this.cluster,
         }),
+      recordBound: () => Promise.resolve(),
       dataBytes: () => Promise.resolve(null),
       checkPages: () => this.checkPages(),
       fixedSettings: () => Promise.resolve(null),
