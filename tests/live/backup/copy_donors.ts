@@ -62,7 +62,7 @@ export const donorSteps: Steps = {
     using slow = new DisposableStack();
     slow.use(copies.addOption("--debug-sleep-before-unlock=600000"));
     const stops = receiverStarts(donor);
-    const rebuild = replica.xenon(rebuildme);
+    const { rebuild } = await startCopy(replica, rebuildme);
     // Only on 5.7 is the applier stopped. Otherwise it waits for the lock.
     const waits =
       "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for % lock'";
@@ -153,10 +153,7 @@ export const rarerDonorSteps: Steps = {
   "a crash of the donor's server ends its transfer at once": async (copies) => {
     const { replica, other: donor } = await rolesWithShop(copies.cluster);
     using _slow = copies.addOption("--throttle=1");
-    const copying = () => timesLogged(replica, "Copying data from");
-    const before = copying();
-    const rebuild = replica.xenon([...rebuildme, "--from", donor.id]);
-    await waitFor(() => copying() > before, () => replica.logTail());
+    const { rebuild } = await startCopy(replica, [...rebuildme, "--from", donor.id]);
     await toolOptions(donor);
     await donor.signalServer("SIGKILL");
     assert.match(refusal(await rebuild), /failed: its MySQL server has stopped.*rolled back/);
@@ -193,6 +190,15 @@ async function assertSameShop(cluster: SshSetup["cluster"]): Promise<void> {
   const { primary, replicas } = await rolesWithShop(cluster);
   const checksum = (node: ClusterNode) => node.sql("CHECKSUM TABLE shop.plain");
   for (const node of replicas) assert.deepEqual(await checksum(node), await checksum(primary));
+}
+
+/** Returns after the job's last check of its donor, which the transfer may precede. */
+async function startCopy(node: ClusterNode, words: readonly string[]) {
+  const copies = () => timesLogged(node, "Copying data from");
+  const before = copies();
+  const rebuild = node.xenon(words);
+  await waitFor(() => copies() > before, () => node.logTail());
+  return { rebuild };
 }
 
 /** The option file of the tool that runs on this host. */
