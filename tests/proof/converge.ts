@@ -13,6 +13,8 @@ const wholeMs = 90_000;
 const invalidMs = 1_000;
 const rebuildMs = 300_000;
 const stableMs = 750;
+/** How long the wait continues after the lag has last fallen. */
+const applyingMs = 30_000;
 
 export interface Convergence {
   /**
@@ -29,7 +31,7 @@ export async function converge(cluster: NamespaceCluster): Promise<Convergence> 
   let endsAt = performance.now() + wholeMs;
   const since = new Map<NamespaceNode, number>();
   const caughtUp = catchingUp(cluster);
-  let wholeSince = Infinity;
+  let [wholeSince, lag] = [Infinity, 0];
   const whole = await waitFor(
     async () => {
       const now = performance.now();
@@ -44,6 +46,10 @@ export async function converge(cluster: NamespaceCluster): Promise<Convergence> 
         // A rebuild has its own timeout, so the time to catch up starts after it.
         endsAt = performance.now() + wholeMs;
       }
+      // Under the workload, a backlog of a minute takes longer than that to apply.
+      const before = lag;
+      lag = await largestLag(cluster);
+      if (lag < before) endsAt = Math.max(endsAt, performance.now() + applyingMs);
       return performance.now() > endsAt && "late";
     },
     "the cluster is not healthy",
@@ -52,8 +58,9 @@ export async function converge(cluster: NamespaceCluster): Promise<Convergence> 
   if (whole === true) return { invalid: said, wholeAt: wholeSince };
   const statuses = await Promise.all(cluster.nodes.map((node) => node.status()));
   const replication = statuses.map((status) => {
-    const { receiverRunning, applierRunning, lastError } = status?.mysql ?? {};
-    return `${status?.id} receiver ${receiverRunning}, applier ${applierRunning}: ${lastError}`;
+    const { receiverRunning, applierRunning, secondsBehind, lastError } = status?.mysql ?? {};
+    const threads = `receiver ${receiverRunning}, applier ${applierRunning}`;
+    return `${status?.id} ${threads}, lag ${secondsBehind}: ${lastError}`;
   });
   throw new Error(
     `The cluster is not healthy after ${wholeMs / 1000} s: ${await cluster.describe()}; ` +
@@ -76,6 +83,11 @@ function catchingUp(cluster: NamespaceCluster): () => Promise<boolean> {
       return contains(union(parse(executed), parse(received)), parse(written));
     });
   };
+}
+
+async function largestLag({ nodes }: NamespaceCluster): Promise<number> {
+  const statuses = await Promise.all(nodes.map((node) => node.status()));
+  return Math.max(...statuses.map((status) => Number(status?.mysql.secondsBehind) || 0));
 }
 
 /** Rebuilds as an operator would who has reviewed the transactions to be discarded. */

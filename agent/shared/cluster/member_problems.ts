@@ -90,7 +90,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     ),
     replicas_unconnected: {
       message:
-        "no replica could connect to it as the new primary: check its firewall and bind_address",
+        "too few replicas could connect to it as the primary: check its firewall and bind_address",
     },
     successor_awaited: {
       message:
