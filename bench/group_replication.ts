@@ -2,7 +2,7 @@
  * A local three-member Group Replication, the baseline for xenon's failover times. It is tuned for
  * speed: an unreachable member is expelled as soon as it is detected, after five seconds.
  */
-import { formatEndpoint } from "../agent/base/config/endpoint.ts";
+import { formatEndpoint, parseEndpoint } from "../agent/base/config/endpoint.ts";
 import { waitFor } from "../lab/wait.ts";
 import type { Host } from "../tests/lab/hosts/network.ts";
 import { Locator, type Target } from "../lab/locator.ts";
@@ -195,7 +195,7 @@ export class GroupLocator extends Locator {
 }
 
 function groupLines(group: string, address: string, seeds: readonly string[]): readonly string[] {
-  const hostOf = (endpoint: string) => endpoint.replace(/^\[|\]?:\d+$/g, "");
+  const hostOf = (endpoint: string) => parseEndpoint(endpoint)?.host;
   return [
     "skip_name_resolve=ON",
     "plugin_load_add=group_replication.so",

@@ -2,6 +2,7 @@
  * Finds the primary as an application would: polls `/leader` on all agents concurrently and keeps
  * the latest responses. A dead or frozen agent never blocks a caller.
  */
+import { parseEndpoint } from "../agent/base/config/endpoint.ts";
 import { getPage } from "./get_page.ts";
 
 /** Where writes should go now. */
@@ -136,10 +137,7 @@ async function ask(agent: string, ended: AbortSignal): Promise<Claim | null> {
 }
 
 function targetOf(name: string): Target {
-  const colon = name.lastIndexOf(":");
-  return {
-    host: name.slice(0, colon).replace(/^\[|\]$/g, ""),
-    port: Number(name.slice(colon + 1)),
-    name,
-  };
+  const endpoint = parseEndpoint(name);
+  if (endpoint === null) throw new RangeError(`Expected host:port, not ${name}`);
+  return { ...endpoint, name };
 }

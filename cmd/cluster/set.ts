@@ -133,7 +133,7 @@ export async function setVariables(
   if (details.length === 0) return show({ ...changed, members }, named);
   const { undone = [] } = members.find(({ id }) => id === view.leader) ?? {};
   const rejected = Object.keys(set).filter((name) => undone.includes(name));
-  await undoRejected(current, call, { rejected, details });
+  await undoRejected(current, call, rejected, details);
   throw new CommandError("The variables are stored, but not every server has them", {
     details,
     next: "correct the cause and repeat the command, or undo it with --reset",
@@ -150,7 +150,8 @@ function problemLines(members: ClusterVariables["members"], names: readonly stri
 async function undoRejected(
   { cluster, members, list }: ClusterVariables,
   call: AgentCall<"variables.write">,
-  { rejected, details }: { readonly rejected: readonly string[]; readonly details: string[] },
+  rejected: readonly string[],
+  details: readonly string[],
 ): Promise<void> {
   const { variables: written, revision } = call.params;
   if (rejected.every((name) => written[name] === list.variables[name])) return;

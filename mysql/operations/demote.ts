@@ -257,20 +257,19 @@ async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
   const blocker = await locks() ??
     (parts.purpose === "switchover" ? await largeTransaction(draining.connection, queryMs) : null);
   if (blocker !== null) throw new Error(`${cannot(parts)}: ${blocker}`);
-  const refuseUnless = async (ended: Promise<string | null>) => {
-    const reason = await ended;
+  const requireStatementsEnded = async (limitMs: number) => {
+    const reason = await awaitStatements(draining, new TimeLeft(limitMs));
     if (reason !== null) throw new Error(`${cannot(parts)}: ${await locks() ?? reason}`);
   };
   // New connections do not wait for a long statement that is already running.
   const total = new TimeLeft(deadlineMs + drain.timeoutMs);
-  await refuseUnless(awaitStatements(draining, new TimeLeft(deadlineMs)));
+  await requireStatementsEnded(deadlineMs);
   draining.check();
   const time = new TimeLeft(drain.timeoutMs);
   await drain.holdConnections();
   if (await awaitTransactions(draining, time)) return;
   // An ordinary write must have time to end, however long the first wait took.
-  const leftMs = Math.max(total.leftMs, deadlineMs / 6);
-  await refuseUnless(awaitStatements(draining, new TimeLeft(leftMs)));
+  await requireStatementsEnded(Math.max(total.leftMs, deadlineMs / 6));
 }
 
 /**

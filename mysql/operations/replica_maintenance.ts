@@ -12,7 +12,7 @@ import { closeRemaining, type DrainParts } from "./drain.ts";
  * The successor's promotion needs this server first, and the active clients reconnect. The agent also
  * destroys the sockets of the virtual IP before then, because closing them would not reach a client.
  */
-const closeAfterMs = 1_500;
+export const closeAfterMs = 1_500;
 const statementMs = 60_000;
 /** Leaves time for the switchover within the unit's TimeoutStopSec. */
 const finishMs = 8_000;

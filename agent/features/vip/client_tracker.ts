@@ -8,6 +8,7 @@
 import { wait, waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { type run, succeeded } from "../../../lib/process.ts";
+import { closeAfterMs } from "../../../mysql/operations/replica_maintenance.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import { clearCommand, unclosedCommand } from "./client_reset_commands.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
@@ -29,8 +30,8 @@ export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
 const intervalMs = 550;
 /** Clients must receive the announcement first, or they would answer to the former holder. */
 const firstRoundMs = 100;
-/** Time for the active clients to reconnect after a switchover. */
-const reconnectMs = 1_000;
+/** Time for the active clients to reconnect after a switchover, before idle sessions are closed. */
+const reconnectMs = closeAfterMs - 500;
 /** An unchanged list is sent again after this time, for agents that have restarted. */
 const reshareMs = 2_000;
 /** How long tickles are repeated once the address has a holder, and while none is known. */
