@@ -44,7 +44,7 @@ export const setCommand = command({
     const given = parseVariables(entries);
     const change = reset ? { set: {}, reset: Object.keys(given) } : { set: given, reset: [] };
     refuse(Object.entries(change.set).flatMap((entry) => variableRefusal(...entry) ?? []));
-    const current = await readClusterVariables(context);
+    const current = await readClusterVariables(context, Object.keys(given));
     if (entries.length === 0) return show(current, Object.keys(current.list.variables));
     return await setVariables(context, current, { ...change, dryRun });
   },
@@ -52,12 +52,12 @@ export const setCommand = command({
 
 type ClusterVariables = Awaited<ReturnType<typeof readClusterVariables>>;
 
-export async function readClusterVariables(context: CommandContext) {
+export async function readClusterVariables(context: CommandContext, names: string[] = []) {
   const cluster = await openCluster(context);
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
   const answers = await callEach(cluster, statusesOf(nodes).map(({ id }) => id), {
     method: "variables.read",
-    params: { refresh: true },
+    params: { refresh: true, names },
     deadlineMs: changeDeadlineMs(context),
   });
   const members = valuesIn(answers);
@@ -221,13 +221,7 @@ function show(
     }))
   );
   const servers = members.filter(({ id }) => id !== view.witness).length;
-  // Before a variable is set, only some members may report its value.
-  const reported = (name: string) =>
-    variables.find((one) => one.name === name && one.running !== null)?.running;
-  const alike = Map.groupBy(
-    variables,
-    ({ name, running, state }) => `${name} ${running ?? reported(name)} ${state}`,
-  );
+  const alike = Map.groupBy(variables, ({ name, running, state }) => `${name} ${running} ${state}`);
   const grouped = [...alike.values()].map((group) => ({
     ...group[0],
     node: group.length === servers && servers > 1 && absent.length === 0

@@ -68,10 +68,17 @@ Deno.test("cluster set undoes a value on the replicas if the primary has not kep
   assert.equal(repeated.writes("variables").length, 3, "the list has not changed");
 });
 
-Deno.test("a dry run has one row for a variable that only some members report", async () => {
-  const { context } = clusterOf({ [first]: { running: { a: "1" } }, [second]: {}, [leader]: {} });
+Deno.test("a dry run asks for the current values, and shows a member that differs", async () => {
+  const has = (a: string) => ({ running: { a } });
+  const { context, sent } = clusterOf({
+    [first]: has("7"),
+    [second]: has("1"),
+    [leader]: has("1"),
+  });
   const { stdout } = await runLine("cluster set a=2 --dry-run", context);
-  assert.match(stdout, / all .* valid/);
+  assert.deepEqual(sent("variables.read", "names"), Array(3).fill(["a"]));
+  assert.match(stdout, new RegExp(`${first} [ |]*7 `));
+  assert.match(stdout, new RegExp(`${second}, ${leader} [ |]*1 `));
 });
 
 Deno.test("join --yes takes the primary's variables unless an older member would change", async () => {

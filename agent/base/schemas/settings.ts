@@ -25,7 +25,11 @@ export const passwordStepSchema = v.object({
 const variables = v.record(v.string(), v.string());
 const revision = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
-export const readParams = v.object({ refresh: v.optional(v.boolean(), false) });
+export const readParams = v.object({
+  refresh: v.optional(v.boolean(), false),
+  /** A refresh also reports the values of these. Since 0.6.0. */
+  names: v.optional(v.array(v.string())),
+});
 
 export const checkParams = v.object({ variables });
 

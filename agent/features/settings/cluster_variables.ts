@@ -82,8 +82,11 @@ export class ClusterVariables {
     return result;
   }
 
-  /** Applies the list if the server is available. */
-  async refresh(named: readonly string[] = []): Promise<MemberVariables> {
+  /** Applies the list if the server is available. The result also has the values of `reported`. */
+  async refresh(
+    named: readonly string[] = [],
+    reported: readonly string[] = [],
+  ): Promise<MemberVariables> {
     const { config, store, administration, appliedVariables } = this.context;
     const server = this.availableServer();
     if (server !== null) {
@@ -94,6 +97,7 @@ export class ClusterVariables {
       );
       const names = [
         ...resultVariables,
+        ...reported,
         ...Object.keys({ ...variables, ...store.current.memory.variables }),
       ];
       const globals = await administration.globals(

@@ -23,8 +23,8 @@ export function openSettings(context: VariablesContext, resources: AsyncDisposab
   resources.use(new Periodic({ clock, run, onError, intervalMs })).start();
   return serve({
     "password.step": (params) => queued(() => rotation.step(params)),
-    "variables.read": ({ refresh }) =>
-      refresh ? queued(() => variables.refresh()) : variables.current,
+    "variables.read": ({ refresh, names }) =>
+      refresh ? queued(() => variables.refresh([], names)) : variables.current,
     "variables.check": (params) => queued(() => variables.check(params)),
     "variables.write": (params) => queued(() => variables.write(params)),
   });

@@ -93,7 +93,8 @@ async function invalidValues(cluster: Cluster): Promise<void> {
     "innodb_buffer_pool_size=200M",
     "sha256_password_proxy_users=ON",
   ];
-  assert.equal((await set(primary, ...valid, "--dry-run")).match(/ all .* valid/g)?.length, 3);
+  const dryRun = await set(primary, ...valid, "--dry-run");
+  assert.equal(dryRun.match(/ all\W+\w+\W+valid/g)?.length, 3, dryRun);
   assert.deepEqual(await valuesOf("max_connections", [primary]), before);
   assert.deepEqual(await valuesOf("innodb_buffer_pool_size", [primary]), size);
   assert.deepEqual(JSON.parse(await set(primary, "-o", "json")).variables, []);
