@@ -114,6 +114,12 @@ export class VipLease implements VirtualIp {
     return this.#wanted && this.#options.clock.now() < this.#expiresAt;
   }
 
+  /** Why the address has expired although this node should have it, if a renewal has failed. */
+  get renewalFailure(): string | null {
+    if (!this.#wanted || this.holds() || this.#lastError === "") return null;
+    return this.#kernel.cannot("renew", this.#lastError).message;
+  }
+
   /** Rejects, naming the fix, if the agent lacks the permission to remove addresses. */
   async removeAtBoot(stays = false): Promise<void> {
     await this.#kernel.tryRights();
@@ -317,6 +323,7 @@ export class VipLease implements VirtualIp {
       throw this.#kernel.cannot("take", "a quorum no longer confirms this leader");
     }
     this.#expiresAt = startedAt + this.#lifeMs;
+    this.#lastError = "";
     this.announce();
     this.tracker.start();
     await added?.();

@@ -69,6 +69,20 @@ Deno.test("an address that expired between renewals is added and announced again
   await stage.address.drop();
 });
 
+Deno.test("a failed renewal is reported from the expiry until the address is back", async () => {
+  const stage = new VipTestHost();
+  await stage.taken();
+  stage.kernel.permitted = false;
+  await stage.lead(1_000);
+  assert.equal(stage.address.renewalFailure, null, "the host still has the address");
+  await stage.lead(1_500);
+  assert.match(stage.address.renewalFailure ?? "", /^Cannot renew .* not permitted/);
+  stage.kernel.permitted = true;
+  await stage.lead(1_000);
+  assert.equal(stage.address.renewalFailure, null);
+  await stage.address.drop();
+});
+
 Deno.test("an unreleased address is added after the old lease and the promotion", async () => {
   const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();

@@ -1,4 +1,6 @@
 /** Connects the virtual IP to the node: its lease follows the leadership. */
+import { Periodic } from "../../../lib/periodic.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
 import { VipLease } from "./lease.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -9,12 +11,14 @@ import { keepsLeading, mayResume } from "../../../raft/resume.ts";
 import type { AgentContext } from "../context.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 
+const checkMs = 1_000;
+
 /** Removes a stale virtual IP now, and releases it when the agent stops. */
 export async function openVip(
   context: AgentContext,
   resources: AsyncDisposableStack,
 ): Promise<{ readonly vip: VirtualIp; readonly vipMethods: RpcMethods }> {
-  const { self, store, date, node } = context;
+  const { self, store, clock, date, node } = context;
   const lease = createVipLease(context);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
@@ -27,6 +31,10 @@ export async function openVip(
     const state = node()?.state;
     return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
   });
+  if (lease !== null) {
+    const run = () => node()?.reportFindings("vip", () => findingsOf(lease));
+    resources.use(new Periodic({ clock, run, intervalMs: checkMs })).start();
+  }
   const vipMethods = serve({
     "node.vipConnections": ({ connections }) => {
       tracker?.receive(connections);
@@ -34,6 +42,15 @@ export async function openVip(
     },
   });
   return { vip, vipMethods };
+}
+
+function findingsOf({ renewalFailure }: VipLease): readonly Finding[] {
+  return renewalFailure === null ? [] : [{
+    name: "virtual_address",
+    message: `clients cannot reach this primary. ${renewalFailure}`,
+    fix: 'correct the cause, or run "xenon switchover"',
+    command: "xenon switchover",
+  }];
 }
 
 function createVipLease(

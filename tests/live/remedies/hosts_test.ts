@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
-import { runSteps } from "./steps.ts";
+import { hostInterface } from "../../lab/hosts/network.ts";
+import { reconfigure, runSteps } from "./steps.ts";
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
 import { run } from "../../../lib/process.ts";
@@ -46,6 +47,19 @@ await testWithHosts("the advice repairs a host", async (test) => {
       replica.signalAgent("SIGSTOP");
       await advised(replica, "agent_late");
       replica.signalAgent("SIGCONT");
+    },
+    // Last, because it leaves the cluster with another address.
+    async "the primary cannot renew the virtual IP"({ follow }) {
+      const { four, six } = cluster.network.virtual;
+      for (const node of cluster.nodes) {
+        await reconfigure(node, (text) => text.replace(four, six).replace(/^prefix = .*/m, ""));
+      }
+      await cluster.waitHealthy();
+      const primary = await cluster.waitForPrimary();
+      await cluster.waitFor(() => primary.host.has(six));
+      await on(primary, `sysctl -qw net.ipv6.conf.${hostInterface}.disable_ipv6=1`);
+      assert.match((await follow(primary, "virtual_address")).message, /IPv6 is disabled/);
+      assert.ok(await (await cluster.waitForPrimary()).host.has(six));
     },
   });
 });
