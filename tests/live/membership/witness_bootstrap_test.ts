@@ -1,18 +1,42 @@
-/** The only replica is rebuilt while the primary waits for its acknowledgement. */
+/** Two servers and a witness: a concurrent bootstrap, and then a rebuild of the only replica. */
 import assert from "node:assert/strict";
-import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { refusal, withoutSsh } from "../backup/copy_steps.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { assertSameData } from "../../../lab/safety.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { succeeded } from "../../../lib/process.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { refusal, withoutSsh } from "../backup/copy_steps.ts";
 
-Deno.test("the only replica beside a witness loses its data while a client commits", async () => {
+type Nodes = readonly [one: ClusterNode, two: ClusterNode, witness: ClusterNode];
+
+Deno.test("a cluster of two servers and a witness", async (test) => {
   await using cluster = await startCluster({ size: 0 });
-  const [one, two, witness] = await Promise.all([
+  const nodes = await Promise.all([
     cluster.startNode({ edit: withoutSsh }),
     cluster.startNode({ edit: withoutSsh }),
     cluster.startNode({ witness: true }),
   ]);
-  await one.xenonOk("cluster", "add", `${two.id},${witness.id}`, "--wait");
+  const name = "the same command on three nodes at once creates one cluster";
+  if (!await test.step(name, () => bootstrapConcurrently(nodes))) return;
+  await test.step("the only replica loses its data while a client commits", () =>
+    loseReplica(nodes));
+});
+
+async function bootstrapConcurrently(nodes: Nodes): Promise<void> {
+  for (const node of nodes) {
+    await node.waitForStatus((status) => !status.sentence.includes("; MySQL is "));
+  }
+  const list = nodes.map(({ id }) => id).join(",");
+  const results = await Promise.all(
+    nodes.map((node) => node.xenon(["cluster", "add", list, "--wait"])),
+  );
+  for (const result of results) assert.ok(succeeded(result), result.stderrTail);
+  const clusters = nodes.map((node) => JSON.parse(node.state()).payload.durable.membership.cluster);
+  assert.equal(new Set(clusters).size, 1, clusters.join());
+}
+
+/** The replica is rebuilt while the primary waits for its acknowledgement. */
+async function loseReplica([one, two, witness]: Nodes): Promise<void> {
   const status = await two.waitForStatus((seen) => (seen.leader ?? "") !== "");
   const [primary, replica] = status?.leader === one.id ? [one, two] : [two, one];
   await primary.waitForStatus((seen) => seen.margin.losses === 1);
@@ -37,4 +61,4 @@ Deno.test("the only replica beside a witness loses its data while a client commi
   await replica.xenonOk("mysql", "rebuildme", `--from=${primary.id}`);
   await primary.xenonOk("cluster", "add", witness.id, "--wait");
   await assertSameData([primary.sandbox, replica.sandbox]);
-});
+}
