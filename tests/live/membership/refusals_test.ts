@@ -9,22 +9,33 @@ import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { describeResult } from "../../../lib/process.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 
-Deno.test("cluster add refuses servers that cannot be members", async (test) => {
+Deno.test("cluster add refuses", async (test) => {
   await using cluster = await startCluster({ size: 0 });
-  const [founder, fresh, diverged, gtidOff, logOff, updatesOff] = await Promise.all([
+  const other = await cluster.startNode({ prepare: writing("CREATE DATABASE only_on_the_other") });
+  await test.step("servers that cannot be members", (test) => servers(test, cluster, other));
+  await test.step("agents that cannot participate", (test) => agents(test, cluster, other));
+});
+
+/** Leaves `diverged` outside any cluster, and stops all other nodes. */
+async function servers(
+  test: Deno.TestContext,
+  cluster: Cluster,
+  diverged: ClusterNode,
+): Promise<void> {
+  const nodes = await Promise.all([
     cluster.startNode({
       prepare: writing("CREATE DATABASE only_on_the_founder"),
       edit: withUnknownSysvars,
     }),
     cluster.startNode({ edit: withUnknownSysvars }),
-    cluster.startNode({ prepare: writing("CREATE DATABASE only_on_the_other") }),
     cluster.startNode({ serverLines: ["gtid_mode=OFF", "enforce_gtid_consistency=OFF"] }),
     cluster.startNode({
       serverLines: ["skip_log_bin", "log_replica_updates=OFF", "gtid_mode=OFF"],
     }),
     cluster.startNode({ serverLines: ["log_replica_updates=OFF"] }),
   ]);
-  for (const node of [founder, fresh, diverged, gtidOff, logOff, updatesOff]) await seen(node);
+  const [founder, fresh, gtidOff, logOff, updatesOff] = nodes;
+  for (const node of [...nodes, diverged]) await seen(node);
   const asked = { founder, fresh };
 
   await test.step("diverged data: both GTID sets are named", async () => {
@@ -68,7 +79,8 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
       /"WARNING","sentence":"Cannot set no_such_variable: .*Unknown system variable/,
     );
   });
-});
+  await Promise.all(nodes.map((node) => node.kill()));
+}
 
 function writing(statement: string): (node: ClusterNode) => Promise<unknown> {
   return (node) =>
@@ -80,13 +92,16 @@ function withUnknownSysvars(config: string): string {
   return config.replace("[mysql]", `[mysql]\n${lists}`);
 }
 
-Deno.test("cluster add refuses agents that cannot participate", async (test) => {
-  await using cluster = await startCluster({ size: 0 });
+/** `foreign` bootstraps a cluster of its own. */
+async function agents(
+  test: Deno.TestContext,
+  cluster: Cluster,
+  foreign: ClusterNode,
+): Promise<void> {
   const otherSecret = cluster.writeSecret("other", "quite another secret of theirs");
-  const [founder, fresh, foreign, stranger, renamed] = await Promise.all([
+  const [founder, fresh, stranger, renamed] = await Promise.all([
     cluster.startNode(),
     cluster.startNode({ witness: true }),
-    cluster.startNode(),
     cluster.startNode({
       witness: true,
       edit: (config) => config.replace(/secret-file = .*/, `secret-file = "${otherSecret}"`),
@@ -130,7 +145,7 @@ Deno.test("cluster add refuses agents that cannot participate", async (test) => 
     await staysForeign(founder, foreign);
     await leavesItsCluster(foreign);
   });
-});
+}
 
 async function foreignMember(asked: Asked, foreign: ClusterNode): Promise<void> {
   await seen(foreign);
