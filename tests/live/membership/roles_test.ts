@@ -1,5 +1,6 @@
 /** Idle, disabled and removed nodes on real servers: which nodes vote, acknowledge and lead. */
 import assert from "node:assert/strict";
+import type { Inspection } from "../../../agent/base/schemas/release.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -19,6 +20,8 @@ Deno.test("only enabled voters vote and acknowledge", async (test) => {
       disabledNode(nodes),
     "a voter of four that is removed while partitioned acknowledges nothing on its return": () =>
       removedVoter(cluster, nodes),
+    "the command and the agent refuse a release without two of three voters": () =>
+      releaseWithoutQuorum(cluster, nodes),
   };
   for (const [name, step] of Object.entries(steps)) {
     if (!await test.step(name, step)) return;
@@ -106,6 +109,7 @@ async function disabledNode(nodes: Voters): Promise<void> {
   await done(second.xenon(["config", "set", "--yes", "raft.reconcile-errant", "true"]));
 }
 
+/** Leaves the cluster with a fourth voter. */
 async function removedVoter(cluster: Cluster, nodes: Voters): Promise<void> {
   const away = await cluster.startNode();
   await away.waitUntilReady();
@@ -139,6 +143,50 @@ async function removedVoter(cluster: Cluster, nodes: Voters): Promise<void> {
   await leader.waitForStatus((status) => status.voters.length === 4);
   await away.waitForStatus((status) => status.role === "FOLLOWER" && status.mysql.semiSync.replica);
   await write(leader, "CREATE DATABASE of_four");
+}
+
+/** A forced release must not leave a quorum of voters behind, however many idle members take part. */
+async function releaseWithoutQuorum(cluster: Cluster, nodes: Voters): Promise<void> {
+  const primary = await leading(nodes);
+  const [replica, other] = nodes.filter((node) => node !== primary);
+  const { voters } = await primary.waitForStatus(({ margin }) => margin.losses >= 1);
+  const fourth = voters.find((id) => nodes.every((node) => node.id !== id));
+  assert.ok(replica && other && fourth);
+  await primary.xenonOk("cluster", "remove", fourth, "--wait");
+  await primary.waitForStatus(({ members, margin }) => members.length === 3 && margin.losses === 1);
+  const idle = await cluster.startNode();
+  await idle.waitUntilReady();
+  await primary.xenonOk("cluster", "addidle", idle.id, "--wait");
+  await cluster.waitFor(async () =>
+    (await fetch(`http://${idle.id}/replica`, { method: "HEAD" })).ok
+  );
+
+  // The release is interrupted after the primary's agent has left.
+  await primary.xenonOk("cluster", "pause");
+  const { member, source } = await primary.call("release.inspect") as Inspection;
+  const plan = {
+    ...member,
+    primary: primary.id,
+    source,
+    user: "plain",
+    createsAccount: true,
+    semiSync: false,
+  };
+  await primary.call("release.detach", { plan });
+  await Promise.all([replica.stopAgent("SIGKILL"), other.stopAgent("SIGKILL")]);
+
+  const force = ["cluster", "release", "--force", "--yes"];
+  const refusal = /enough votes to elect a primary/;
+  assert.match((await primary.xenon(force)).stderrTail, refusal);
+  await idle.call("release.detach", { plan });
+  await assert.rejects(
+    primary.call("release.step", { plan, step: "primary", dryRun: false }),
+    refusal,
+  );
+  await assert.rejects(idle.call("release.finish", { plan }), refusal);
+
+  await cluster.startAgents([replica]);
+  assert.ok((await primary.xenonOk(...force)).includes(`keep its agent stopped: ${other.id}`));
 }
 
 async function clientsOf(node: ClusterNode): Promise<number> {
