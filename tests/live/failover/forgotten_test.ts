@@ -1,4 +1,7 @@
-/** Servers that lose acknowledged transactions: their votes elect no primary, and they recover. */
+/**
+ * Servers that lose acknowledged transactions with their relay log, or in a revert to a snapshot that
+ * includes their agent's state. Their votes elect no primary, and they recover.
+ */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
@@ -7,26 +10,43 @@ import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { startSandbox } from "../../../lab/sandbox.ts";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { lastOf, parse } from "../../../mysql/gtid.ts";
+import {
+  countRows,
+  patienceMs,
+  rolesOf,
+  sql,
+  untilStatus,
+  write,
+} from "../replication/replica_steps.ts";
 
 const statementMs = 10_000;
-const rows = 10;
+const rowCount = 10;
 
 Deno.test("servers that may have lost acknowledged transactions", async (test) => {
   await using cluster = await startCluster();
-  const name = "a server whose relay log was renamed elects no primary that lacks the lost rows";
-  if (!await test.step(name, () => lostRelayLog(cluster))) return;
-  await test.step("the last primary and one uncertain replica recover after a failed election", () =>
-    failedElection(cluster));
+  // Each step leaves the cluster healthy, except the last, which evicts two members.
+  const steps = {
+    "a server whose relay log was renamed elects no primary that lacks the lost rows": lostRelayLog,
+    "the last primary and one uncertain replica recover after a failed election": failedElection,
+    "after a revert, the former primary is elected again": electedAgain,
+    "the only server with acknowledged writes is neither rewound nor told to rebuild": onlyCopy,
+    "the record outlives its server and agent, and a forced failover names the loss": forcedLoss,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await test.step(name, () => step(cluster))) return;
+  }
 });
 
-/** Leaves one member down. */
 async function failedElection(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
   await primary.sql(`DELETE FROM ${tableName}`);
   await writeRows(primary);
   assert.ok(await replica.catchUp(await primary.executed()));
   // Like a power failure, this setting makes every restarted server uncertain.
-  for (const node of cluster.nodes) node.configureServer("relay_log_recovery=ON");
+  const undos = cluster.nodes.map((node) => node.configureServer("relay_log_recovery=ON"));
   for (const node of cluster.nodes) node.signalAgent("SIGSTOP");
   await Promise.all(cluster.nodes.map((node) => node.kill()));
 
@@ -44,8 +64,13 @@ async function failedElection(cluster: Cluster): Promise<void> {
   await primary.startAgent();
 
   assert.equal(await cluster.waitForPrimary(), primary);
-  assertSafe(await countRows(primary) === rows, "acknowledged writes are lost");
+  assertSafe(await countRows(primary) === rowCount, "acknowledged writes are lost");
   await assertSameData([primary, replica]);
+
+  await Promise.all([primary.kill(), replica.kill()]);
+  for (const undo of undos) undo();
+  await cluster.startAgents();
+  await (await cluster.waitHealthy()).sql(`DELETE FROM ${tableName}`);
 }
 
 async function lostRelayLog(cluster: Cluster): Promise<void> {
@@ -76,10 +101,10 @@ async function lostRelayLog(cluster: Cluster): Promise<void> {
 
   await leader.startAgent();
   const next = await cluster.waitForPrimary();
-  assertSafe(await countRows(next) === rows, `${next.id} lost acknowledged writes`);
+  assertSafe(await countRows(next) === rowCount, `${next.id} lost acknowledged writes`);
   // Replication was reconfigured automatically on the server that lost its relay log.
   await cluster.waitHealthy();
-  await cluster.waitFor(async () => await countRows(keeper) === rows);
+  await cluster.waitFor(async () => await countRows(keeper) === rowCount);
 
   // A manual reset on a running server is detected too, and repaired once replication is released.
   const follower = cluster.nodes.find((node) => node !== next);
@@ -92,33 +117,129 @@ async function lostRelayLog(cluster: Cluster): Promise<void> {
   });
   await follower.xenonOk("mysql", "release");
   await cluster.waitHealthy();
-  await cluster.waitFor(async () => await countRows(follower) === rows + 1);
+  await cluster.waitFor(async () => await countRows(follower) === rowCount + 1);
 }
 
 /** A reset after everything was applied loses nothing, and the agent may correctly ignore it. */
 async function resetWithUnapplied(replica: Connection, leader: ClusterNode): Promise<void> {
   await ask(replica, "STOP REPLICA SQL_THREAD");
   await using client = await leader.root();
-  await ask(client, `INSERT INTO ${tableName} VALUES (${rows + 1})`);
+  await ask(client, `INSERT INTO ${tableName} VALUES (${rowCount + 1})`);
   const unapplied = "SELECT 1 FROM performance_schema.replication_connection_status " +
     "WHERE NOT GTID_SUBSET(RECEIVED_TRANSACTION_SET, @@GLOBAL.gtid_executed)";
   await waitFor(async () => (await ask(replica, unapplied))[0] ?? null);
-  for (const sql of ["STOP REPLICA", "RESET REPLICA"]) await ask(replica, sql);
+  for (const text of ["STOP REPLICA", "RESET REPLICA"]) await ask(replica, text);
 }
 
 async function writeRows(leader: ClusterNode): Promise<void> {
   await using client = await leader.root();
-  for (let number = 1; number <= rows; number++) {
+  for (let number = 1; number <= rowCount; number++) {
     await ask(client, `INSERT INTO ${tableName} VALUES (${number})`);
   }
 }
 
-async function countRows(node: ClusterNode): Promise<number> {
-  await using client = await node.root();
-  const [row] = await ask(client, `SELECT COUNT(*) AS count FROM ${tableName}`);
-  return Number(row?.["count"]);
+function ask(client: Connection, text: string): ReturnType<Connection["query"]> {
+  return client.query(text, { deadlineMs: statementMs });
 }
 
-function ask(client: Connection, sql: string): ReturnType<Connection["query"]> {
-  return client.query(sql, { deadlineMs: statementMs });
+async function electedAgain(cluster: Cluster): Promise<void> {
+  const { a, b, c, rows } = await revert(cluster);
+  await Promise.all([b, c].map((node) => node.startAgent()));
+  assertSafe(
+    await countRows(await cluster.waitForPrimary()) === rows,
+    "acknowledged rows were lost",
+  );
+  await cluster.waitHealthy();
+  await assertSameData([a, b, c]);
+}
+
+async function onlyCopy(cluster: Cluster): Promise<void> {
+  const setRejoin = async (value: string) =>
+    (await cluster.waitHealthy()).xenonOk(
+      "config",
+      "set",
+      "raft.rejoin",
+      value,
+      "--cluster",
+      "--yes",
+    );
+  await setRejoin("rebuild");
+  const { a, b, c, rows, lost } = await revert(cluster);
+  await a.kill();
+  await Promise.all([b, c].map((node) => node.startAgent()));
+  await cluster.waitForPrimary();
+  await a.startAgent();
+  await untilStatus(
+    cluster,
+    a,
+    new RegExp(`only this server has ${lost}, which clients saw committed`),
+  );
+  const why = await a.xenon(["why"]);
+  assert.doesNotMatch(`${(await a.status())?.sentence} ${why.stdoutTail}`, /rebuildme/);
+  const rebuild = await a.xenon(["mysql", "rebuildme"]);
+  assert.match(rebuild.stdoutTail + rebuild.stderrTail, /would remove the only copy/);
+  assertSafe(await countRows(a) === rows, "acknowledged rows were lost");
+
+  await a.xenonOk("mysql", "rebuildme", "--force");
+  await setRejoin("rewind");
+}
+
+async function forcedLoss(cluster: Cluster): Promise<void> {
+  const { a, b, c, rows, lost } = await revert(cluster);
+  await a.xenonOk("mysql", "shutdown", "--force");
+  await a.kill();
+  await a.startAgent();
+  await untilStatus(cluster, a, /an operator stopped MySQL/);
+  await Promise.all([b, c].map((node) => node.startAgent()));
+  await untilStatus(cluster, c, new RegExp(`lacks ${lost}, which the former primary committed`));
+  await a.kill();
+  const words = ["cluster", "failover", "--to", c.id];
+  assert.match((await c.xenon(words)).stderrTail, new RegExp(`lacks ${lost}`));
+  assertSafe(await cluster.primary() === null, "a primary was elected without acknowledged rows");
+  const uuid = (await c.status())?.cluster ?? "";
+  await c.xenonOk(...words, "--allow-data-loss", "--cluster", uuid);
+  assert.equal(await countRows(c), rows - 20);
+}
+
+/** C is off, B alone acknowledges 20 rows and is reverted. Both servers run again, and their agents do not. */
+async function revert(cluster: Cluster) {
+  const [a, b, c] = await rolesOf(cluster);
+  await assertSameData([a, b, c]);
+  const meta = (node: ClusterNode) => `${cluster.directory}/meta${cluster.nodes.indexOf(node) + 1}`;
+  const directories = [b.sandbox.dataDirectory, meta(b)];
+  await b.kill();
+  for (const directory of directories) await copy(directory, `${directory}.snapshot`);
+  await b.startAgent();
+  await cluster.waitHealthy();
+  assert.equal(await cluster.waitForPrimary(), a);
+  await c.kill();
+  const before = await executedNumber(a);
+  await write(a, 20);
+  const rows = await countRows(a);
+  const uuid = (await a.status())?.mysql.serverUuid;
+  const last = await executedNumber(a);
+  assert.ok(last - before === 20);
+  await cluster.waitFor(async () => {
+    const state = await Deno.readTextFile(`${meta(a)}/state.json`);
+    return state.includes(`${uuid}:1-${last}`);
+  }, "the record is on disk");
+  await b.kill();
+  for (const directory of directories) {
+    await Deno.remove(directory, { recursive: true });
+    await Deno.rename(`${directory}.snapshot`, directory);
+  }
+  await Promise.all([b, c].map(({ sandbox }) => startSandbox(sandbox, { deadlineMs: patienceMs })));
+  await cluster.waitFor(async () => (await a.status())?.role !== "LEADER", "the lease ends");
+  return { a, b, c, rows, lost: `${uuid}:${before + 1}-${last}` };
+}
+
+/** The number of the last transaction that this server wrote itself. */
+async function executedNumber(node: ClusterNode): Promise<number> {
+  const [row] = await sql(node, "SELECT @@server_uuid AS uuid, @@GLOBAL.gtid_executed AS gtids");
+  return Number(lastOf(parse(String(row?.["gtids"])), String(row?.["uuid"])));
+}
+
+async function copy(from: string, to: string): Promise<void> {
+  const result = await run(["cp", "-a", from, to], { deadlineMs: patienceMs });
+  assert.ok(succeeded(result), describeResult(result));
 }
