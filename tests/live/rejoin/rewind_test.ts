@@ -15,6 +15,8 @@ import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
+import { restartServer } from "../remedies/steps.ts";
+import { switchOverTo } from "../support/switchover.ts";
 import { LabServer } from "../support/lab.ts";
 import { replicationAccounts, uuidOf, waitingCommits } from "../support/waiting_commits.ts";
 import { thoroughStep } from "../support/thorough.ts";
@@ -54,15 +56,19 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
     for (const sql of tables) await root.query(sql, quick);
   }
 
+  await test.step("starts of MySQL between the crash and the rewind", (test) =>
+    startsBeforeRewind(test, cluster));
+
   await test.step("after kill -9 of its mysqld", async () => {
     const former = await cluster.waitHealthy();
     const before = await uuidOf(former);
+    const earlier = keptOf(cluster, former);
     await using sessions = await waitingCommits(former, unacknowledged);
     void sessions;
     await former.signalServer("SIGKILL");
     await followsAgain(cluster, former);
     assert.notEqual(await uuidOf(former), before, "its GTIDs are never reused");
-    const [kept] = keptOf(cluster, former);
+    const kept = keptOf(cluster, former).find((path) => !earlier.includes(path));
     assert.match(await readBinaryLog(kept ?? ""), /CREATE TABLE shop\.made/);
     await sameEverywhere(cluster);
   });
@@ -83,6 +89,9 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
 
   await test.step("on both nodes, if the next primary dies too", () => twoInARow(cluster));
 
+  await test.step("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", () =>
+    quietShutdown(cluster));
+
   await test.step("nothing is changed if an engine cannot undo the transaction", async () => {
     const former = await cluster.waitHealthy();
     {
@@ -102,12 +111,8 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
   });
 });
 
-Deno.test("starts of MySQL between the crash and the rewind", async (test) => {
-  await using cluster = await startCluster();
-  {
-    await using root = await (await cluster.waitHealthy()).root();
-    for (const sql of tables) await root.query(sql, quick);
-  }
+/** Needs nodes without an earlier rewind. */
+async function startsBeforeRewind(test: Deno.TestContext, cluster: Cluster): Promise<void> {
   await test.step("nothing is rewound after a manual start that aborts on a bad option", () =>
     staysDiverged(cluster, abortedStart));
   await thoroughStep(
@@ -122,12 +127,12 @@ Deno.test("starts of MySQL between the crash and the rewind", async (test) => {
   );
   await test.step("the rewind waits for the slow start of a replica that crashed too", () =>
     slowStarts(cluster));
-});
+}
 
-/** Needs nodes without an earlier rewind, and leaves their starts slow. */
 async function slowStarts(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
   await assertSameData(cluster.nodes);
+  const undos = [replica, primary].map((node) => node.configureServer("# Starts slowly."));
   delayStarts(replica.sandbox, 45);
   delayStarts(primary.sandbox, 25);
   await replica.signalServer("SIGKILL");
@@ -139,6 +144,7 @@ async function slowStarts(cluster: Cluster): Promise<void> {
   assert.equal(keptOf(cluster, primary).length, 1, primary.logTail());
   await followsAgain(cluster, primary);
   await sameEverywhere(cluster);
+  for (const undo of undos) undo();
 }
 
 /** Kills the primary during a commit, runs `start`, and asserts that the agent rewinds nothing. */
@@ -198,25 +204,34 @@ async function killedStart(sandbox: Sandbox): Promise<void> {
   assert.ok(recovers);
 }
 
-Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", async () => {
-  await using cluster = await startCluster({
-    serverLines: ["log_error_verbosity = 1"],
-  });
-  const former = await cluster.waitHealthy();
-  const root = await former.root();
-  for (const sql of tables) await root.query(sql, quick);
-  const [row] = await root.query("SELECT @@log_error_verbosity AS verbosity", quick);
+/** The agent learns from the error log that a shutdown has confirmed waiting commits. */
+async function quietShutdown(cluster: Cluster): Promise<void> {
+  const { replica: former } = await cluster.roles();
+  const undo = former.configureServer("log_error_verbosity = 1");
+  await restartServer(former);
+  await cluster.waitHealthy();
+  await switchOverTo(cluster, former);
+  assert.equal(await cluster.waitHealthy(), former);
+  const [row] = await former.sql("SELECT @@log_error_verbosity AS verbosity");
   assert.equal(Number(row?.["verbosity"]), 2, "the promotion raised the verbosity");
-  root.destroy();
-  await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'z')"]);
+  const directories = keptOf(cluster, former).length;
+  const rewound = () => keptOf(cluster, former).length > directories;
+  await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (5, 'z')"]);
   await former.signalServer("SIGTERM");
   await cluster.waitForPrimary({ except: former });
   const outcome = await cluster.waitFor(async () => {
     const status = await former.status();
-    return status?.role === "INVALID" || keptOf(cluster, former).length > 0 ? status : null;
+    return status?.role === "INVALID" || rewound() ? status : null;
   });
-  assert.equal(keptOf(cluster, former).length > 0, sessions.told() === 0, outcome.sentence);
-});
+  assert.equal(rewound(), sessions.told() === 0, outcome.sentence);
+
+  if (!rewound()) {
+    await former.waitForStatus(({ mysql }) => mysql.state === "ALIVE");
+    await former.xenonOk("mysql", "rebuildme", "--force");
+  }
+  await followsAgain(cluster, former);
+  undo();
+}
 
 /** The second primary dies before the first one's server is back. */
 async function twoInARow(cluster: Cluster): Promise<void> {
