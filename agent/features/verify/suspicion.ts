@@ -136,7 +136,8 @@ function findingOf({ settings, skipping, differs, donor, damaged }: Suspicion): 
     ? `it was rebuilt from ${donor}, which was suspect`
     : `it has run with ${settings.join(", ")} and may lack changes`;
   const fix = differs
-    ? 'see "xenon cluster verify --last", then rebuild it, or repair it and verify again'
+    ? 'see "xenon cluster verify --last", and save the rows that only this server has; ' +
+      "then rebuild it, or repair it and verify again"
     : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
   const message = `this server is suspect and is promoted last, because ${cause}`;
   const command = differs ? "xenon mysql rebuildme" : "xenon cluster verify";
