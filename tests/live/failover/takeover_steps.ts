@@ -1,6 +1,6 @@
 /**
  * The primary's host is lost, and only a member that cannot be promoted has the last writes. Each case
- * ends with a forced failover, and so is the last on its cluster.
+ * ends with a forced failover, which evicts the former primary.
  */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../lab/cluster.ts";

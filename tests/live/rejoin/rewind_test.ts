@@ -132,7 +132,6 @@ async function startsBeforeRewind(test: Deno.TestContext, cluster: Cluster): Pro
 async function slowStarts(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
   await assertSameData(cluster.nodes);
-  const undos = [replica, primary].map((node) => node.configureServer("# Starts slowly."));
   delayStarts(replica.sandbox, 45);
   delayStarts(primary.sandbox, 25);
   await replica.signalServer("SIGKILL");
@@ -144,7 +143,7 @@ async function slowStarts(cluster: Cluster): Promise<void> {
   assert.equal(keptOf(cluster, primary).length, 1, primary.logTail());
   await followsAgain(cluster, primary);
   await sameEverywhere(cluster);
-  for (const undo of undos) undo();
+  for (const { sandbox } of [replica, primary]) delayStarts(sandbox, 0);
 }
 
 /** Kills the primary during a commit, runs `start`, and asserts that the agent rewinds nothing. */

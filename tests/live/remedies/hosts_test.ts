@@ -4,7 +4,6 @@ import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { agentPort, mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
-import { hostInterface } from "../../lab/hosts/network.ts";
 import { reconfigure, runSteps } from "./steps.ts";
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
@@ -57,18 +56,17 @@ await testWithHosts("the advice repairs a host", async (test) => {
       await advised(replica, "agent_late");
       replica.signalAgent("SIGCONT");
     },
-    // Last, because it leaves the cluster with another address.
     async "the primary cannot renew the virtual IP"({ follow }) {
       const { four, six } = cluster.network.virtual;
-      for (const node of cluster.nodes) {
-        await reconfigure(node, (text) => text.replace(four, six).replace(/^prefix = .*/m, ""));
-      }
-      await cluster.waitHealthy();
-      const primary = await cluster.waitForPrimary();
+      const useIpv6 = (text: string) => text.replace(four, six).replace(/^prefix = .*/m, "");
+      const undos = [];
+      for (const node of cluster.nodes) undos.push(await reconfigure(node, useIpv6));
+      const primary = await cluster.waitHealthy();
       await cluster.waitFor(() => primary.host.has(six));
       await on(primary, `sysctl -qw net.ipv6.conf.${hostInterface}.disable_ipv6=1`);
       assert.match((await follow(primary, "virtual_address")).message, /IPv6 is disabled/);
-      assert.ok(await (await cluster.waitForPrimary()).host.has(six));
+      assert.ok(await (await cluster.waitForPrimary({ except: primary })).host.has(six));
+      for (const undo of undos) await undo();
     },
   });
   // The fixture's clients keep the old addresses, so this step is the last.
