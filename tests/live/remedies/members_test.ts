@@ -120,6 +120,15 @@ const steps: Steps = {
       setting_differs: /the same binlog_format/,
     }, withoutApplier);
   },
+  async "a persisted value overrides a line of my.cnf before any restart"({ replica }) {
+    const undo = replica.configureServer("innodb_fast_shutdown = 2");
+    await repaired(
+      replica,
+      { setting: /after the next start innodb_fast_shutdown/ },
+      () => replica.sql("SET PERSIST innodb_fast_shutdown = 1"),
+    );
+    undo();
+  },
   async zone_loses_writes({ primary, replica, advised }) {
     const undo = await reconfigure(
       replica,
