@@ -31,6 +31,7 @@ const blockedMs = { requested: 2_000, granted: 10_000 };
 /** A statement of this age may be one of a series, so the next one gets time to appear. */
 const series = { seconds: 5, gapMs: 3_000 };
 const pollMs = 200;
+const retryMsMax = 5_000;
 const queryLimits = { deadlineMs: 10_000 };
 const gateSeconds = 2_000_000;
 
@@ -213,18 +214,25 @@ class Gate {
       if (this.#session !== session) return;
       this.#session = null;
       session.destroy();
-      await pause(pollMs);
-      if (!this.#isWanted) return;
-      // Without the gate, the tool's own check and the limits on blocking remain.
-      await this.close().catch((error) => {
-        if (!(error instanceof DatabaseError) || !["refused", "unreachable"].includes(error.kind)) {
-          return;
-        }
-        // The tool would copy all files before it notices.
-        this.#parts.giveUp("its MySQL server has stopped", "any");
-      });
+      await this.#restore();
     };
     session.query(gateSql, { deadlineMs: 1_000 * gateSeconds }).then(repeat, repeat);
+  }
+
+  /** Tries again, because a server that is busy or still exiting fails a login in other ways. */
+  async #restore(): Promise<void> {
+    for (let delayMs = pollMs;; delayMs = Math.min(2 * delayMs, retryMsMax)) {
+      await pause(delayMs);
+      try {
+        if (this.#isWanted) await this.close();
+        return;
+      } catch (error) {
+        if (error instanceof DatabaseError && ["refused", "unreachable"].includes(error.kind)) {
+          // The tool would copy all files before it notices.
+          return this.#parts.giveUp("its MySQL server has stopped", "any");
+        }
+      }
+    }
   }
 
   /** Never rejects. Without the KILL, the server ends the statement within five seconds. */
