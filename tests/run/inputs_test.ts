@@ -8,6 +8,7 @@ const texts: Record<string, string> = {
   "tests/live/a/manual.ts": 'read("install.md");',
   "tests/live/a/manual_test.ts": `import ${JSON.stringify("./manual.ts")};`,
   "tests/live/a/plain_test.ts": "",
+  "docs/other.md": "",
   "tests/soak/main.ts": "",
   "tests/tidy_test.ts": "",
 };
@@ -17,7 +18,7 @@ const jobs = select(files.filter((path) => path.endsWith("_test.ts")), {
   suite: "test-all",
 });
 
-Deno.test("a live test depends on no other test, and on the manual only if it reads it", () => {
+Deno.test("a live test depends on no other test, and only on the pages that it reads", () => {
   assert.deepEqual(jobs.map((job) => inputsOf(job, files, (path) => texts[path]!)), [
     files,
     files.slice(0, 4),
