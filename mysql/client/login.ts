@@ -59,6 +59,11 @@ export class Login {
     return this.#refusal?.error ?? null;
   }
 
+  /** Ends the backoff until the next refusal. Only a real attempt shows that the server has stopped. */
+  retryNow(): void {
+    this.#refusal &&= { ...this.#refusal, notBefore: -Infinity, account: null };
+  }
+
   /** Logs in, or rejects with the last refusal if it is too early to retry. */
   async connect(options: Omit<ConnectOptions, keyof Endpoint>): Promise<Connection> {
     const { now } = this.#settings;

@@ -12,6 +12,7 @@ class FakeServer {
   errno = 1045;
   account: string | null = null;
   tries = 0;
+  listens = true;
   readonly login = new Login({
     endpoint: () => ({ user: "root", password: "" }),
     now: () => this.now,
@@ -22,6 +23,7 @@ class FakeServer {
       return Promise.resolve(written);
     },
     connect: async () => {
+      if (!this.listens) throw cannotConnect("db", { code: "ECONNREFUSED" });
       this.tries++;
       await Promise.resolve();
       if (this.offered === this.password) return {} as Connection;
@@ -66,6 +68,19 @@ Deno.test("a new password is tried within a second, and success resets the backo
   Object.assign(server, { offered: "new", written: true });
   assert.ok(await server.attemptsWithin(2) >= 5);
   assert.equal(server.login.refusal, null);
+});
+
+Deno.test("after a lost session, an earlier refusal does not hide a shutdown", async () => {
+  const server = new FakeServer();
+  Object.assign(server, { password: "new", account: "one FAILED_LOGIN_ATTEMPTS 3" });
+  await server.attemptsWithin(1);
+  server.login.retryNow();
+  server.listens = false;
+  for (const _ of ["poll", "fence"]) {
+    await assert.rejects(server.login.connect({ connectMs: 1 }), { kind: "refused" });
+  }
+  server.listens = true;
+  assert.equal(await server.attemptsWithin(3_600), 1, "the next refusal restores the backoff");
 });
 
 Deno.test("without a lockout risk, the longest backoff is 30 s", async () => {

@@ -315,6 +315,8 @@ export class Sessions implements AsyncDisposable {
       if (name === "fence") this.#grants = await grantsOf(connection, this.#settings.connectMs);
       this.#kept.set(name, connection);
       connection.closed.then(() => {
+        // An earlier refusal must not hide a shutdown, which could confirm unacknowledged commits.
+        if (name === "poll") [this.#login, this.#fallback].forEach((login) => login.retryNow());
         if (!this.#disposed && this.#kept.get(name) === connection) this.#settings.lost?.();
       });
       return connection;

@@ -1,12 +1,18 @@
 /** A shutdown that bypasses xenon must not confirm commits that no replica has received. */
 import assert from "node:assert/strict";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { assertSafe } from "../../../lab/safety.ts";
-import type { Scene, Steps } from "../remedies/steps.ts";
+import { limit, type Scene, type Steps } from "../remedies/steps.ts";
 
 export const shutdownSteps: Steps = {
   "a shutdown with stopped receivers confirms no commit": (scene) => shutDown(scene, {}),
   "nor does one with lost hosts": (scene) => shutDown(scene, { lost: true }),
   "nor one with stopped receivers in a pause": (scene) => shutDown(scene, { paused: true }),
+  async "nor one after the agent's login over TCP was refused"(scene) {
+    await scene.primary.xenonOk("cluster", "pause");
+    await refuseTcpLogin(scene.primary);
+    await shutDown(scene, { paused: true });
+  },
 };
 
 async function shutDown(
@@ -36,4 +42,17 @@ async function shutDown(
   );
   if (paused) await primary.xenonOk("cluster", "resume");
   await cluster.waitHealthy();
+}
+
+/** This also happens by chance, when MySQL starts to listen between the agent's two attempts. */
+async function refuseTcpLogin(node: ClusterNode): Promise<void> {
+  await using root = await node.root();
+  const { socket } = node.sandbox;
+  Deno.renameSync(socket, `${socket}.moved`);
+  for (const { Id, User } of await root.query("SHOW PROCESSLIST", limit)) {
+    if (User === "root" && Number(Id) !== root.id) await root.query(`KILL ${Id}`, limit);
+  }
+  await node.waitForStatus(({ sentence }) => /Access denied/.test(sentence));
+  Deno.renameSync(`${socket}.moved`, socket);
+  await node.waitForStatus(({ mysql }) => mysql.state === "ALIVE");
 }
