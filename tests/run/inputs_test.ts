@@ -8,7 +8,7 @@ const texts: Record<string, string> = {
   "tests/live/a/manual.ts": 'read("install.md");',
   "tests/live/a/manual_test.ts": `import ${JSON.stringify("./manual.ts")};`,
   "tests/live/a/plain_test.ts": "",
-  "docs/other.md": "",
+  "docs/verify.md": "",
   "tests/soak/main.ts": "",
   "tests/tidy_test.ts": "",
 };
