@@ -11,6 +11,7 @@ import { pause, stopwatch } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { mayLockAccount } from "../../mysql/client/login.ts";
 import { integer, type Row, text } from "../../mysql/sql/rows.ts";
 import { type LockStage, longQuerySeconds } from "./commands.ts";
 
@@ -227,7 +228,9 @@ class Gate {
         if (this.#isWanted) await this.close();
         return;
       } catch (error) {
-        if (error instanceof DatabaseError && ["refused", "unreachable"].includes(error.kind)) {
+        // Without the gate, the tool's own check and the limits on blocking remain.
+        if (!(error instanceof DatabaseError) || mayLockAccount(error)) return;
+        if (["refused", "unreachable"].includes(error.kind)) {
           // The tool would copy all files before it notices.
           return this.#parts.giveUp("its MySQL server has stopped", "any");
         }

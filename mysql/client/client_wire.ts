@@ -78,6 +78,8 @@ type Address = TcpAddress | { readonly path: string };
 const portDefault = 3306;
 /** The first packet is a short greeting or an error. */
 const greetingBytesMax = 4_096;
+/** The kernel accepts a connection however busy the server is, and a shutdown is delayed by only 8 s. */
+const afterRefusalMs = 2_000;
 /** ER_SECURE_TRANSPORT_REQUIRED */
 const tlsRequired = 3159;
 
@@ -147,8 +149,7 @@ class ConnectAttempt {
   }
 
   async #once({ plain }: { readonly plain: boolean }): Promise<Wire> {
-    const socket = await this.#reach();
-    const greeting = await this.#greeting(socket);
+    const { socket, greeting } = await this.#reach();
     this.#options.greeted?.();
     const offered = { offersTls: offersTls(greeting), bySocket: "path" in this.#address };
     const encryption = plain ? "none" : encryptionFor(this.#transport, offered);
@@ -161,30 +162,41 @@ class ConnectAttempt {
     return { wire, socket, target: this.#target, offersTls: offered.offersTls };
   }
 
-  /** A connection to the first address that can be reached. */
-  async #reach(): Promise<Socket> {
+  /**
+   * A connection to the first address that can be reached. A refusal suggests a shutdown, and stands
+   * unless a later address greets: that may be a proxy, or be out of this host's reach.
+   */
+  async #reach(): Promise<{ readonly socket: Socket; readonly greeting: Uint8Array }> {
     const failures: DatabaseError[] = [];
+    let wasRefused = false;
     for (const address of addressesOf(this.#options)) {
-      this.#address = address;
-      this.#socket?.destroy();
-      const socket = openSocket(address);
-      this.#socket = socket;
-      const { promise, resolve, reject } = Promise.withResolvers<void>();
-      socket.once("connect", () => resolve());
-      socket.once("error", (error: unknown) => reject(cannotConnect(this.#target, error)));
       try {
-        await this.#inTime(promise);
-        this.#options.connected?.();
-        return socket;
+        const socket = await this.#connect(address, wasRefused);
+        return { socket, greeting: await this.#greeting(socket) };
       } catch (error) {
         if (!(error instanceof DatabaseError) || error.kind === "timeout") throw error;
         failures.push(error);
-        // A socket file that refuses connections means a shutdown, so other addresses are not
-        // tried.
-        if ("path" in address && error.kind !== "unreachable") break;
+        wasRefused ||= error.kind === "refused";
+        // A socket file that refuses connections means a shutdown, so other addresses are not tried.
+        if (error.kind === "lost" || "path" in address && wasRefused) break;
       }
     }
-    throw failures.reduce((first, last) => bothFailed(first, last));
+    throw failures.reduce((first, last) =>
+      bothFailed(first, last, wasRefused ? "refused" : last.kind)
+    );
+  }
+
+  async #connect(address: Address, wasRefused: boolean): Promise<Socket> {
+    this.#address = address;
+    this.#socket?.destroy();
+    const socket = this.#socket = openSocket(address);
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const fail = (error: unknown) => reject(cannotConnect(this.#target, error));
+    socket.once("connect", () => resolve()).once("error", fail);
+    const timer = wasRefused ? setTimeout(() => fail(noAnswer), afterRefusalMs) : undefined;
+    await this.#inTime(promise).finally(() => clearTimeout(timer));
+    this.#options.connected?.();
+    return socket;
   }
 
   /** The first packet, which stays on the socket for the driver. */
@@ -252,6 +264,7 @@ class ConnectAttempt {
 }
 
 const canceled = new Error("the attempt was canceled");
+const noAnswer = new Error(`no answer within ${afterRefusalMs} ms`);
 const closedEarly = new Error("the server closed the connection before its greeting");
 const tlsUnsupported = Object.assign(
   new Error("the server does not support TLS, but mysql.ssl-mode requires it"),

@@ -92,7 +92,8 @@ export class Login {
   async #isPointless(refusal: Refusal): Promise<boolean> {
     const { account, now } = this.#settings;
     if (refusal.account === null || await account() !== refusal.account) return false;
-    this.#refusal = { ...refusal, notBefore: now() + pauseMsMax };
+    // `retryNow` may have been called meanwhile.
+    if (this.#refusal === refusal) this.#refusal = { ...refusal, notBefore: now() + pauseMsMax };
     return true;
   }
 
@@ -106,7 +107,7 @@ export class Login {
       return await this.#once(options);
     } catch (error) {
       if (!(error instanceof DatabaseError) || error.kind !== "denied") throw error;
-      if (countedNumbers.has(error.errno) && await this.#renewed()) {
+      if (mayLockAccount(error) && await this.#renewed()) {
         return await this.#once(options);
       }
       throw error;
@@ -133,7 +134,7 @@ export class Login {
     const notBefore = now() + pauseAfter(error.errno, count);
     const provisional: Refusal = { error, count, notBefore, account: null };
     this.#refusal = provisional;
-    if (!countedNumbers.has(error.errno)) return;
+    if (!mayLockAccount(error)) return;
     const account = await this.#settings.account();
     if (account === null || this.#refusal !== provisional) return;
     this.#refusal = {
@@ -142,6 +143,11 @@ export class Login {
       account: locks.test(account) ? account : null,
     };
   }
+}
+
+/** Whether repeating this login could lock the account. */
+export function mayLockAccount({ errno }: DatabaseError): boolean {
+  return countedNumbers.has(errno);
 }
 
 /** The backoff after `count` consecutive refusals with this error number. */

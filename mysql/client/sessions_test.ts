@@ -30,3 +30,30 @@ Deno.test("a slow login continues in the background, and no second one starts", 
   await accepting;
   for (const connection of held) connection.close();
 });
+
+/** A server that has shut down, with another address that an operator has advertised. */
+async function assertShutdownIsSeen(advertised: Deno.NetAddr) {
+  const closed = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  closed.close();
+  const elsewhere = [closed.addr, advertised].map(({ hostname, port }) => ({
+    host: hostname,
+    port,
+  }));
+  const endpoint = { user: "root", password: "", socketPath: "/nonexistent/mysql.sock", elsewhere };
+  await using sessions = new Sessions({ endpoint, connectMs: 30_000 });
+  await assert.rejects(sessions.get("poll"), { kind: "refused", message: /ECONNREFUSED.*; / });
+}
+
+Deno.test("a shutdown is seen through a proxy that accepts and then closes", async () => {
+  using proxy = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const closing = proxy.accept().then((connection) => connection.close());
+  await assertShutdownIsSeen(proxy.addr);
+  await closing;
+});
+
+Deno.test("a shutdown is seen although the advertised address does not answer", async () => {
+  // With a full queue, the kernel drops further connection requests.
+  using full = Deno.listen({ hostname: "127.0.0.1", port: 0, tcpBacklog: 0 });
+  using _queued = await Deno.connect({ hostname: "127.0.0.1", port: full.addr.port });
+  await assertShutdownIsSeen(full.addr);
+});
