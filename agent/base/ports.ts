@@ -70,6 +70,8 @@ export interface Server {
   belongsTo?(identity: ServerProcess, pid: number): boolean;
   bootId?(): string;
   start(): Promise<unknown>;
+  /** Waits until a start in progress has launched its process or failed. */
+  startSettled(): Promise<void>;
   /** Sends SIGKILL. Only for a reason from `killReason`. */
   kill(identity: ServerProcess): void;
   /** Shuts the server down cleanly. Only for a fenced server, because it confirms waiting commits. */

@@ -18,6 +18,7 @@ export class Stage {
   follows = true;
   frozen = false;
   upgrading = false;
+  stopped = false;
   glances = 0;
   startable = true;
   startError: Error | null = null;
@@ -59,6 +60,7 @@ export class Stage {
         this.runs = this.startable;
         return Promise.resolve();
       },
+      startSettled: () => Promise.resolve(),
       kill: () => {
         this.done.push("kill");
         this.runs = false;
@@ -75,7 +77,7 @@ export class Stage {
       scarceDataDirectory: () => Promise.resolve(null),
     },
     log: { write: (_, message) => void this.lines.push(message) },
-    store: fakeStore(),
+    store: fakeStore(() => ({ stopped: this.stopped })),
     state: memberState,
     cooldown: () => null,
     released: () => false,

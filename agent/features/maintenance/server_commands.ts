@@ -180,7 +180,7 @@ export class ServerCommands {
   }
 
   async #stopServer(force: boolean, report: (message: string) => void): Promise<string> {
-    const { leadership, store } = this.#options;
+    const { leadership, store, server } = this.#options;
     const abandon = leadership.leads() && !await this.#switchOver(force, report);
     await store.remember({ stopped: true, unitStop: null });
     if (abandon) {
@@ -188,6 +188,8 @@ export class ServerCommands {
       await leadership.leave();
     }
     await this.#refuseLeading();
+    // The monitor may have just begun a start.
+    await server.startSettled();
     const identity = await this.#findServer();
     if (identity === null) return `mysqld was not running; ${staysDown}`;
     await this.#stopAndWait(identity, report);

@@ -36,6 +36,7 @@ class World {
   takeover: CallResult = { ok: { sentences: [] } };
   closes: Awaited<ReturnType<Database["fence"]>> = { kind: "closed" };
   fenced: () => void = () => {};
+  launched = Promise.resolve();
   starts: () => unknown = () => {
     this.runs = true;
     this.answers = true;
@@ -100,6 +101,7 @@ class World {
       checkProcess: () => this.runs ? "running" : "dead",
       belongsTo: (_identity, pid) => pid === identity.pid,
       start: () => Promise.resolve(),
+      startSettled: () => this.launched,
       kill: () => {
         this.done.push("kill");
         this.runs = false;
@@ -195,6 +197,16 @@ Deno.test("a replica is fenced and recorded as stopped before it is shut down", 
   assert.deepEqual(world.done, ["fence", "terminate, remembered true"]);
   assert.equal(state, "done");
   assert.match(sentences.at(-1) ?? "", /mysqld is stopped; it stays down until/);
+});
+
+Deno.test("a shutdown also stops a server that the monitor is just starting", async () => {
+  const world = new World();
+  world.runs = false;
+  world.launched = wait(world.clock, 100).then(() => void (world.runs = true));
+  const call = await world.commands();
+  await call("mysql.shutdown");
+  assert.equal((await world.finish(call)).state, "done");
+  assert.equal(world.runs, false);
 });
 
 Deno.test("a leader switches over before its server is touched", async () => {

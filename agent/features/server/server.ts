@@ -138,6 +138,7 @@ export function serverPort(server: MysqlServer): Server {
     readUse: ({ pid }) => readUse(pid),
     bootId: readBootId,
     start: () => server.start(),
+    startSettled: () => server.startSettled(),
     kill: (identity) => server.kill(identity),
     terminate: (identity) => server.terminate(identity),
     whyItDied: () => server.whyItDied(),

@@ -103,10 +103,11 @@ export class Starter {
   /** Returns the reason if a start is due but impossible. An operator's request is always due. */
   async start(requested: boolean): Promise<string | void> {
     const { clock, server, log, store, startBlocker } = this.options;
+    const isWanted = () => requested || this.enabled && !store.current.memory.stopped;
     if (requested) {
       this.restarts = noRestarts;
     } else {
-      if (!this.enabled || store.current.memory.stopped || clock.now() < this.restartAt) return;
+      if (!isWanted() || clock.now() < this.restartAt) return;
       if (restartWaitMs(this.restarts, clock.now()) > 0) return this.reportDown(restartDelayed);
     }
     if (await server.isPackageUpgrading?.()) {
@@ -117,7 +118,8 @@ export class Starter {
     if (blocker !== null) return this.reportDown(blocker);
     const full = await noSpace(server);
     if (full !== null) return full;
-    // A job may have taken control during the checks above.
+    // An operator or a job may have taken control during the checks above.
+    if (!isWanted()) return;
     const { controlReason } = this.options.jobs();
     if (controlReason !== null) return controlReason;
     this.restarts = noteStart(this.restarts, clock.now());

@@ -178,6 +178,16 @@ Deno.test("a server is started after its package upgrade, not during it", async 
   stage.watch.stop();
 });
 
+Deno.test("a start is dropped if an operator stops the server during its checks", async () => {
+  const stage = new Stage();
+  stage.runs = false;
+  stage.beforeStart = () => void (stage.stopped = true);
+  stage.watch.start();
+  await stage.clock.advance(5_000);
+  assert.deepEqual(stage.done, []);
+  stage.watch.stop();
+});
+
 Deno.test("a start is dropped if a job takes control during its checks", async () => {
   const stage = new Stage();
   stage.runs = false;
