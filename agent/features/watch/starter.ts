@@ -54,11 +54,15 @@ export class Starter {
     return store.current.memory.monitor ?? (config.mysql.monitored && !released());
   }
 
+  /** Whether the server is to be started without a request. */
+  private get wanted(): boolean {
+    return this.enabled && !this.options.store.current.memory.stopped;
+  }
+
   /** Whether the server has just exited, and is about to be started. */
   get due(): boolean {
-    const { clock, store, jobs } = this.options;
-    return this.enabled && !store.current.memory.stopped && jobs().controlReason === null &&
-      clock.now() < this.restartAt + dueMs;
+    const { clock, jobs } = this.options;
+    return this.wanted && jobs().controlReason === null && clock.now() < this.restartAt + dueMs;
   }
 
   /** The cause of the last failed start. It stays during the next attempt, which may fail late. */
@@ -102,12 +106,11 @@ export class Starter {
 
   /** Returns the reason if a start is due but impossible. An operator's request is always due. */
   async start(requested: boolean): Promise<string | void> {
-    const { clock, server, log, store, startBlocker } = this.options;
-    const isWanted = () => requested || this.enabled && !store.current.memory.stopped;
+    const { clock, server, log, startBlocker } = this.options;
     if (requested) {
       this.restarts = noRestarts;
     } else {
-      if (!isWanted() || clock.now() < this.restartAt) return;
+      if (!this.wanted || clock.now() < this.restartAt) return;
       if (restartWaitMs(this.restarts, clock.now()) > 0) return this.reportDown(restartDelayed);
     }
     if (await server.isPackageUpgrading?.()) {
@@ -119,7 +122,7 @@ export class Starter {
     const full = await noSpace(server);
     if (full !== null) return full;
     // An operator or a job may have taken control during the checks above.
-    if (!isWanted()) return;
+    if (!requested && !this.wanted) return;
     const { controlReason } = this.options.jobs();
     if (controlReason !== null) return controlReason;
     this.restarts = noteStart(this.restarts, clock.now());
