@@ -16,6 +16,7 @@ const wallJumpMs = 50;
 const uptimeEveryMs = 1_000;
 /** `setTimeout` fires immediately for a longer delay. */
 const timeoutMsMax = 2 ** 31 - 1;
+const runningStepMs = 100;
 
 /** The time sources of the host, replaceable in tests. */
 export interface ClockSources {
@@ -86,6 +87,19 @@ export function after(ms: number, call: () => void): () => void {
       : setTimeout(call, leftMs);
   let timer = schedule(ms > 0 ? Math.ceil(ms) : 0);
   return () => clearTimeout(timer);
+}
+
+/**
+ * Like `after`, but a suspension of the process counts as one short step. A single timer would fire
+ * before the I/O that completed meanwhile is handled.
+ */
+export function afterRunning(ms: number, call: () => void): () => void {
+  const schedule = (leftMs: number): () => void =>
+    leftMs > runningStepMs
+      ? after(runningStepMs, () => cancel = schedule(leftMs - runningStepMs))
+      : after(leftMs, call);
+  let cancel = schedule(ms);
+  return () => cancel();
 }
 
 /** Resolves after `ms`. */

@@ -23,6 +23,7 @@ import {
   type TransportSettings,
   verifiesServer,
 } from "./transport.ts";
+import { afterRunning } from "../../lib/real_clock.ts";
 import { formatAddress } from "../../lib/text.ts";
 import { checkServerIdentity, type TLSSocket } from "node:tls";
 import { peerProblem } from "../../lib/certificate_chain.ts";
@@ -193,8 +194,8 @@ class ConnectAttempt {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const fail = (error: unknown) => reject(cannotConnect(this.#target, error));
     socket.once("connect", () => resolve()).once("error", fail);
-    const timer = wasRefused ? setTimeout(() => fail(noAnswer), afterRefusalMs) : undefined;
-    await this.#inTime(promise).finally(() => clearTimeout(timer));
+    const cancel = wasRefused ? afterRunning(afterRefusalMs, () => fail(noAnswer)) : undefined;
+    await this.#inTime(promise).finally(cancel);
     this.#options.connected?.();
     return socket;
   }

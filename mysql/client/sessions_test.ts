@@ -57,3 +57,33 @@ Deno.test("a shutdown is seen although the advertised address does not answer", 
   using _queued = await Deno.connect({ hostname: "127.0.0.1", port: full.addr.port });
   await assertShutdownIsSeen(full.addr);
 });
+
+Deno.test("an agent that is suspended while it connects does not report a shutdown", async () => {
+  const closed = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  closed.close();
+  using server = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const tooManyConnections = new Uint8Array([5, 0, 0, 0, 0xff, 0x10, 0x04, 0x6e, 0x6f]);
+  const answering = server.accept().then(async (connection) => {
+    await connection.write(tooManyConnections);
+    return connection;
+  });
+  let isSuspensionDue = true;
+  const advertised = {
+    host: "127.0.0.1",
+    /** The first read starts the connection; the suspension follows before any I/O. */
+    get port() {
+      if (isSuspensionDue) queueMicrotask(() => suspend(2_100));
+      isSuspensionDue = false;
+      return server.addr.port;
+    },
+  };
+  const elsewhere = [{ host: "127.0.0.1", port: closed.addr.port }, advertised];
+  const endpoint = { user: "root", password: "", socketPath: "/nonexistent/mysql.sock", elsewhere };
+  await using sessions = new Sessions({ endpoint, connectMs: 30_000 });
+  await assert.rejects(sessions.get("poll"), { kind: "unreachable", errno: 1040 });
+  (await answering).close();
+});
+
+function suspend(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
