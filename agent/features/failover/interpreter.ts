@@ -362,7 +362,14 @@ export class Interpreter {
 
   /** Reports the release immediately, so that a successor need not wait for the lease to expire. */
   async #dropAddress(op: number, release: VipRelease): Promise<void> {
-    const { vip, post, clock, log } = this.#options;
+    const { post, clock } = this.#options;
+    await this.#freeAddress(release);
+    post({ kind: "vipReleased", at: clock.now(), op });
+  }
+
+  /** Resolves when this host no longer has the virtual IP. Never rejects. */
+  async #freeAddress(release: VipRelease): Promise<void> {
+    const { vip, clock, log } = this.#options;
     try {
       await vip.drop(release);
     } catch (error) {
@@ -370,18 +377,19 @@ export class Interpreter {
       // The kernel removes the address when its lease expires; it is not free before then.
       await wait(clock, vip.leaseMs + kernelLateMs);
     }
-    post({ kind: "vipReleased", at: clock.now(), op });
   }
 
   async #demote(op: number): Promise<OperationDone> {
-    const { database, clock, protocol, watch, store, vip } = this.#options;
-    const closed = await drainAndDemote(this.#options, protocol.electionMs, this.#scope());
+    const { database, clock, protocol, watch, store } = this.#options;
+    const scope = this.#scope();
+    const closed = await drainAndDemote(this.#options, protocol.electionMs, scope);
     this.fencer.setWritable(false);
     // Not earlier: leader-stop-command may remove an address that the last replies still need.
     this.#hooks.stop();
     // Remove the virtual IP last, so that clients receive the disconnect. The "demoted" event
-    // promises that the address is free, so a failure here must lead to a fence.
-    await vip.drop({ serverDied: false, drained: true });
+    // promises that the address is free.
+    await this.#freeAddress({ serverDied: false, drained: true });
+    scope.signal.throwIfAborted();
     const { errant } = store.current.memory;
     const gtids = protocol.positions.subtract(position(closed), position(errant));
     const incarnation = incarnationOf(watch.identity);
