@@ -97,6 +97,7 @@ export class Starter {
   failure(): string | null {
     if (!this.starting) return null;
     this.starting = false;
+    if (this.options.store.current.memory.stopped) return null;
     const explained = this.options.server.whyItDied();
     this.aborted = abortCause(explained);
     const logTail = explained.replaceAll("\n", " | ");

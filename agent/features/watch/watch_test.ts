@@ -58,6 +58,18 @@ Deno.test("a server that systemd started on a full disk is reported as waiting f
   stage.watch.stop();
 });
 
+Deno.test("a start that an operator's stop ends is not a failed start", async () => {
+  const stage = new Stage();
+  stage.runs = false;
+  stage.startable = false;
+  stage.watch.start();
+  while (stage.lines.length === 0) await stage.clock.advance(1);
+  stage.stopped = true;
+  await stage.clock.advance(900);
+  assert.deepEqual(stage.lines, ["Starting the server because it is not running"]);
+  stage.watch.stop();
+});
+
 Deno.test("a failed start is logged once, on one line", async () => {
   const stage = new Stage();
   stage.runs = false;
