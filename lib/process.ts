@@ -29,13 +29,14 @@ export type ProcessEnd =
   | { readonly how: "notStarted"; readonly reason: string };
 
 /** Completes a message that begins with the program's name. */
-export function describeEnd(result: ProcessResult): string {
+export function describeEnd(result: ProcessResult, { timed = true } = {}): string {
   const ended = result.ended;
+  const duration = timed ? ` after ${result.durationMs} ms` : "";
   switch (ended.how) {
     case "exit":
-      return `exited with code ${ended.code} after ${result.durationMs} ms`;
+      return `exited with code ${ended.code}${duration}`;
     case "signal":
-      return `was terminated by ${ended.signal} after ${result.durationMs} ms`;
+      return `was terminated by ${ended.signal}${duration}`;
     case "timeout":
       return `was still running after ${ended.afterMs} ms and ${howStopped(ended.forced)}`;
     case "aborted":
@@ -128,10 +129,10 @@ export function succeeded(result: ProcessResult): boolean {
 }
 
 /** Describes the outcome, with the last line of standard error. */
-export function describeResult(result: ProcessResult): string {
+export function describeResult(result: ProcessResult, { timed = true } = {}): string {
   const program = result.command.join(" ").slice(0, shownCommandMax);
   const lastLine = lastErrorLine(result);
-  return `"${program}" ${describeEnd(result)}${lastLine === "" ? "" : `: ${lastLine}`}`;
+  return `"${program}" ${describeEnd(result, { timed })}${lastLine && `: ${lastLine}`}`;
 }
 
 export function lastErrorLine({ stderrTail }: ProcessResult): string {

@@ -66,9 +66,8 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   replica_delayed: ({ seconds }) => `the server is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>
     `the server lost ${transactions}, which it may have acknowledged`,
-  committed_missing: ({ self, transactions }) =>
-    `this server lacks ${transactions}, which the former primary committed; if no server has ` +
-    `them any more, accept the loss with "xenon cluster failover --to ${self} --allow-data-loss"`,
+  committed_missing: ({ transactions }) =>
+    `this server lacks ${transactions}, which the former primary committed`,
   acknowledged_only_here: ({ transactions }) =>
     `only this server has ${transactions}, which clients saw committed: keep its data, and see ` +
     "docs/backup.md",

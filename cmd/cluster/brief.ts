@@ -1,5 +1,6 @@
 /** `xenon status`, and `cluster status` on a narrow terminal. */
 import { assessMember } from "../../agent/shared/cluster/assessment.ts";
+import { hasWarning } from "../../agent/shared/cluster/conditions.ts";
 import {
   type ClusterView,
   type Gathered,
@@ -161,6 +162,7 @@ function labelsOf(
     if (role === "LEADER") return mysql.option === "READWRITE" ? "writable" : "still read-only";
     if (leader === "") return "waiting for a primary";
     if (!mysql.receiverRunning || !mysql.applierRunning) return "not replicating";
+    if (hasWarning(node.ok, "diverged")) return "diverged";
     const behind = secondsBehind(node.ok);
     if (behind !== "" && behind !== "0") return `${behind} s behind`;
     // MySQL reports no lag until it notices that its source is gone.

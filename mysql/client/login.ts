@@ -209,15 +209,22 @@ function clientHostAdvice({ message, errno }: DatabaseError): string {
     : `; MySQL sees the agent as ${account}, and a localhost account needs mysql.socket`;
 }
 
+export const missingSocketAdvice =
+  "the socket file is missing; correct mysql.socket or restart MySQL to recreate it";
+
+/** Whether the socket file is missing, whatever the TCP fallback answered. */
+export function lacksSocket({ code, cause }: DatabaseError): boolean {
+  return (cause instanceof DatabaseError ? cause.code : code) === "ENOENT";
+}
+
 /** The message for an unreachable server, with a remedy if the socket file is missing. */
-export function unreachableReason({ message, code, cause }: DatabaseError): string {
-  return (cause instanceof DatabaseError ? cause.code : code) === "ENOENT"
-    ? `${message}: the socket file is missing; correct mysql.socket or restart MySQL to recreate it`
-    : message;
+export function unreachableReason(error: DatabaseError): string {
+  return lacksSocket(error) ? `${error.message}: ${missingSocketAdvice}` : error.message;
 }
 
 /** One clause without a full stop. */
 export function loginAdvice({ errno, code }: Pick<DatabaseErrorDetails, "errno" | "code">): string {
+  if (code === "ENOENT") return missingSocketAdvice;
   if (code === tlsFailed) {
     return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }

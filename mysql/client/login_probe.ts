@@ -7,6 +7,7 @@
  */
 import { Connection, type Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "./client_error.ts";
+import { lacksSocket } from "./login.ts";
 import { messageOf } from "../../lib/text.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import { type ReplicaName, replicationAccount } from "../accounts/replication_account.ts";
@@ -88,7 +89,7 @@ function failureOf(error: unknown) {
     kind: "failed",
     reason: kind,
     errorNumber: errno,
-    code,
+    code: error instanceof DatabaseError && lacksSocket(error) ? "ENOENT" : code,
     because: reason,
     detail,
   } as const;

@@ -25,6 +25,7 @@ export const checks = {
   clock_free: ["note", "The clock is not synchronized"],
   timing: ["note", "A disturbance of 2 s can cause a failover"],
   virtual_address: ["error", "The host could not acquire the virtual IP"],
+  virtual_address_unbound: ["warning", "MySQL does not listen at the virtual IP"],
   command_missing: ["error", "A program that a promotion runs is missing"],
   sysvars_unsafe: ["error", "mysql.master-sysvars has a value that a promotion refuses"],
   publish_failed: ["error", "The command that publishes the primary's address fails"],

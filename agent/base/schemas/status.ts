@@ -251,6 +251,8 @@ export const nodeStatusSchema = v.object({
     starting: v.exactOptional(v.boolean()),
     /** It is working, but has not answered since the agent started. `mysql.state` is "DEAD" too. */
     overloaded: v.exactOptional(v.boolean()),
+    /** mysqld runs and may serve clients, but the agent cannot connect to it. */
+    inaccessible: v.exactOptional(v.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v.exactOptional(v.boolean()),
     /** What has changed since mysqld started: "options", "variables" or "binary". Absent if nothing has. */

@@ -5,7 +5,7 @@ import type { LoginFacts, OptionFiles } from "../../shared/checks/host_facts.ts"
 import { isSameValue } from "../../shared/checks/variables.ts";
 import { readOwnLines } from "../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
-import { explainRefusal } from "../../../mysql/client/login.ts";
+import { explainRefusal, missingSocketAdvice } from "../../../mysql/client/login.ts";
 import { messageOf } from "../../../lib/text.ts";
 import {
   findOptionErrors,
@@ -59,6 +59,10 @@ export async function readServerSettings(
     const unreachable = error instanceof DatabaseError && unreachableKinds.has(error.kind);
     if (unreachable) return { kind: "silent", reason: messageOf(error) };
     const known = error instanceof DatabaseError ? explainRefusal(error) : null;
+    // MySQL has then refused the TCP fallback.
+    if (known !== null && config.mysql.socket !== null && !exists(config.mysql.socket)) {
+      return { kind: "refused", reason: known.reason, remedy: missingSocketAdvice };
+    }
     return {
       kind: "refused",
       ...known ?? { reason: messageOf(error), remedy: "correct [mysql] in the configuration" },

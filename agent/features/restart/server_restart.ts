@@ -136,6 +136,11 @@ async function refuseUnsafe(
   const { cluster, self, config } = options;
   if (config.raft.witness) throw new Error("A witness has no MySQL server");
   const problems = await hostProblems(options, upgrade);
+  const { mysqld, message } = nodeOf(options).status();
+  if (mysqld.inaccessible) {
+    const next = 'correct that, or run "xenon mysql stop" and "xenon mysql start"';
+    problems.push(`its agent cannot connect to it (${message}): ${next}`);
+  }
   if (problems.length === 0) await waitUntilUpOrDown(options, task);
   const gathered = await gatherSettled(options, task.signal);
   if (gathered.view === null) throw new Error("Cannot read the cluster's status: run xenon why");

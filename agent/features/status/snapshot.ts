@@ -265,11 +265,14 @@ function shownWarning(warning: SnapshotContext["warnings"][number]) {
 }
 
 function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
-  const { config, state } = context;
+  const { config, state, facts } = context;
+  const { health, busy, ineligible } = state.server;
+  const inaccessible = context.serverRuns && facts === null && !busy && ineligible !== null;
   return {
     running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
     ...isStarting(state.server) && { starting: true },
-    ...state.server.health === "unknown" && state.server.busy && { overloaded: true },
+    ...health === "unknown" && busy && { overloaded: true },
+    ...health === "unknown" && inaccessible && { inaccessible },
     monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
     restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
       voterRefusal(config, state.durable) === null,

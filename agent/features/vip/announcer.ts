@@ -90,7 +90,8 @@ export async function missingHelpers(
 export function whyFailed(result: ProcessResult): string {
   // The last line from `ip -batch` only gives a line number; the reason precedes it.
   const stderrTail = result.stderrTail.replaceAll(/^Command failed -:\d+$/gm, "");
-  const description = describeResult({ ...result, stderrTail });
+  // Without the duration, a repeated failure has the same text and is logged once.
+  const description = describeResult({ ...result, stderrTail }, { timed: false });
   const fix = fixOf(result);
   return fix === null ? description : `${description}; ${fix}`;
 }

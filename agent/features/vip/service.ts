@@ -45,11 +45,13 @@ export async function openVip(
 }
 
 function findingsOf({ renewalFailure }: VipLease): readonly Finding[] {
+  const command = "xenon cluster switchover --no-warm";
   return renewalFailure === null ? [] : [{
     name: "virtual_address",
     message: `clients cannot reach this primary. ${renewalFailure}`,
-    fix: 'correct the cause, or run "xenon switchover"',
-    command: "xenon switchover",
+    fix: `correct the cause, or run "${command}"`,
+    command,
+    countsAt: Infinity,
   }];
 }
 

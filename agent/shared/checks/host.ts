@@ -16,7 +16,7 @@ import {
   type Result,
   toJson,
 } from "../../base/schemas/checks.ts";
-import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
+import { diskFull, remedies, slowLogin, unboundVirtualIp, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkOptionErrors, checkVariables } from "./variables.ts";
@@ -71,6 +71,8 @@ const serverChecks: Checks<LoggedIn> = {
     }
     return { message, fix: `${remedies.network()} (now ${listenAddress.bindAddress})` };
   },
+  virtual_address_unbound: ({ config: { vip }, server }) =>
+    vip && unboundVirtualIp(server.listenAddress, vip.address),
   semi_sync_missing: ({ semiSync }) =>
     semiSync ? passed("the semi-sync plugins are available") : {
       message: "the semi-sync plugins are not in plugin_dir, so commits cannot wait for a replica",
@@ -262,7 +264,10 @@ export function* virtualIpProblems(
   const inSubnet = own.some(({ address, prefix }) =>
     networkOf(vip.address, prefix) === networkOf(address, prefix)
   );
-  if (own.length === 0) {
+  if (addresses.length === 0) {
+    const message = "the addresses of this host cannot be listed";
+    if (addressPrograms.length === 0) yield { message, fix: 'check that "ip address" works' };
+  } else if (own.length === 0) {
     const names = [...new Set(addresses.map((listed) => listed.interface))].join(", ");
     const message = `the interface ${vip.interface} has no address, or does not exist`;
     yield { message, fix: `set vip.interface to one of: ${names}` };

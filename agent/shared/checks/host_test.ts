@@ -7,6 +7,7 @@ import {
   serverWith,
 } from "../../../tests/fakes/host_facts.ts";
 import { checkHost, checkTiming } from "./host.ts";
+import { unboundVirtualIp } from "./remedies.ts";
 import type { HostFacts } from "./host_facts.ts";
 import { toJson } from "../../base/schemas/checks.ts";
 import { parseConfig } from "../../base/config/config.ts";
@@ -122,6 +123,11 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     "error virtual_address",
     /: eth0$/,
   ],
+  "a virtual IP whose host's addresses cannot be listed": [
+    { config: configOf(vip), addresses: [] },
+    "error virtual_address",
+    /"ip address" works/,
+  ],
   "a virtual IP in another subnet": [
     { config: configOf(vip.replace("10.0.0.100", "10.9.0.100")) },
     "warning virtual_address",
@@ -201,4 +207,23 @@ Deno.test("explicit limits stay in force, and doctor names them", () => {
   const config = parsed(`${standard}max-missed-heartbeats = 10\n[mysql]\nmax-missed-pings = 2`);
   assert.deepEqual([config.raft.leaseMs, config.mysql.hungMs], [2000, 2000]);
   assert.match(checkTiming(config).fix ?? "", /max-missed-heartbeats.*max-missed-pings/);
+});
+
+Deno.test("a virtual IP must be covered by bind_address", () => {
+  const isUnbound = (bindAddress: string, address: string) =>
+    unboundVirtualIp({ port: 3306, bindAddress, skipNetworking: false, files: {} }, address) !==
+      null;
+  const bound = [
+    "*",
+    "::",
+    "0.0.0.0",
+    "10.0.0.1, 10.0.0.100",
+    "10.0.0.1",
+    "db1",
+    "127.0.0.1,10.0.0.1",
+  ];
+  assert.deepEqual(bound.filter((one) => isUnbound(one, "10.0.0.100")), bound.slice(4));
+  assert.deepEqual(["*", "::", "fd00:0::9", "0.0.0.0"].filter((one) => isUnbound(one, "fd00::9")), [
+    "0.0.0.0",
+  ]);
 });

@@ -90,8 +90,7 @@ function findingOf({ target: { kind, id }, login, since }: Outcome): Finding {
   const { errorNumber } = login;
   const error = errorText(login);
   if (kind === "agent") {
-    const message =
-      `a new login of the agent to its MySQL fails (${error}); open sessions still work`;
+    const message = `a new login of the agent to its MySQL fails (${error})`;
     return { name: "agent_login_failed", message, fix: agentLoginFix(login) };
   }
   if (kind === "replica" || errorNumber === initConnectFailed) {
@@ -142,7 +141,7 @@ export function unreachableFrom(others: readonly string[], id: string): Finding 
 
 function agentLoginFix({ reason, errorNumber, code }: Failed): string {
   if (reason === "timeout") return remedies.slowLogins();
-  return wrongPassword.has(errorNumber)
+  return wrongPassword.has(errorNumber) && code !== "ENOENT"
     ? "correct the account or mysql.passwd, which the agent rereads immediately"
     : loginAdvice({ errno: errorNumber, code: code ?? "" });
 }

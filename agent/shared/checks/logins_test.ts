@@ -11,6 +11,12 @@ const well: LoginProbeResult = {
   loggedInMs: 8,
 };
 
+Deno.test("a refused TCP fallback is explained by the missing socket file", () => {
+  const login = { ...failed(1045), code: "ENOENT" };
+  const outcome = record(undefined, { target: { kind: "agent", id: "a" }, login, since: 0 });
+  assert.match(checkLogins([outcome], scene)[0]?.fix ?? "", /^the socket file is missing/);
+});
+
 function failed(
   errorNumber: number,
   reason: "denied" | "refused" | "lost" | "timeout" = "denied",

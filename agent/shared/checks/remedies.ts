@@ -3,7 +3,8 @@
  * without it, the fix is for the local host.
  */
 import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
-import { isLoopback } from "../../base/config/endpoint.ts";
+import { isIpv6, isLoopback } from "../../base/config/endpoint.ts";
+import { sameAddress } from "../../base/config/ip_address.ts";
 import type { Result } from "../../base/schemas/checks.ts";
 
 const on = (node?: string) => node === undefined ? "" : ` on ${node}`;
@@ -51,12 +52,29 @@ export function listensLocally({ bindAddress }: Pick<ListenAddress, "bindAddress
 
 export function loopbackOnly(listenAddress: ListenAddress, node?: string): Result | null {
   if (!listensLocally(listenAddress)) return null;
-  const { bindAddress, files } = listenAddress;
   return {
-    message: `bind_address is ${bindAddress}, so no other host can connect`,
-    fix: `change "bind-address = ${bindAddress}" to "bind-address = *" in ` +
-      `${files["bind_address"] ?? "my.cnf"}${on(node)} and restart MySQL`,
+    message: `bind_address is ${listenAddress.bindAddress}, so no other host can connect`,
+    fix: bindAll(listenAddress, node),
   };
+}
+
+/** Only a warning, because a proxy may listen there. `loopbackOnly` reports a local server. */
+export function unboundVirtualIp(listenAddress: ListenAddress, vip: string): Result | null {
+  const { bindAddress } = listenAddress;
+  // "::" also accepts IPv4, but "0.0.0.0" does not accept IPv6.
+  const accepting = [vip, "*", "::", ...isIpv6(vip) ? [] : ["0.0.0.0"]];
+  const isBound = bindAddress.split(",").some((bound) =>
+    accepting.some((address) => sameAddress(address, bound.trim()))
+  );
+  return isBound || listensLocally(listenAddress) ? null : {
+    message: `bind_address is ${bindAddress}, so MySQL as the primary refuses clients of ${vip}`,
+    fix: bindAll(listenAddress),
+  };
+}
+
+function bindAll({ bindAddress, files }: ListenAddress, node?: string): string {
+  return `change "bind-address = ${bindAddress}" to "bind-address = *" in ` +
+    `${files["bind_address"] ?? "my.cnf"}${on(node)} and restart MySQL`;
 }
 
 export function networkingOff(

@@ -199,6 +199,13 @@ Deno.test("a former primary that no replica could reach has its firewall checked
   assert.match(remediesOf(status, statusOf(primary)).join(), /firewall and bind_address/);
 });
 
+Deno.test("accepting data loss is not advised while another member has the transactions", () => {
+  const ineligible = { message: "it lacks a:7", reasons: [{ name: "committed_missing" }] };
+  const lacking = statusOf(replica, { ineligible, leader: "" });
+  assert.match(remediesOf(lacking, lacking).join(), /--allow-data-loss/);
+  assert.match(remediesOf(lacking, statusOf(primary)).join(), /^wait until it has received/);
+});
+
 Deno.test("without a primary, the advice for a voter in a job says that writes return", () => {
   const { mysql, backup } = statusOf(replica);
   const status = statusOf(replica, {

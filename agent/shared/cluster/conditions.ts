@@ -33,6 +33,7 @@ export function primaryServesClients(gathered: Gathered): string | null {
   if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
   const { mysql, promotion } = leader;
   if (mysql.state === "ALIVE" && servesClients(leader) && promotion === "") return null;
+  if (leader.mysqld.inaccessible) return `MySQL on ${leader.id} is ${downOrStarting(leader)}`;
   if (leader.reasons[0]?.name === "server_stalled") return `MySQL on ${leader.id} is stalled`;
   if (leader.reasons.some(({ name }) => name === "diverged")) {
     return `${leader.id} has diverged, and stays read-only until another node can take over`;

@@ -3,6 +3,7 @@
  * do.
  */
 import { plural } from "../../../lib/text.ts";
+import { checks } from "../../base/schemas/checks.ts";
 import type { Change } from "./changes.ts";
 import type { Advice } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
@@ -48,7 +49,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     title: "Node status",
     lines: shown.map((node) => ({ node: node.id, message: statusWithConditions(node, gathered) })),
   };
-  const remedies = { title: "What to do", lines: remedyLines(advice, verdict) };
+  const remedies = { title: "What to do", lines: remedyLines(advice, verdict, view?.leader) };
   const changed = {
     title: "Last change of primary",
     lines: lastChangeLines(last && view?.upstream ? { ...last, downtime: null } : last),
@@ -90,8 +91,10 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
   };
 }
 
-function remedyLines(advice: readonly Advice[], { name }: Verdict): readonly Line[] {
-  if (advice.length > 0) return advice;
+/** A fault of the primary affects clients now, so its health warnings come first. */
+function remedyLines(advice: readonly Advice[], { name }: Verdict, primary = ""): readonly Line[] {
+  const rank = ({ node, name }: Advice) => Number(node !== primary || !(name in checks));
+  if (advice.length > 0) return advice.toSorted((one, other) => rank(one) - rank(other));
   const electing = name === "leader_missing" || name === "leader_opening";
   return [{
     node: "",

@@ -14,6 +14,7 @@ import {
   unhealthy,
 } from "./conditions.ts";
 import { type ClusterView, failureName, type Gathered, type StatusResult } from "./gather.ts";
+import { nextLeader } from "./prediction.ts";
 import { isRebuild, precondition } from "./premature.ts";
 import { oneLine, statusMessage } from "./text.ts";
 
@@ -60,10 +61,11 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     transactions_extra: rebuild,
     transactions_skipped: rebuild,
     committed_missing: {
-      message: "bring back MySQL on the former primary, which has those transactions",
+      message: "bring back MySQL on the former primary; if no server has those transactions any " +
+        `more, accept the loss with "xenon cluster failover --to ${id} --allow-data-loss"`,
     },
     replication_held: remedy(
-      "when the maintenance is done, resume replication",
+      "when the maintenance is done, resume its stopped replication",
       "xenon mysql release",
     ),
     transactions_uncertain: {
@@ -112,7 +114,7 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   if (isStoppedByJob(status)) {
     return [view.leader === "" && view.voters.includes(status.id) ? awaitVote : waitForJob];
   }
-  const [warnings, reasons] = [warningsOf(status, view), reasonsOf(status, view)];
+  const [warnings, reasons] = [warningsOf(status, view), reasonsOf(status, { ...cluster, view })];
   const symptom = serverProblem(status) ?? roleProblem(status, view);
   // A cause has the better remedy, but a health warning may be unrelated.
   const cause = reasons[0] ??
@@ -142,8 +144,8 @@ function warningsOf({ warnings, role, mysql }: NodeStatus, view: NodeStatus): re
   });
 }
 
-function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
-  const { id, ineligible, reasons, cluster } = status;
+function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
+  const [{ id, ineligible, reasons, cluster }, { view }] = [status, gathered];
   const names = new Set([...ineligible?.reasons ?? [], ...reasons].map(({ name }) => name));
   if (cluster === null && view.members.includes(id) && view.id !== id) names.add("state_file_new");
   // The health warning for a diverged node has the remedy, which is unrelated to priorities.
@@ -159,6 +161,11 @@ function reasonsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
   if (view.leader === "") {
     const what = "there is no primary, and the election may need this replica: resume replication";
     remedies.replication_held = remedy(what, "xenon mysql release");
+  }
+  if (names.has("committed_missing") && (view.leader || nextLeader(gathered).winner)) {
+    remedies.committed_missing = {
+      message: "wait until it has received them from the new primary",
+    };
   }
   const eviction = reasons.find(({ name }) => name === "left_out");
   if (eviction?.transactions === "") {
@@ -199,7 +206,8 @@ function symptom(name: string, state: Symptom["state"], advice: Remedy | string)
   return { name, state, ...typeof advice === "string" ? { message: advice } : advice };
 }
 
-function serverProblem({ id, witness, role, mysql, mysqld }: NodeStatus): Symptom | null {
+function serverProblem(status: NodeStatus): Symptom | null {
+  const { id, witness, role, mysql, mysqld } = status;
   const name = "server_unavailable";
   if (role === "WITNESS" || witness === id) return null;
   if (mysqld.starting) {
@@ -207,6 +215,9 @@ function serverProblem({ id, witness, role, mysql, mysqld }: NodeStatus): Sympto
     return symptom(name, ["warn", "MySQL is starting"], wait);
   }
   if (mysqld.overloaded) return symptom(name, ["warn", "MySQL is overloaded"], "reduce its load");
+  if (mysqld.inaccessible) {
+    return symptom(name, ["bad", "The agent cannot connect to MySQL"], oneLine(status.message));
+  }
   if (mysql.state === "ALIVE") return null;
   const wait =
     "the agent restarts MySQL automatically; if it stays down, see the node's status message";

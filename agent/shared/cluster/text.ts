@@ -66,7 +66,7 @@ export function describeChange(change: Change): string {
 
 /** The state of a server that does not accept connections. */
 export function downOrStarting({ mysqld }: NodeStatus): string {
-  return mysqld.starting ? "starting" : "down";
+  return mysqld.starting ? "starting" : mysqld.inaccessible ? "inaccessible to its agent" : "down";
 }
 
 export function formatLag(seconds: number | null): string {

@@ -109,6 +109,11 @@ export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id)
     const summary = `${node} is the primary, but its MySQL is overloaded and writes may be slow`;
     return { name: "writes_wait", summary };
   }
+  if (view.mysqld.inaccessible) {
+    const summary = `${node} is the primary, but its agent cannot connect to MySQL, ` +
+      "which may or may not be writable";
+    return { name: "leader_opening", summary };
+  }
   const waiting = primaryServesClients(gathered);
   if (waiting !== null) {
     const cause = lacksServers(gathered)
@@ -128,9 +133,14 @@ export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id)
   const blocked = commitsWait(view);
   // A server with a full disk fails writes and otherwise looks healthy.
   const full = hasWarning(view, "disk_nearly_full");
+  const limit = view.vip?.held === false && hasWarning(view, "virtual_address")
+    ? ", but ITS VIRTUAL IP IS DOWN"
+    : full
+    ? ", but WRITES MAY FAIL because its disk is nearly full"
+    : "";
   const state = blocked
     ? ", but WRITES ARE BLOCKED until more replicas acknowledge them"
-    : ` and writable${full ? ", but WRITES MAY FAIL because its disk is nearly full" : ""}`;
+    : ` and writable${limit}`;
   const onlyFromHere = gathered.nodes.some((node) =>
     "failed" in node && view.voters.includes(node.id) && view.tolerance.losses > 0 &&
     !view.tolerance.reasons.some((reason) => reason.node === node.id)

@@ -4,7 +4,16 @@ import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { agentPort, mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
-import { reconfigure, runSteps } from "./steps.ts";
+import { programName } from "../../../mysql/client/sessions.ts";
+import {
+  limit,
+  reconfigure,
+  repaired,
+  restartAgent,
+  restartServer,
+  runSteps,
+  type Steps,
+} from "./steps.ts";
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
 import { run } from "../../../lib/process.ts";
@@ -20,6 +29,61 @@ class Agent extends AgentClient {}
 async function on({ host }: NamespaceNode, command: string): Promise<void> {
   outputOf(await run(host.command(command.split(" ")), { deadlineMs: 60_000 }));
 }
+
+/** The agent's account exists only for localhost, so MySQL refuses its TCP fallback. */
+async function lockAgentOut(node: NamespaceNode): Promise<void> {
+  await using root = await node.root();
+  Deno.removeSync(node.socket);
+  const sessions = await root.query(
+    "SELECT PROCESSLIST_ID AS id FROM performance_schema.session_connect_attrs " +
+      `WHERE ATTR_NAME = 'program_name' AND ATTR_VALUE = '${programName}'`,
+    limit,
+  );
+  for (const { id } of sessions) await root.query(`KILL ${id}`, limit);
+}
+
+const accessSteps: Steps<NamespaceNode> = {
+  async "the primary can neither renew nor remove the virtual IP"({ cluster, replica, follow }) {
+    const [program, directory] = [replica.agentProgram, `${cluster.directory}/bin`];
+    Deno.mkdirSync(directory);
+    await restartAgent(replica, ["env", `PATH=${directory}:${Deno.env.get("PATH")}`, ...program]);
+    await cluster.waitHealthy();
+    await replica.xenonOk("switchover", "--to", replica.id, "--no-warm");
+    Deno.symlinkSync("/bin/false", `${directory}/ip`);
+    await cluster.waitFor(async () => /VIRTUAL IP IS DOWN/.test(await replica.xenonOk("why")));
+    await follow(replica, "virtual_address");
+    const successor = await cluster.waitForPrimary({ except: replica });
+    assert.ok(await successor.host.has(cluster.network.virtual.four));
+    assert.doesNotMatch(replica.log(), /outside xenon/);
+    Deno.removeSync(`${directory}/ip`);
+    await restartAgent(replica, program);
+  },
+  async virtual_address_unbound({ replica, advised }) {
+    const undo = replica.configureServer(`bind_address=${replica.host.address}`);
+    await restartServer(replica);
+    await advised(replica, "virtual_address_unbound");
+    const expected = { virtual_address_unbound: /to "bind-address = \*"/ };
+    await repaired(replica, expected, () => restartServer(replica, undo));
+  },
+  async "a missing socket file locks the agent out"({ cluster, primary, replica, advised }) {
+    const lockOut = async (node: NamespaceNode) => {
+      await lockAgentOut(node);
+      assert.match((await advised(node, "server_unavailable")).message, /socket file is missing/);
+      assert.match((await node.xenon(["doctor", "--here"])).stdoutTail, /socket file is missing/);
+      assert.match(refusal(await node.xenon(["mysql", "restart"])), /run "xenon mysql stop" and/);
+    };
+    await lockOut(replica);
+    await restartServer(replica);
+    await cluster.waitHealthy();
+    await lockOut(primary);
+    assert.match((await primary.xenon(["why"])).stdoutTail, /may or may not be writable/);
+    const said = refusal(await primary.xenon(["mysql", "stop"]));
+    assert.match(said, /"xenon mysql stop --force"/);
+    assert.equal(await cluster.primary(), primary);
+    await primary.xenonOk("mysql", "stop", "--force");
+    await primary.xenonOk("mysql", "start");
+  },
+};
 
 await testWithHosts("the advice repairs a host", async (test) => {
   await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
@@ -68,6 +132,7 @@ await testWithHosts("the advice repairs a host", async (test) => {
       assert.ok(await (await cluster.waitForPrimary({ except: primary })).host.has(six));
       for (const undo of undos) await undo();
     },
+    ...accessSteps,
   });
   // The fixture's clients keep the old addresses, so this step is the last.
   await test.step("cluster readdress gives members new addresses", (test) =>
