@@ -57,6 +57,8 @@ export type OperationDone =
     readonly op: number;
     readonly position: Position;
     readonly incarnation: Incarnation | null;
+    /** False if the virtual IP could not be removed, and remains until its lease expires. */
+    readonly vipReleased: boolean;
   }
   /** The semi-sync settings are applied, and a commit under them was acknowledged. */
   | { readonly kind: "waitCountSet"; readonly at: Millis; readonly op: number }

@@ -342,7 +342,7 @@ export function transferDemoted(config: Config, state: Leader, event: OperationD
   const vote = ownVote(durable, event.position);
   // An interim leader without a configured virtual IP cannot have waited for the previous holder's
   // lease.
-  const vipReleased = config.hasVip;
+  const vipReleased = config.hasVip && event.vipReleased;
   const message = {
     kind: "transferGrant",
     term,

@@ -60,8 +60,11 @@ export function toEvent(words: Words, state: State): Event {
     case "gone":
       return { kind: "peerGone", at, peer: id(words, "peer") };
     case "receiverStopped":
-    case "demoted":
       return { kind: name, at, op, position, incarnation };
+    case "demoted": {
+      const vipReleased = !words.given.has("vipRemains");
+      return { kind: name, at, op, position, incarnation, vipReleased };
+    }
     case "promoted":
     case "fenced":
     case "waitCountSet":

@@ -47,6 +47,8 @@ export class AddressKeeper {
   #renewedAt = -Infinity;
   /** Finished commands whose results the agent has not seen yet. */
   #unseen = 0;
+  /** Whether the last removal failed. */
+  stuck = false;
 
   constructor(agent: KeptBy) {
     this.#agent = agent;
@@ -106,8 +108,20 @@ export class AddressKeeper {
   drop(): void {
     this.#turn++;
     if (this.#agent.flaws.addressKept) return;
-    this.#wanted = false;
+    this.#wanted = this.stuck = false;
     this.#agent.host.remove();
+  }
+
+  /** Like `drop`, but returns false if the address remains until its lease expires. */
+  tryDrop(): boolean {
+    if (this.#agent.flaws.addressRemovalFails) {
+      this.#turn++;
+      this.#wanted = false;
+      this.stuck = true;
+      return false;
+    }
+    this.drop();
+    return true;
   }
 
   #addWhenSure(turn: number): void {

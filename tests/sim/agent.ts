@@ -422,10 +422,11 @@ export class SimAgent {
     if (op === null || outcome === null) return;
     const laterMs = outcome.kind === "promoted" ? this.#keeper?.openAfterMs ?? 0 : 0;
     if (laterMs > 0) return this.#later(laterMs, () => this.#ended(op, outcome));
-    // The "fenced" and "demoted" events also promise that the address is gone.
-    if (outcome.kind === "fenced" || outcome.kind === "demoted") this.#keeper?.drop();
+    // The "fenced" event also promises that the address is gone.
+    if (outcome.kind === "fenced") this.#keeper?.drop();
+    const release = outcome.kind === "demoted" && { vipReleased: this.#keeper?.tryDrop() ?? true };
     if (outcome.kind === "demoted") this.#fencer.real.hasLed = false;
-    this.handle({ ...outcome, op } as UntimedEvent);
+    this.handle({ ...outcome, ...release, op } as UntimedEvent);
     if (outcome.kind === "receiverStopped") this.#environment.hook("receiverStopped", this.index);
     const term = this.#leads;
     if (outcome.kind === "promoted" && term !== null && this.#site().server.openedFor === term) {
@@ -438,7 +439,8 @@ export class SimAgent {
   /** The agent leads, is still fencing, or has not yet seen the result of a late command. */
   get mayHoldAddress(): boolean {
     const role = this.state?.role;
-    return role === "leader" || role === "fencing" || this.#keeper?.unseen === true;
+    return role === "leader" || role === "fencing" || this.#keeper?.unseen === true ||
+      this.#keeper?.stuck === true;
   }
 
   get hasAddress(): boolean {

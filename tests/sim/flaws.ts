@@ -72,6 +72,8 @@ export interface Flaws {
   readonly rewindsEarly?: boolean;
   /** A resigning leader keeps the virtual IP until its lease expires. */
   readonly addressKept?: boolean;
+  /** Removing the virtual IP fails in a switchover. The unmodified core tolerates this. */
+  readonly addressRemovalFails?: boolean;
   /** The virtual IP is renewed without a fresh quorum confirmation. */
   readonly addressUnverified?: boolean;
   /** A new leader does not wait for the old leader's virtual IP lease. */

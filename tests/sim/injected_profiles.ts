@@ -31,6 +31,13 @@ const twoPrimaries = ["oneAcknowledger", "acknowledgedIsKept"] as const;
 
 const bugs: readonly ProfileBug[] = [
   {
+    name: "a switchover reports a virtual IP as free although its removal failed",
+    profile: "stuckAddress",
+    flaws: { addressRemovalFails: true },
+    core: onMessage("transferGrant", (grant) => ({ ...grant, vipReleased: true })),
+    foundBy: ["oneAddress"],
+  },
+  {
     name: "a candidate ignores the commit record",
     profile: "reverted",
     core: onMessage("preVoteReply", ({ committed: _, ...reply }) => reply),

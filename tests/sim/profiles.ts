@@ -148,6 +148,15 @@ function slowServers(faultsEndMs: number): RunOptions {
 }
 
 export const profiles = {
+  // No agent restarts: a resuming leader relies on the conflict probe, which the model lacks.
+  stuckAddress: {
+    ...scripted((random) => [
+      ...on([b], "takeover", [random.between(3600, 5000)]),
+      ...on([a], "pause", [random.between(3600, 9000), 11_000]),
+      ...on([c], "takeover", [random.between(5000, 9000)]),
+    ]),
+    flaws: { addressRemovalFails: true },
+  },
   slowServers: slowServers(12_000),
   slowForMinutes: slowServers(240_000),
   /** A statement of a canceled promotion takes effect during the fence. */

@@ -362,34 +362,32 @@ export class Interpreter {
 
   /** Reports the release immediately, so that a successor need not wait for the lease to expire. */
   async #dropAddress(op: number, release: VipRelease): Promise<void> {
-    const { post, clock } = this.#options;
-    await this.#freeAddress(release);
+    const { vip, post, clock } = this.#options;
+    // The kernel removes the address when its lease expires; it is not free before then.
+    if (!await this.#removeAddress(release)) await wait(clock, vip.leaseMs + kernelLateMs);
     post({ kind: "vipReleased", at: clock.now(), op });
   }
 
-  /** Resolves when this host no longer has the virtual IP. Never rejects. */
-  async #freeAddress(release: VipRelease): Promise<void> {
-    const { vip, clock, log } = this.#options;
+  /** False if the address may remain until its lease expires. */
+  async #removeAddress(release: VipRelease): Promise<boolean> {
+    const { vip, log } = this.#options;
     try {
       await vip.drop(release);
+      return true;
     } catch (error) {
       log.write("error", `Cannot remove the virtual IP: ${messageOf(error)}`, {});
-      // The kernel removes the address when its lease expires; it is not free before then.
-      await wait(clock, vip.leaseMs + kernelLateMs);
+      return false;
     }
   }
 
   async #demote(op: number): Promise<OperationDone> {
     const { database, clock, protocol, watch, store } = this.#options;
-    const scope = this.#scope();
-    const closed = await drainAndDemote(this.#options, protocol.electionMs, scope);
+    const closed = await drainAndDemote(this.#options, protocol.electionMs, this.#scope());
     this.fencer.setWritable(false);
     // Not earlier: leader-stop-command may remove an address that the last replies still need.
     this.#hooks.stop();
-    // Remove the virtual IP last, so that clients receive the disconnect. The "demoted" event
-    // promises that the address is free.
-    await this.#freeAddress({ serverDied: false, drained: true });
-    scope.signal.throwIfAborted();
+    // Remove the virtual IP last, so that clients receive the disconnect.
+    const vipReleased = await this.#removeAddress({ serverDied: false, drained: true });
     const { errant } = store.current.memory;
     const gtids = protocol.positions.subtract(position(closed), position(errant));
     const incarnation = incarnationOf(watch.identity);
@@ -398,7 +396,7 @@ export class Interpreter {
     this.fencer.hasLed = false;
     // Replication cannot be set up until this is done, so poll as soon as it is.
     void database.disableSemiSync().then(() => watch.pollNow());
-    return { kind: "demoted", at: clock.now(), op, position: gtids, incarnation };
+    return { kind: "demoted", at: clock.now(), op, position: gtids, incarnation, vipReleased };
   }
 
   async #setReadOnly(op: number, readOnly: boolean): Promise<OperationDone> {

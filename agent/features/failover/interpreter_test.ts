@@ -315,16 +315,13 @@ Deno.test("after a demotion, semi-sync is disabled in the background once the vi
   assert.deepEqual(stage.clients, ["held", "flushed"]);
 });
 
-Deno.test("a demotion waits for the lease of a virtual IP that cannot be removed", async () => {
+Deno.test("a demotion succeeds, and reports a virtual IP that cannot be removed", async () => {
   const stage = new Stage();
   await stage.lead();
   stage.removable = false;
   stage.interpreter.interpret({ kind: "demote", op: 2 });
   await settle();
-  await stage.clock.advance(leaseMs + kernelLateMs - 1);
-  assert.deepEqual(stage.kinds, []);
-  await stage.clock.advance(1);
-  assert.deepEqual(stage.kinds, ["demoted"]);
+  assert.partialDeepStrictEqual(stage.posted.at(-1), { kind: "demoted", vipReleased: false });
 });
 
 Deno.test("the stop command runs after the sessions are closed, and not if a demotion fails", async () => {
