@@ -93,7 +93,11 @@ function bindAddressCheck({ state, facts, query, reportFindings }: Options, vip:
     checked = incarnation;
     const result = unboundVirtualIp(listenAddress, vip);
     const name = "virtual_address_unbound";
-    reportFindings("bind_address", result ? [{ name, ...result, countsAt: Infinity }] : []);
+    const isCurrent = () => sameRun(incarnation, state().server.incarnation);
+    reportFindings(
+      "bind_address",
+      () => result && isCurrent() ? [{ name, ...result, countsAt: Infinity }] : [],
+    );
   };
 }
 

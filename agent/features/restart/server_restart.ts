@@ -42,6 +42,7 @@ export interface Rejection {
 }
 
 const pollMs = 250;
+const accessMs = 10_000;
 /** A restart blocks "mysql stop" and "mysql start", and the refused logins may have another cause. */
 const automaticStartMsMax = 60_000;
 
@@ -136,11 +137,7 @@ async function refuseUnsafe(
   const { cluster, self, config } = options;
   if (config.raft.witness) throw new Error("A witness has no MySQL server");
   const problems = await hostProblems(options, upgrade);
-  const { mysqld, message } = nodeOf(options).status();
-  if (mysqld.inaccessible) {
-    const next = 'correct that, or run "xenon mysql stop" and "xenon mysql start"';
-    problems.push(`its agent cannot connect to it (${message}): ${next}`);
-  }
+  problems.push(...await accessProblems(options, task.signal));
   if (problems.length === 0) await waitUntilUpOrDown(options, task);
   const gathered = await gatherSettled(options, task.signal);
   if (gathered.view === null) throw new Error("Cannot read the cluster's status: run xenon why");
@@ -157,6 +154,15 @@ async function refuseUnsafe(
     : writeOutage(gathered, self);
   if (outage !== null && !force) problems.push(`${outage}; --force accepts that`);
   if (problems.length > 0) throw new Error(`MySQL was not stopped: ${problems.join("; ")}`);
+}
+
+/** Only a lasting failure counts, because a login may be slow. */
+async function accessProblems(context: AgentContext, signal: AbortSignal): Promise<string[]> {
+  const node = nodeOf(context);
+  const polling = { everyMs: pollMs, limitMs: accessMs, signal };
+  if (await pollUntil(context.clock, polling, () => !node.status().mysqld.inaccessible)) return [];
+  const next = 'correct that, or run "xenon mysql stop" and "xenon mysql start"';
+  return [`its agent cannot connect to it (${node.status().message}): ${next}`];
 }
 
 /** Waits for receivers that are restarting, because writes will need their acknowledgements. */

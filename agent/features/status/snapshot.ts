@@ -267,7 +267,9 @@ function shownWarning(warning: SnapshotContext["warnings"][number]) {
 function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
   const { config, state, facts } = context;
   const { health, busy, ineligible } = state.server;
-  const inaccessible = context.serverRuns && facts === null && !busy && ineligible !== null;
+  // A failed poll leaves its error as text; before the first one, the reason has a name.
+  const hasFailed = facts === null && typeof ineligible === "string";
+  const inaccessible = context.serverRuns && hasFailed && !busy;
   return {
     running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
     ...isStarting(state.server) && { starting: true },

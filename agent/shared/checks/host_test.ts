@@ -217,12 +217,14 @@ Deno.test("a virtual IP must be covered by bind_address", () => {
     "*",
     "::",
     "0.0.0.0",
+    "0",
+    "::ffff:10.0.0.100",
     "10.0.0.1, 10.0.0.100",
     "10.0.0.1",
     "db1",
     "127.0.0.1,10.0.0.1",
   ];
-  assert.deepEqual(bound.filter((one) => isUnbound(one, "10.0.0.100")), bound.slice(4));
+  assert.deepEqual(bound.filter((one) => isUnbound(one, "10.0.0.100")), bound.slice(6));
   assert.deepEqual(["*", "::", "fd00:0::9", "0.0.0.0"].filter((one) => isUnbound(one, "fd00::9")), [
     "0.0.0.0",
   ]);

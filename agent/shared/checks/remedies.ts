@@ -3,7 +3,7 @@
  * without it, the fix is for the local host.
  */
 import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
-import { isIpv6, isLoopback } from "../../base/config/endpoint.ts";
+import { isIpv6, isLoopback, unmapped } from "../../base/config/endpoint.ts";
 import { sameAddress } from "../../base/config/ip_address.ts";
 import type { Result } from "../../base/schemas/checks.ts";
 
@@ -62,9 +62,9 @@ export function loopbackOnly(listenAddress: ListenAddress, node?: string): Resul
 export function unboundVirtualIp(listenAddress: ListenAddress, vip: string): Result | null {
   const { bindAddress } = listenAddress;
   // "::" also accepts IPv4, but "0.0.0.0" does not accept IPv6.
-  const accepting = [vip, "*", "::", ...isIpv6(vip) ? [] : ["0.0.0.0"]];
+  const accepting = [vip, "*", "::", ...isIpv6(vip) ? [] : ["0.0.0.0", "0"]];
   const isBound = bindAddress.split(",").some((bound) =>
-    accepting.some((address) => sameAddress(address, bound.trim()))
+    accepting.some((address) => sameAddress(address, unmapped(bound.trim())))
   );
   return isBound || listensLocally(listenAddress) ? null : {
     message: `bind_address is ${bindAddress}, so MySQL as the primary refuses clients of ${vip}`,

@@ -199,10 +199,10 @@ Deno.test("a former primary that no replica could reach has its firewall checked
   assert.match(remediesOf(status, statusOf(primary)).join(), /firewall and bind_address/);
 });
 
-Deno.test("accepting data loss is not advised while another member has the transactions", () => {
+Deno.test("a forced failover is not advised while another member has the transactions", () => {
   const ineligible = { message: "it lacks a:7", reasons: [{ name: "committed_missing" }] };
   const lacking = statusOf(replica, { ineligible, leader: "" });
-  assert.match(remediesOf(lacking, lacking).join(), /--allow-data-loss/);
+  assert.match(remediesOf(lacking, lacking).join(), /xenon cluster failover/);
   assert.match(remediesOf(lacking, statusOf(primary)).join(), /^wait until it has received/);
 });
 

@@ -62,7 +62,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     transactions_skipped: rebuild,
     committed_missing: {
       message: "bring back MySQL on the former primary; if no server has those transactions any " +
-        `more, accept the loss with "xenon cluster failover --to ${id} --allow-data-loss"`,
+        `more, see what "xenon cluster failover --to ${id}" would lose`,
     },
     replication_held: remedy(
       "when the maintenance is done, resume its stopped replication",
@@ -216,7 +216,7 @@ function serverProblem(status: NodeStatus): Symptom | null {
   }
   if (mysqld.overloaded) return symptom(name, ["warn", "MySQL is overloaded"], "reduce its load");
   if (mysqld.inaccessible) {
-    return symptom(name, ["bad", "The agent cannot connect to MySQL"], oneLine(status.message));
+    return symptom(name, ["bad", "The agent cannot connect to MySQL"], ownMessage(status));
   }
   if (mysql.state === "ALIVE") return null;
   const wait =
@@ -224,12 +224,14 @@ function serverProblem(status: NodeStatus): Symptom | null {
   return symptom(name, ["bad", "MySQL is down"], mysqld.monitor === "ON" ? wait : startMysql);
 }
 
+/** The status message also lists the health warnings, which are problems of their own. */
+function ownMessage({ warnings, message }: NodeStatus): string {
+  return warnings.length > 0 ? "see the node's status message" : oneLine(message);
+}
+
 function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
   const { id, cluster, role, mysql, errant } = status;
-  // The status message also lists the health warnings, which are problems of their own.
-  const own = status.warnings.length > 0
-    ? "see the node's status message"
-    : oneLine(status.message);
+  const own = ownMessage(status);
   if (cluster === null) return null;
   if (role === "LEADER" && id === view.id) {
     const blocked = ["bad", "Commits are blocked"] as const;

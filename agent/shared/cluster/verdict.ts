@@ -22,7 +22,7 @@ export const verdictNames = [
   "read_only",
   // Elected, but its server is not writable yet.
   "leader_opening",
-  // Other members reach the leader, but this host does not.
+  // Only other members reach the leader, or its agent cannot connect to its server.
   "leader_silent",
   "majority_silent",
   // Enough voters are reachable, but none is elected.
@@ -112,7 +112,7 @@ export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id)
   if (view.mysqld.inaccessible) {
     const summary = `${node} is the primary, but its agent cannot connect to MySQL, ` +
       "which may or may not be writable";
-    return { name: "leader_opening", summary };
+    return { name: "leader_silent", summary };
   }
   const waiting = primaryServesClients(gathered);
   if (waiting !== null) {

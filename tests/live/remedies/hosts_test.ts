@@ -68,7 +68,8 @@ const accessSteps: Steps<NamespaceNode> = {
   async "a missing socket file locks the agent out"({ cluster, primary, replica, advised }) {
     const lockOut = async (node: NamespaceNode) => {
       await lockAgentOut(node);
-      assert.match((await advised(node, "server_unavailable")).message, /socket file is missing/);
+      await advised(node, "server_unavailable");
+      assert.match((await node.xenon(["why"])).stdoutTail, /socket file is missing/);
       assert.match((await node.xenon(["doctor", "--here"])).stdoutTail, /socket file is missing/);
       assert.match(refusal(await node.xenon(["mysql", "restart"])), /run "xenon mysql stop" and/);
     };
