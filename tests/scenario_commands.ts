@@ -46,10 +46,9 @@ export function readWords(line: string): Words {
 
 /** The event of a command in `state`. Throws a RangeError for an unknown command. */
 export function toEvent(words: Words, state: State): Event {
-  const { name, at } = words;
+  const { name, at, given } = words;
   const op = number(words, "op", state.op);
-  const position = positionOf(words, "position");
-  const incarnation = run(words);
+  const [position, incarnation] = [positionOf(words, "position"), run(words)];
   switch (name) {
     case "tick":
       return { kind: "tick", at };
@@ -61,10 +60,8 @@ export function toEvent(words: Words, state: State): Event {
       return { kind: "peerGone", at, peer: id(words, "peer") };
     case "receiverStopped":
       return { kind: name, at, op, position, incarnation };
-    case "demoted": {
-      const vipReleased = !words.given.has("vipRemains");
-      return { kind: name, at, op, position, incarnation, vipReleased };
-    }
+    case "demoted":
+      return { kind: name, at, op, position, incarnation, vipReleased: !given.has("vipRemains") };
     case "promoted":
     case "fenced":
     case "waitCountSet":

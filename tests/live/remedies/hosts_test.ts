@@ -42,8 +42,8 @@ async function lockAgentOut(node: NamespaceNode): Promise<void> {
   for (const { id } of sessions) await root.query(`KILL ${id}`, limit);
 }
 
-const accessSteps: Steps<NamespaceNode> = {
-  async "the primary can neither renew nor remove the virtual IP"({ cluster, replica, follow }) {
+const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
+  async "the primary can neither renew nor remove the virtual IP"({ replica, follow }) {
     const [program, directory] = [replica.agentProgram, `${cluster.directory}/bin`];
     Deno.mkdirSync(directory);
     await restartAgent(replica, ["env", `PATH=${directory}:${Deno.env.get("PATH")}`, ...program]);
@@ -65,7 +65,7 @@ const accessSteps: Steps<NamespaceNode> = {
     const expected = { virtual_address_unbound: /to "bind-address = \*"/ };
     await repaired(replica, expected, () => restartServer(replica, undo));
   },
-  async "a missing socket file locks the agent out"({ cluster, primary, replica, advised }) {
+  async "a missing socket file locks the agent out"({ primary, replica, advised }) {
     const lockOut = async (node: NamespaceNode) => {
       await lockAgentOut(node);
       await advised(node, "server_unavailable");
@@ -84,7 +84,7 @@ const accessSteps: Steps<NamespaceNode> = {
     await primary.xenonOk("mysql", "stop", "--force");
     await primary.xenonOk("mysql", "start");
   },
-};
+});
 
 await testWithHosts("the advice repairs a host", async (test) => {
   await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
@@ -133,7 +133,7 @@ await testWithHosts("the advice repairs a host", async (test) => {
       assert.ok(await (await cluster.waitForPrimary({ except: primary })).host.has(six));
       for (const undo of undos) await undo();
     },
-    ...accessSteps,
+    ...accessSteps(cluster),
   });
   // The fixture's clients keep the old addresses, so this step is the last.
   await test.step("cluster readdress gives members new addresses", (test) =>
