@@ -9,6 +9,7 @@ const releases = {
   "0.3.0": "0ab5bc6851746caf2307fa34dfee25d3be1e8a8e",
   "0.4.0": "33230bc52a85440538af973aed04b26ccda0fe7d",
   "0.5.0": "7c6a95e670b5c08a4d8887b09a684c09eabaea07",
+  "0.6.0": "4c9b4e835b2cb006217343354a53229562c562fe",
 };
 const root = new URL("../../../", import.meta.url).pathname;
 const gitMs = 30_000;
