@@ -232,6 +232,7 @@ export class MysqlDatabase implements AsyncDisposable {
         runner,
         work,
         spare: this.#sessions,
+        replicaReadOnly: this.#executor.replicaReadOnly,
         goal: {
           clusterUuid: request.clusterUuid,
           term: BigInt(request.term),
@@ -464,8 +465,9 @@ export class MysqlDatabase implements AsyncDisposable {
     else this.#sessions.abandonFresh();
     this.#replica.invalidateSysvars();
     const { waiting = "released" } = this.#settings;
-    const { sessions, request, queue } = this.#executor;
-    return new FenceRun({ sessions, request, waiting, wasPrimary: this.#isPrimary }, ({ kind }) => {
+    const { sessions, request, replicaReadOnly, queue } = this.#executor;
+    const parts = { sessions, request, replicaReadOnly, waiting, wasPrimary: this.#isPrimary };
+    return new FenceRun(parts, ({ kind }) => {
       this.#isPrimary &&= kind === "pending";
       this.#fencing = null;
       queue.resume();

@@ -44,7 +44,7 @@ export interface CloneOptions {
   /** TLS settings between servers. By default MySQL prefers TLS. */
   readonly transport: SourceTransport;
   /** Asks the donor's agent to load the plugin and report its settings. */
-  readonly offer: (donor: string) => Promise<CloneOffer>;
+  readonly offer: (donor: string, control: CopyControl) => Promise<CloneOffer>;
   /** Asks a member's agent to have the account created on the primary. */
   readonly admit: (member: string) => Promise<void>;
   /** The GTID set of a donor that may be a lagging replica. */
@@ -123,7 +123,7 @@ async function check(
     add(error);
   }
   // A donor that cannot be cloned needs neither plugin nor account.
-  if (problems.length === 0) await options.offer(request.donor.id).catch(add);
+  if (problems.length === 0) await options.offer(request.donor.id, control).catch(add);
   if (problems.length === 0) await ensureAccount(options, request, control).catch(add);
   return problems;
 }
@@ -198,7 +198,7 @@ async function copy(
     ...request,
     mysqld: options.mysqld,
     stateDirectory: options.ownDirectory,
-    offer: await options.offer(donor.id),
+    offer: await options.offer(donor.id, control),
     donor: formatAddress(from.host, from.port),
     isolation,
     signal,

@@ -22,6 +22,7 @@ import type { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
 import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
+import { unlessApplierBusy } from "../replication/busy_applier.ts";
 import type { Endpoint } from "../client/client.ts";
 import type { SourceName } from "./replica_accounts.ts";
 
@@ -81,13 +82,13 @@ export class TemporaryAccounts {
         ...ownSession,
         secret: true,
       });
-      await unlogged(runner, facts, [create]);
+      if (!await unlogged(runner, facts, [create])) return null;
       this.#present.set(user, performance.now());
       return user;
     });
   }
 
-  /** Drops an account that `admit` created, and ignores any other. */
+  /** Drops an account that `create` made, unless the applier is busy. Ignores any other account. */
   async drop(user: string): Promise<void> {
     if (!this.#present.has(user)) return;
     await this.#parts.changed(
@@ -154,28 +155,25 @@ export class TemporaryAccounts {
 /** A separate connection, because `sql_log_bin` is per session. */
 const ownSession = { connection: "marker" } as const;
 
-/** super_read_only rejects account changes even without logging, so it is turned off meanwhile. */
-async function unlogged(
+/**
+ * super_read_only rejects account changes even without logging, so it is turned off meanwhile.
+ * False if nothing was changed, because the applier is in a long transaction.
+ */
+function unlogged(
   runner: StatementRunner,
   { superReadOnly }: Pick<ServerFacts, "superReadOnly">,
   statements: readonly Statement[],
-): Promise<void> {
-  if (!superReadOnly) return await runner.run([disableBinaryLog, ...statements]);
-  await runner.run([superReadOnlyOff]);
-  try {
-    await runner.run([disableBinaryLog, ...statements]);
-  } finally {
-    await runner.run([
-      superReadOnlyOn,
-    ]);
-  }
+): Promise<boolean> {
+  const changes = [disableBinaryLog, ...statements];
+  const all = superReadOnly ? [superReadOnlyOff, ...changes, superReadOnlyOn] : changes;
+  return unlessApplierBusy(runner.run(all));
 }
 
 function drop(
   runner: StatementRunner,
   facts: Pick<ServerFacts, "superReadOnly">,
   users: readonly string[],
-): Promise<void> {
+): Promise<boolean> {
   const names = users.map((user) => quoteAccount(user, anyHost)).join(", ");
   return unlogged(runner, facts, [
     statement(`DROP USER IF EXISTS ${names}`, "drop temporary accounts", ownSession),

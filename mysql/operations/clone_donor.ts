@@ -22,6 +22,7 @@ import {
   superReadOnlyOn,
   threadStatement,
 } from "../plans/statements.ts";
+import { unlessApplierBusy } from "../replication/busy_applier.ts";
 import { isApplierHeld } from "../replication/operator_holds.ts";
 import type { Executor } from "./executor.ts";
 
@@ -53,9 +54,13 @@ export class CloneDonor {
 
   /**
    * Loads the plugin if necessary. On a replica, super_read_only is off meanwhile; read_only stays
-   * on.
+   * on. False if nothing was changed, because the applier is in a long transaction.
    */
-  async loadPlugin(): Promise<void> {
+  loadPlugin(): Promise<boolean> {
+    return unlessApplierBusy(this.#loadPlugin());
+  }
+
+  async #loadPlugin(): Promise<void> {
     const [row = {}] = await this.ask(
       `SELECT @@version AS version, @@GLOBAL.super_read_only AS closed, ${isLoaded} AS loaded`,
     );

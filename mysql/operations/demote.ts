@@ -22,11 +22,11 @@ import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import {
   type DemoteFacts,
   type FenceFacts,
+  fenceSessionOf,
   fenceSql,
   ownedByClients,
   planDemote,
   planUndoDemote,
-  sessionOf,
 } from "../plans/plan_fence.ts";
 import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -34,6 +34,9 @@ import { messageOf } from "../../lib/text.ts";
 import { endOf, pause, TimeLeft } from "../../lib/real_clock.ts";
 import { drainSql } from "../plans/plan_drain.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";
+
+/** The timeout of a request that must stay pending, because it blocks new writes meanwhile. */
+export const requestMsMax = 86_400_000;
 
 /**
  * The SET super_read_only statement. Only one runs at a time, since waiting commits can block it.
@@ -89,6 +92,8 @@ export class DemoteRequest {
 export interface DemoteSnapshot {
   readonly facts: FenceFacts;
   readonly spelling: SemiSyncNames;
+  /** A session or an applier is in a transaction that has a GTID. */
+  readonly hasOwnedGtids: boolean;
 }
 
 /** Exact names use the index; a LIKE pattern would scan all variables. */
@@ -117,17 +122,14 @@ export async function readDemoteSnapshot(
   const uuid = text(row, "server_uuid").toLowerCase();
   const switches = rowsOf(found);
   const older = switches.some((variable) => text(variable, "name").endsWith("master_enabled"));
-  const sessions = rowsOf(list).map((entry) => ({
-    ...sessionOf(entry),
-    state: text(entry, "State", ""),
-    info: text(entry, "Info", ""),
-  }));
+  const sessions = rowsOf(list).map(fenceSessionOf);
   const isOn = (name: RegExp) =>
     switches.some((variable) =>
       name.test(text(variable, "name")) && flagOf(text(variable, "value"))
     );
   return {
     spelling: older ? "master" : "source",
+    hasOwnedGtids: owned !== "",
     facts: {
       superReadOnly: flag(row, "super_read_only"),
       readOnly: flag(row, "read_only"),

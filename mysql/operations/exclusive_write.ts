@@ -11,10 +11,10 @@ import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { deadlinesMs } from "../plans/plan.ts";
 import { mayOweReply } from "../plans/plan_drain.ts";
-import { fenceSql, isSystem, sessionOf } from "../plans/plan_fence.ts";
+import { fenceSessionOf, fenceSql, isSystem } from "../plans/plan_fence.ts";
 import { superReadOnlyOff } from "../plans/statements.ts";
-import { rowsOf, text } from "../sql/rows.ts";
-import type { DemoteRequest } from "./demote.ts";
+import { rowsOf } from "../sql/rows.ts";
+import { type DemoteRequest, requestMsMax } from "./demote.ts";
 import { listTables } from "../facts/tables.ts";
 import { quoteTable } from "../facts/engines.ts";
 
@@ -29,8 +29,6 @@ export interface ExclusiveWriteParts {
 
 /** MySQL 5.7 has no backup lock, and the agent's account may lack BACKUP_ADMIN. */
 const noBackupLock = [1064, 1227];
-/** A request that waits for an unacknowledged commit must stay pending, because it blocks new writes. */
-const requestMs = 86_400_000;
 /** LOCK TABLES opens each table, which reads the disk. */
 const openTableMs = 20;
 const pollMs = 5;
@@ -49,7 +47,7 @@ export async function exclusiveWrite(
       await query(connection, superReadOnlyOff.sql);
       await write();
     } finally {
-      request.send(requester, requestMs);
+      request.send(requester, requestMsMax);
       await cancelBlockedWrites(parts, locker);
     }
   } finally {
@@ -91,9 +89,7 @@ async function cancelBlockedWrites(
   for (let requestWaits = false; !time.over;) {
     await endOf(request.ended, pollMs);
     if (request.state !== "pending") return;
-    const all = rowsOf(await locker.query(fenceSql.sessions, limits)).map((row) => {
-      return { ...sessionOf(row), state: text(row, "State", ""), info: text(row, "Info", "") };
-    });
+    const all = rowsOf(await locker.query(fenceSql.sessions, limits)).map(fenceSessionOf);
     const queued = all.filter(({ state }) => /global read lock|commit lock/.test(state));
     const clients = all.filter((session) =>
       !isSystem(session) && !sessions.ids.has(session.id) && !queued.includes(session)

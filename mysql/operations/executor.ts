@@ -9,6 +9,7 @@ import type { Sessions } from "../client/sessions.ts";
 import type { DatabaseSettings, LeaderScope } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
+import { ReplicaReadOnly } from "./replica_read_only.ts";
 import { ShutdownGuard } from "./shutdown_guard.ts";
 import { type RunnerOptions, StatementRunner } from "./statement_runner.ts";
 import { WorkQueue } from "./work_queue.ts";
@@ -20,6 +21,7 @@ const reconcileCommitMs = 1_000;
 export class Executor {
   readonly queue = new WorkQueue();
   readonly request = new DemoteRequest();
+  readonly replicaReadOnly: ReplicaReadOnly;
   readonly log: BinaryLogEnd;
   readonly guard: ShutdownGuard;
   readonly settings: DatabaseSettings;
@@ -31,6 +33,7 @@ export class Executor {
   constructor(settings: DatabaseSettings, sessions: Sessions) {
     this.settings = settings;
     this.sessions = sessions;
+    this.replicaReadOnly = new ReplicaReadOnly(sessions, this.request);
     this.log = new BinaryLogEnd(sessions);
     this.guard = new ShutdownGuard(settings, sessions);
   }
@@ -69,6 +72,7 @@ export class Executor {
     const { statementMs, timing, warn = () => {} } = this.settings;
     return new StatementRunner({
       sessions: this.sessions,
+      replicaReadOnly: this.replicaReadOnly,
       statementMs,
       commitTimeout: { kind: "bounded", deadlineMs: reconcileCommitMs },
       warn,
@@ -87,7 +91,8 @@ export class Executor {
     const connection = await this.sessions.get(name, deadlineMs);
     const from = { connection, log: this.log, sessions: this.sessions };
     const pollMs = deadlineMs ?? this.settings.statementMs;
-    const read = await this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
+    const poll = () => this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
+    const read = await this.replicaReadOnly.read(poll);
     const current = name !== "work" && this.queue.workedSince(readAt)
       ? isReadOnlyForClients(read)
       : read;

@@ -1,6 +1,12 @@
 /** Fences a primary: runs `plan_fence.ts` to completion over connections opened in advance. */
 
-import { type DemoteRequest, isAlreadyReadOnly, readDemoteSnapshot } from "./demote.ts";
+import {
+  type DemoteRequest,
+  isAlreadyReadOnly,
+  readDemoteSnapshot,
+  requestMsMax,
+} from "./demote.ts";
+import { applierWaitMs, type ReplicaReadOnly } from "./replica_read_only.ts";
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { FenceResult } from "../database_types.ts";
@@ -25,6 +31,8 @@ import { endOf, pause, stopwatch, TimeLeft } from "../../lib/real_clock.ts";
 export interface FenceParts {
   readonly sessions: Sessions;
   readonly request: DemoteRequest;
+  /** Omitted by a process that ends with the fence, and so cannot leave a request waiting. */
+  readonly replicaReadOnly?: ReplicaReadOnly;
   readonly waiting: Waiting;
   /** Its sessions are closed even if an operator has made it read-only already. */
   readonly wasPrimary?: boolean;
@@ -56,9 +64,12 @@ export class FenceRun {
   #result: FenceResult | null = null;
   /** Whether the previous poll showed no orphaned session. */
   #noOrphans: boolean;
+  /** False if the server may have been a primary, or the request cannot be left waiting. */
+  #maySkipApplier: boolean;
 
   constructor(parts: FenceParts, onEnd: (result: FenceResult) => void = () => {}) {
     this.#parts = parts;
+    this.#maySkipApplier = parts.wasPrimary !== true && parts.replicaReadOnly !== undefined;
     this.#noOrphans = orphanIds(parts.sessions).size === 0;
     this.#ended = this.#run().catch((cause): FenceResult => {
       const error = cause instanceof DatabaseError ? cause.kind : "sql";
@@ -104,14 +115,19 @@ export class FenceRun {
   }
 
   async #round(connection: Connection): Promise<FenceResult | null> {
-    const { sessions, request, wasPrimary = false } = this.#parts;
+    const { sessions, request, replicaReadOnly, wasPrimary = false } = this.#parts;
     const fence = { request, killedIds: this.#killed, agentConnectionIds: sessions.ids };
     const found = await readDemoteSnapshot(connection, fence, limits);
-    if (this.#memory === fenceStart && !wasPrimary && isAlreadyReadOnly(found.facts)) {
+    this.#maySkipApplier &&= !found.facts.semiSyncSourceEnabled;
+    const blocksWrites = this.#maySkipApplier && replicaReadOnly?.waiting !== null;
+    const isReadOnly = blocksWrites || isAlreadyReadOnly(found.facts);
+    if (this.#memory === fenceStart && !wasPrimary && isReadOnly) {
       return await this.#endOrphans(connection, found.facts);
     }
     if (!seesSessions(sessions.grants)) return { kind: "unsafe", reason: noProcessPrivilege };
-    return await this.#act(connection, found);
+    const applierBusy = this.#maySkipApplier && found.hasOwnedGtids &&
+      this.#elapsedMs() > applierWaitMs;
+    return await this.#act(connection, { ...found, facts: { ...found.facts, applierBusy } });
   }
 
   /** The readers of a server that was not writable stay connected. */
@@ -148,6 +164,7 @@ export class FenceRun {
           continue;
         }
         if (!action.admitClients) await this.#keepClientsOut(connection);
+        if (found.facts.request === "pending") this.#parts.replicaReadOnly?.leaveWaiting();
         return { kind: "closed" };
       }
       await this.#do(connection, action, found.spelling);
@@ -159,7 +176,7 @@ export class FenceRun {
     const { request } = this.#parts;
     switch (action.kind) {
       case "requestSuperReadOnly":
-        return request.send(await this.#connection("request"), limits.deadlineMs);
+        return request.send(await this.#connection("request"), requestMsMax);
       case "kill":
         this.#waitsFor = `closing ${plural(action.ids.length, "client session")}`;
         await killSessions(connection, action.ids, limits);

@@ -32,13 +32,15 @@ import {
 import { fenceSql } from "../plans/plan_fence.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "./statement_runner.ts";
-import { helpUntil } from "../../lib/real_clock.ts";
+import type { ReplicaReadOnly } from "./replica_read_only.ts";
+import { endOf, helpUntil } from "../../lib/real_clock.ts";
 
 export interface PromotionParts {
   readonly runner: StatementRunner;
   readonly work: Connection;
   /** Connections for work that runs alongside a blocked statement. */
   readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "killedAppliers">;
+  readonly replicaReadOnly: Pick<ReplicaReadOnly, "waiting">;
   readonly goal: PromoteGoal;
   readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave">;
   /**
@@ -59,11 +61,13 @@ export interface PromotionParts {
 const roundsMax = 12;
 /** After this time a statement is assumed to wait for a client's lock. Shorter than its timeout. */
 const blockedMs = 1_000;
+const rollbackPollMs = 200;
 
 /** @throws {Error} with the plan's reason or the statement's error. A second call continues. */
 export async function runPromotion(parts: PromotionParts): Promise<void> {
   const { runner, progress } = parts;
   runner.prepareMarker();
+  let awaitsReadOnly = parts.replicaReadOnly.waiting !== null;
   // The voters are already connecting, so this cannot wait for a poll.
   if (parts.lastFacts !== null) await rotate(parts, parts.lastFacts);
   const [first, present] = await Promise.all([parts.poll(), withPresentAccounts(parts)]);
@@ -74,6 +78,11 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     const plan = planPromote(facts, goal);
     if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.reason}`);
     if (plan.kind === "done") return requirePromised(parts, facts);
+    if (awaitsReadOnly && !isDraining(plan)) {
+      facts = await completeReadOnly(parts, facts);
+      awaitsReadOnly = false;
+      continue;
+    }
     if (!isDraining(plan)) {
       requirePromised(parts, facts);
       if (!drained) await clearServerLocks(parts, facts);
@@ -127,6 +136,22 @@ async function startRollback(parts: PromotionParts, facts: ServerFacts): Promise
   if (killed === 0 || !has(facts.version, "the applier's current transaction")) return false;
   progress("roll back a partly received transaction in the background");
   return true;
+}
+
+/**
+ * A request for super_read_only that still waits for the applier would take effect after the promotion.
+ * Only a partly received transaction can delay it now. Returns the facts after its end.
+ */
+async function completeReadOnly(parts: PromotionParts, facts: ServerFacts): Promise<ServerFacts> {
+  const { runner, work, replicaReadOnly, progress } = parts;
+  const what = "roll back a partly received transaction";
+  while (replicaReadOnly.waiting !== null) {
+    const ended = replicaReadOnly.waiting;
+    progress(what);
+    await runner.guarded(work, { what, run: () => killAppliers(parts, work, facts) });
+    await endOf(ended, rollbackPollMs);
+  }
+  return await parts.poll();
 }
 
 async function stopApplier(

@@ -183,7 +183,8 @@ export async function stopAndReadPosition(
   const work = await sessions.get("work");
   let facts = executor.lastFacts ?? await executor.readFacts("work");
   const reported = request.lastPoll();
-  const run = () => refresh({ connection: work, log }, facts, statementMs);
+  const read = () => refresh({ connection: work, log }, facts, statementMs);
+  const run = () => executor.replicaReadOnly.read(read);
   const poll = () => runner.guarded(work, { what: "read the replication status", run });
   facts = await poll();
   const refused = stopForVote({ ...facts, replication: null });

@@ -4,9 +4,13 @@
  */
 
 import type { Connection, QueryOptions } from "../client/client.ts";
-import { databaseCauseOf, DatabaseError, secretReason } from "../client/client_error.ts";
+import { DatabaseError, secretReason } from "../client/client_error.ts";
 import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "../plans/plan.ts";
-import { superReadOnlyOn } from "../plans/statements.ts";
+import { ApplierBusy, findLongTransactions } from "../replication/busy_applier.ts";
+import type { Query } from "../sql/rows.ts";
+import type { ReplicaReadOnly } from "./replica_read_only.ts";
+import { superReadOnlyOff, superReadOnlyOffNow, superReadOnlyOn } from "../plans/statements.ts";
+import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { after, stopwatch } from "../../lib/real_clock.ts";
@@ -34,6 +38,8 @@ export interface RunnerOptions {
   readonly patience?: Patience | undefined;
   /** On the primary of a read-only cluster: turns super_read_only back on after `exclusiveWrite`. */
   readonly readOnlyRequest?: DemoteRequest;
+  /** Runs `superReadOnlyOn` after super_read_only was turned off on a replica. */
+  readonly replicaReadOnly?: ReplicaReadOnly;
   /** Reports the failure of a statement marked `mayFail`. */
   readonly warn: (message: string) => void;
   /** Called with the duration of each statement. */
@@ -72,16 +78,21 @@ export class StatementRunner implements AsyncDisposable {
    * Runs statements one after the other.
    *
    * @throws {Error} "Cannot <what>: <why>". The remaining statements are not sent, except that
-   * super_read_only is turned back on after an SQL error.
+   * super_read_only is turned back on.
+   * @throws {ApplierBusy} before any statement is sent; see `superReadOnlyOff`.
    */
   async run(statements: readonly Statement[]): Promise<void> {
+    const toggles = statements.includes(superReadOnlyOn) &&
+      statements.some((one) => one === superReadOnlyOff || one === superReadOnlyOffNow);
+    if (toggles) await this.#checkApplier(statements);
     for (const [index, next] of statements.entries()) {
       try {
-        await this.#runOne(next);
+        await (toggles && next === superReadOnlyOn ? this.#restoreReadOnly() : this.#runOne(next));
       } catch (error) {
-        const restores = databaseCauseOf(error)?.kind === "sql" &&
-          statements.includes(superReadOnlyOn, index + 1);
-        if (restores) await this.#runOne(superReadOnlyOn);
+        // A canceled operation leaves that to the fence.
+        const restores = toggles && statements.includes(superReadOnlyOn, index + 1) &&
+          !this.#options.signal.aborted;
+        if (restores) await this.#restoreReadOnly();
         throw error;
       }
       const lastOfMarker = statements[index + 1]?.connection !== "marker";
@@ -109,6 +120,27 @@ export class StatementRunner implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#releaseMarker();
   }
+
+  async #checkApplier(statements: readonly Statement[]): Promise<void> {
+    this.#options.replicaReadOnly?.requireNoRequest();
+    if (statements.includes(superReadOnlyOffNow)) return;
+    const gtids = await findLongTransactions(this.#readApplier);
+    if (gtids !== null) throw new ApplierBusy(gtids);
+  }
+
+  async #restoreReadOnly(): Promise<void> {
+    const { replicaReadOnly, sessions, statementMs } = this.#options;
+    if (replicaReadOnly === undefined) return await this.#runOne(superReadOnlyOn);
+    // A write that has timed out would block the request.
+    await killOrphanedSessions(sessions, statementMs);
+    await replicaReadOnly.turnOn(this.#readApplier, statementMs);
+  }
+
+  readonly #readApplier: Query = async (sql) => {
+    const work = await this.#options.sessions.get("work");
+    const run = () => work.query(sql, this.#limits("quick"));
+    return await this.guarded(work, { what: "read the applier's state", run });
+  };
 
   async #runOne(next: Statement): Promise<void> {
     const { sessions, signal } = this.#options;

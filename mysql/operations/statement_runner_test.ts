@@ -9,16 +9,11 @@ Deno.test("a rejected statement ends a plan, but super_read_only is turned back 
   const sent: string[] = [];
   const rejection = new DatabaseError("no file", { kind: "sql", code: "", errno: 1126 });
   const query = (sql: string) => {
+    if (sql.startsWith("SELECT")) return Promise.resolve([{ owned: "" }]);
     sent.push(sql);
     return sql === "FAIL" ? Promise.reject(rejection) : Promise.resolve([]);
   };
-  const runner = new StatementRunner({
-    sessions: { get: () => Promise.resolve({ query }) } as unknown as Sessions,
-    signal: new AbortController().signal,
-    statementMs: 1_000,
-    commitTimeout: { kind: "bounded", deadlineMs: 1_000 },
-    warn: () => {},
-  });
+  const runner = runnerOf(query);
   const [failing, later] = [statement("FAIL", "fail"), statement("DO 1", "continue")];
   await assert.rejects(
     runner.run([superReadOnlyOff, failing, later, superReadOnlyOn, later]),
@@ -28,3 +23,27 @@ Deno.test("a rejected statement ends a plan, but super_read_only is turned back 
   await assert.rejects(runner.run([failing, later]), /Cannot fail: no file/);
   assert.deepEqual(sent, ["FAIL"]);
 });
+
+Deno.test("super_read_only stays on while the applier is in a long transaction", async () => {
+  const gtid = "84030605-66aa-11e6-9465-52540e7fd51c:7";
+  const changes: string[] = [];
+  const query = (sql: string) => {
+    if (!sql.startsWith("SELECT")) changes.push(sql);
+    return Promise.resolve([{ owned: `${gtid}#12` }]);
+  };
+  await assert.rejects(
+    runnerOf(query).run([superReadOnlyOff, statement("DO 1", "write"), superReadOnlyOn]),
+    { name: "ApplierBusy", message: new RegExp(gtid) },
+  );
+  assert.deepEqual(changes, []);
+});
+
+function runnerOf(query: (sql: string) => Promise<unknown>): StatementRunner {
+  return new StatementRunner({
+    sessions: { get: () => Promise.resolve({ query }) } as unknown as Sessions,
+    signal: new AbortController().signal,
+    statementMs: 1_000,
+    commitTimeout: { kind: "bounded", deadlineMs: 1_000 },
+    warn: () => {},
+  });
+}

@@ -37,6 +37,10 @@ export interface FenceSession extends Session {
   readonly info: string;
 }
 
+export function fenceSessionOf(row: Row): FenceSession {
+  return { ...sessionOf(row), state: text(row, "State", ""), info: text(row, "Info", "") };
+}
+
 /** One poll of a server being fenced. Everything else is read after `superReadOnly`. */
 export interface FenceFacts {
   /** `@@super_read_only`, which already reads 1 while the request is pending. */
@@ -61,6 +65,8 @@ export interface FenceFacts {
   readonly hasLocalCommit?: boolean;
   /** How many prepared XA transactions XA RECOVER lists. */
   readonly xaPending: number;
+  /** The server was not a primary, and its applier is in a transaction that need not be waited for. */
+  readonly applierBusy?: boolean;
 }
 
 /**
@@ -98,7 +104,7 @@ export type FenceAction =
   /**
    * The server is read-only with no waiting commit, so its GTID set is final. If `admitClients` is
    * false, prepared XA transactions exist, and offline_mode must keep clients out until they are
-   * resolved.
+   * resolved. On a replica, the request may still be pending; see `waitsOnlyForApplier`.
    */
   | { readonly kind: "done"; readonly admitClients: boolean }
   /** SQL cannot fence this server safely. */
@@ -175,9 +181,41 @@ export function stageOf({ olderIds }: FenceMemory, facts: FenceFacts): FenceStag
 function afterKills(facts: FenceFacts, older: readonly FenceSession[], waiting: Waiting) {
   const releases = waiting === "released" && facts.owned !== "";
   const keepsSemiSync = facts.semiSyncSourceEnabled && !releases;
+  if (older.length === 0 && waitsOnlyForApplier(facts)) {
+    return { kind: "done", admitClients: true } as const;
+  }
   return xProtocolAction(older, facts) ??
     (keepsSemiSync ? rewindAction(older, facts, waiting) : null) ??
     finalAction(facts);
+}
+
+/** The pending request keeps new sessions from writing, and the applier may never finish without a vote. */
+function waitsOnlyForApplier(facts: FenceFacts): boolean {
+  return facts.applierBusy === true && waitsForLocks(facts) && facts.owned === "" &&
+    !facts.semiSyncSourceEnabled && facts.xaPending === 0;
+}
+
+/**
+ * With replica_preserve_commit_order, one worker can hold the commit lock while it waits for another,
+ * which waits behind the request. MySQL detects that deadlock only from 8.0.23 on.
+ */
+export function isDeadlockedWithApplier(
+  sessions: readonly FenceSession[],
+  requestId: number,
+): boolean {
+  const workers = sessions.filter(isSystem).map(({ state }) => state);
+  return sessions.some(({ id, state }) =>
+    id === requestId && state === "Waiting for commit lock"
+  ) &&
+    workers.some((state) => lockState.test(state)) &&
+    workers.includes("Waiting for preceding transaction to commit");
+}
+
+/** The client sessions whose writes wait behind a pending request. */
+export function blockedWriters(
+  facts: Pick<FenceFacts, "sessions" | "agentConnectionIds">,
+): readonly number[] {
+  return clientSessions(facts).filter(({ state }) => lockState.test(state)).map(({ id }) => id);
 }
 
 function isIdle({ command }: Session): boolean {

@@ -31,7 +31,7 @@ import { formatAddress } from "../../lib/text.ts";
 import {
   channelWarning,
   installPlugin,
-  superReadOnlyOff,
+  superReadOnlyOffNow,
   superReadOnlyOn,
   threadStatement,
 } from "./statements.ts";
@@ -167,7 +167,7 @@ function replicaSettings(facts: ServerFacts, acknowledge: boolean): readonly Sta
   const statements: Statement[] = [];
   const plugin = dialect.semiSyncReplica;
   const missing = acknowledge && !facts.semiSyncReplica.installed;
-  if (missing) statements.push(superReadOnlyOff, installPlugin(plugin), superReadOnlyOn);
+  if (missing) statements.push(superReadOnlyOffNow, installPlugin(plugin), superReadOnlyOn);
   if (facts.semiSyncSource.enabled) statements.push(sourceOff(facts));
   if (
     missing || (facts.semiSyncReplica.installed && facts.semiSyncReplica.enabled !== acknowledge)

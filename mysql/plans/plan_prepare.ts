@@ -10,7 +10,7 @@ import type { Version } from "../version.ts";
 import {
   disableBinaryLog,
   installPlugin,
-  superReadOnlyOff,
+  superReadOnlyOffNow,
   superReadOnlyOn,
 } from "./statements.ts";
 
@@ -48,7 +48,7 @@ export function preparePlan(facts: ServerFacts): Plan {
   return run(
     ...persist,
     netTimeout,
-    superReadOnlyOff,
+    superReadOnlyOffNow,
     ...plugins,
     superReadOnlyOn,
   );

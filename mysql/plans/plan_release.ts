@@ -23,6 +23,8 @@ export interface ReleaseFacts {
   readonly startup: StartupFacts;
   /** The accounts that the cluster created, and the account that remains. */
   readonly accounts: readonly AccountRow[];
+  /** The applier is in a long transaction, for which turning super_read_only back on would wait. */
+  readonly applierBusy?: boolean;
 }
 
 export interface ReleaseGoal {
@@ -45,6 +47,11 @@ export interface OwnSemiSync {
 /** MySQL's default. */
 const usualTimeoutMs = 10_000;
 const skipNames = ["skip_replica_start", "skip_slave_start"] as const;
+const pluginsKept: ServerChange = {
+  kind: "manual",
+  text: "The semi-sync plugins are turned off but still installed, because the replica is " +
+    "applying a long transaction; uninstall them later",
+};
 
 export function ownSemiSync(facts: Omit<ReleaseFacts, "accounts">): OwnSemiSync {
   const { semiSyncSource: source, semiSyncReplica: replica } = dialectFor(facts);
@@ -102,7 +109,9 @@ export function releaseReplica(
     sqlChange(dialect.startReplica),
   ];
   const strict = isStrict(startup);
-  const uninstall = uninstallPlugins(facts);
+  const plugins = uninstallPlugins(facts);
+  const keepsPlugins = strict && facts.applierBusy === true && plugins.length > 0;
+  const uninstall = keepsPlugins ? [] : plugins;
   const skip = dialect.variables.skipReplicaStart;
   return [
     ...sourceSettings(facts, false),
@@ -113,7 +122,7 @@ export function releaseReplica(
     ...state.superReadOnly && (!strict || uninstall.length > 0)
       ? [sqlChange("SET GLOBAL super_read_only = OFF")]
       : [],
-    ...uninstall,
+    ...keepsPlugins ? [pluginsKept] : uninstall,
     ...strict && (!state.superReadOnly || uninstall.length > 0)
       ? [sqlChange("SET GLOBAL super_read_only = ON")]
       : [],

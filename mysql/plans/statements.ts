@@ -4,11 +4,17 @@ import { type Deadline, type Statement, statement, type ThreadCommand } from "./
 import { dialectOfFacts, isAgentChannel, type ServerFacts } from "../facts/facts.ts";
 import { formatAddress } from "../../lib/text.ts";
 
-/** Lets the agent change plugins and accounts. read_only stays on and still blocks clients. */
+/**
+ * Lets the agent change plugins and accounts. read_only stays on and still blocks clients. A list of
+ * statements that also has `superReadOnlyOn` fails with `ApplierBusy` during a long transaction.
+ */
 export const superReadOnlyOff: Statement = statement(
   "SET GLOBAL super_read_only = OFF",
   "turn super_read_only off, keeping read_only on",
 );
+
+/** The same for a change that cannot wait for the applier, such as a plugin that commits depend on. */
+export const superReadOnlyOffNow: Statement = { ...superReadOnlyOff };
 
 export const superReadOnlyOn: Statement = statement(
   "SET GLOBAL super_read_only = ON",

@@ -25,7 +25,7 @@ import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { Input } from "../../base/schemas/methods.ts";
 import { ownedOf } from "../../../mysql/facts/poll.ts";
 import type { CopyControl } from "../../../backup/copy_method.ts";
-import type { Clock } from "../../../lib/clock.ts";
+import { type Clock, pollUntil } from "../../../lib/clock.ts";
 import { SlowRead } from "../../../lib/slow_read.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
 import { CLONE_USER } from "../../base/schemas/jobs.ts";
@@ -33,7 +33,8 @@ import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
 /** The local server as a donor. */
 export interface DonorServer {
-  loadPlugin(): Promise<void>;
+  /** False if it has to wait for the applier. */
+  loadPlugin(): Promise<boolean>;
   admit(account: CloneAccount): Promise<void>;
   /** Whether its promotion is waiting for the first acknowledgement. */
   awaitsReplica(): Promise<boolean>;
@@ -63,7 +64,8 @@ export interface CopyCalls {
   position(leader: string): Promise<string>;
   /** The same, once a quorum has confirmed the leader. Null if none does, or its agent is too old. */
   bound(leader: string): Promise<string | null>;
-  offer(donor: string): Promise<CloneOffer>;
+  /** Waits while a long transaction keeps the donor from loading the clone plugin. */
+  offer(donor: string, control: CopyControl): Promise<CloneOffer>;
   /** Creates the clone account through the leader of this member's cluster. */
   admit(member: string): Promise<void>;
   /** Tells a member which of its files is damaged, if any. An older or unreachable agent is skipped. */
@@ -77,6 +79,11 @@ const deadlineMs = 25_000;
 const queryMs = 20_000;
 /** The reason in the error of a scan that continues, so that the call should be repeated. */
 const stillRunning = "The query over all tables is still running";
+/** The same for a donor that cannot load the clone plugin yet. */
+const stillApplying =
+  "The donor loads the clone plugin after a long transaction that it is applying";
+/** How long one call waits for that, and how often it checks. */
+const applierPolling = { limitMs: 5_000, everyMs: 1_000 };
 
 /** The cluster's clone account. */
 export function cloneAccount(secret: Secret): CloneAccount {
@@ -146,7 +153,11 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
     },
     "copy.offer": async () => {
       checkRedo();
-      return await refusing(() => server.loadPlugin().then(() => offerOf(ask)));
+      const loaded = await refusing(() =>
+        pollUntil(clock, applierPolling, () => server.loadPlugin())
+      );
+      if (!loaded) throw new RpcError("busy", stillApplying, { reasons: [stillApplying] });
+      return await refusing(() => offerOf(ask));
     },
     "copy.admit": async () => {
       const leading = leader();
@@ -159,7 +170,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
 
 /** The client side of those methods. */
 export function createCopyCalls(peers: Peers): CopyCalls {
-  const call = <M extends "copy.position" | "copy.offer" | "copy.admit">(
+  const call = <M extends "copy.position" | "copy.admit">(
     id: string,
     method: M,
     params = {} as Input<M>,
@@ -207,9 +218,30 @@ export function createCopyCalls(peers: Peers): CopyCalls {
     tables: async (donor, control) => (await list(donor, "copy.tables", control))?.packed ?? null,
     position: async (leader) => loggedOf(await call(leader, "copy.position")),
     bound: async (leader) => (await call(leader, "copy.position", { bound: true })).bound ?? null,
-    offer: (donor) => call(donor, "copy.offer"),
+    offer: (donor, control) => requestOffer(peers, donor, control),
     admit: async (member) => void await call(member, "copy.admit"),
   };
+}
+
+async function requestOffer(
+  peers: Peers,
+  donor: string,
+  { signal, report }: CopyControl,
+): Promise<CloneOffer> {
+  for (let calls = 1;; calls++) {
+    const call = { method: "copy.offer", params: {}, deadlineMs, signal } as const;
+    const answer = await callPeer(peers, donor, call);
+    signal.throwIfAborted();
+    if ("ok" in answer) return answer.ok;
+    if (!reasonsOf(answer.failed).includes(stillApplying)) {
+      throw new Error(`${donor} refused the clone request: ${answer.failed.message}`);
+    }
+    const seconds = calls * applierPolling.limitMs / 1_000;
+    report(
+      `Waited ${seconds} s for ${donor} to apply a long transaction, after which it can load the ` +
+        "clone plugin",
+    );
+  }
 }
 
 function loggedOf({ executed, owned }: Readonly<Record<"executed" | "owned", string>>): string {

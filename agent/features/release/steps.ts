@@ -13,6 +13,7 @@ import {
   allAccountsQuery,
   isReplicationAccount,
 } from "../../../mysql/accounts/replication_account.ts";
+import { findLongTransactions } from "../../../mysql/replication/busy_applier.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
 import { readUnit } from "../../../mysql/server/server_service.ts";
 import { channelSummary } from "../../shared/cluster/topology_text.ts";
@@ -66,8 +67,9 @@ export function runReleaseStep(
           "replication.passwd-file of this node",
       );
     }
+    const applierBusy = step === "replica" && await findLongTransactions(session.query) !== null;
     const report = await session.apply((read) => {
-      const facts = { ...read, accounts };
+      const facts = { ...read, accounts, applierBusy };
       if (step === "primary") return releasePrimary(facts, goal);
       if (step === "replica") return releaseReplica(facts, goal);
       // In a dry run the members still use their own accounts.
