@@ -97,13 +97,18 @@ function requestPreVotes(config: Config, state: Candidate, at: Millis): readonly
     kind: "preVote",
     term,
     membership,
-    position: server.position,
+    position: latestPosition(config, state),
     ...errantField(server),
     unapplied,
     checked,
     ...policyField(config, state.server),
     ...pauseField(state, at),
   });
+}
+
+/** The receiver may have been stopped after the last poll. */
+function latestPosition({ positions }: Config, { server, receiverStopped }: Candidate): Position {
+  return positions.union(server.position, receiverStopped?.position ?? EMPTY_POSITION);
 }
 
 /**
@@ -189,11 +194,7 @@ function lacksRecord(
   { reply: { committed }, at }: { readonly reply: PreVoteReply; readonly at: Millis },
 ): Step | null {
   if (committed === undefined) return null;
-  const position = config.positions.union(
-    state.server.position,
-    state.receiverStopped?.position ?? EMPTY_POSITION,
-  );
-  const all = withErrant(config, position, state.server.errants?.set);
+  const all = withErrant(config, latestPosition(config, state), state.server.errants?.set);
   const transactions = committedLacking(config, { ...state.durable, committed }, all);
   if (transactions === EMPTY_POSITION) return null;
   const durable = withRecordOf(config, state.durable, committed);

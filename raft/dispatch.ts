@@ -37,7 +37,7 @@ import { asVoter, isDiverged } from "./diverged.ts";
 import { resignAnswered } from "./succession.ts";
 import { leaseEnd } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
-import { answerPreVote, campaignSoonIfAhead, followerVote } from "./voting.ts";
+import { answerPreVote, campaignSoonIfAhead, closeEarlierTerms, followerVote } from "./voting.ts";
 
 type Received = Event & { readonly kind: "received" };
 type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Inventory | OverrideRequest | Request>;
@@ -170,8 +170,10 @@ function preVote(
 ): Step {
   const { event, message } = heard;
   const { at, envelope: { from } } = event;
+  const giveWay = (candidate: Candidate) =>
+    yieldToRival(config, candidate, { at, why: { name: "rival_asking", node: from } });
   const [asked, answers] = shouldYield(config, state, heard)
-    ? yieldToRival(config, state as Candidate, { at, why: { name: "rival_asking", node: from } })
+    ? giveWay(state as Candidate)
     : [state, []];
   const refused = preVoteRefusal(config, asked, heard);
   const { term } = message;
@@ -186,7 +188,12 @@ function preVote(
     ...committedField(state),
     ...pauseField(state, event.at),
   });
-  if (refused === null) return [asked, [...answers, ...replied]];
+  if (refused === null) {
+    // A candidate of an earlier term must not win it any more.
+    const [voter, yielded] = asked.role === "candidate" ? giveWay(asked) : [asked, []];
+    const [next, written] = closeEarlierTerms(voter, from, message);
+    return [next, [...answers, ...yielded, ...written, ...replied]];
+  }
   if (state.role === "candidate") {
     const [next, requests] = onRivalRefused(config, state, from, at);
     return [next, [...replied, ...requests]];

@@ -72,6 +72,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     leaderHeardAt: at,
     primaryHeardAt: heartbeat.writable ? at : state.primaryHeardAt,
     awaitsLeaderUntil: -Infinity,
+    awaitsWinnerUntil: -Infinity,
     defersToLastLeader: false,
     campaignsLater: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
     suspectInterimAt: heartbeat.writable ? null : state.suspectInterimAt,

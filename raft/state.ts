@@ -82,6 +82,8 @@ export interface Follower extends Common {
   readonly invalid: Unfollowable | null;
   readonly electionAt: Millis;
   readonly ballot: Ballot | null;
+  /** Until this time, the candidate that has this node's vote may still win and announce it. */
+  readonly awaitsWinnerUntil?: Millis;
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The rules for granting a vote. */
 import { divergedRefusal, type ReplicaData } from "./diverged.ts";
-import type { Common, Follower, KnownLeader } from "./state.ts";
+import type { Common, Follower, KnownLeader, State } from "./state.ts";
 import {
   addressOf,
   type Config,
@@ -79,6 +79,16 @@ export function liveLeader(config: Config, state: Common, at: Millis): Reason | 
   const extraMs = Math.min(Math.max(0, refusedForMs), config.restartMs);
   if (sinceHeartbeatMs >= config.electionMs + extraMs) return null;
   return { name: "leader_alive", node: leader.id, ms: Math.round(sinceHeartbeatMs) };
+}
+
+/**
+ * A vote counts towards the winner's first lease, as the reply to a heartbeat does. Until that ends or
+ * the winner is heard, the voter supports a later term only for the same candidate, which has then lost.
+ */
+export function awaitedWinner(state: State, candidate: NodeId, at: Millis): Reason | null {
+  if (state.role !== "follower" || at >= (state.awaitsWinnerUntil ?? -Infinity)) return null;
+  const { votedFor: node, term } = state.durable;
+  return node === candidate ? null : { name: "vote_given", node, term };
 }
 
 /** Whether the leader's server was writable, and this node's receiver is still connected to it. */

@@ -21,7 +21,7 @@ import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
 import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./diverged.ts";
 import { electionTimer } from "./timing.ts";
-import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
+import { awaitedWinner, candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./quorum.ts";
 import { takeOverField } from "./interim.ts";
 
@@ -39,11 +39,27 @@ export function answerPreVote(
   return voterRefusal(config, durable) ??
     candidateRefusal(durable, candidate) ??
     liveLeader(config, state, at) ??
+    awaitedWinner(state, envelope.from, at) ??
     pauseUnknown(state, ask) ??
     divergedRefusal(config, cluster, {
       candidate: ask,
       voter: asVoter(config, durable, state.server.position),
     });
+}
+
+/**
+ * After granting a pre-vote, a node votes in no earlier term: the candidate may enter its term at any
+ * moment, and would depose the winner of that election. The vote of the candidate's present term is
+ * therefore recorded as given. Nothing is written if that term had a leader, which is the usual case.
+ */
+export function closeEarlierTerms(state: State, candidate: NodeId, ask: PreVote): Step {
+  const term = ask.term - 1;
+  const termed = withTerm(state.durable, term);
+  if (term === 0 || termed.votedFor !== null || termed.lastLeader?.term === term) {
+    return [state, []];
+  }
+  const durable = { ...termed, votedFor: candidate };
+  return [{ ...state, durable }, [persisting(durable)]];
 }
 
 /**
@@ -106,7 +122,7 @@ export function campaignSoonIfAhead(
   at: Millis,
 ): State {
   if (state.role !== "follower" || state.ballot !== null) return state;
-  if (liveLeader(config, state, at) !== null) return state;
+  if (liveLeader(config, state, at) ?? awaitedWinner(state, config.id, at)) return state;
   const { positions } = config;
   const mine = positions.union(state.durable.promised, state.server.position);
   const ahead = mine !== position && positions.contains(mine, position);
@@ -192,8 +208,9 @@ export function decideVote(
       refuseVote(next, { request, term: vote.term, refused }),
     ];
     if (!ahead) return [next, effects];
-    // This node has strictly more data and kept its vote, so it campaigns at once.
-    const [after, more] = campaign(config, next, { at, ask: false });
+    // This node has strictly more data and kept its vote, so it campaigns at once. It needs
+    // pre-votes, because the request may be late, and its sender the leader by now.
+    const [after, more] = campaign(config, next, { at, ask: true });
     return [after, [...effects, ...more]];
   }
   return grant(config, { ...state, seed, electionAt }, {
@@ -257,6 +274,7 @@ function grant(
     durable,
     leader: null,
     invalid: null,
+    awaitsWinnerUntil: at + config.leaseMs,
     why: { name: "voted", node: from },
   };
   const effects: Effect[] = [persisting(durable), { kind: "reply", request, message }];

@@ -28,6 +28,7 @@ export type CheckerName =
   | "fencedInTime"
   | "killNeeded"
   | "primaryStays"
+  | "leaderStays"
   | "predicted"
   | "closedStays"
   | "errantStays"

@@ -41,7 +41,7 @@ export class Detector {
   }
 
   get isHung(): boolean {
-    return this.state.verdict.health === "hung" || this.state.verdict.health === "slow";
+    return ["hung", "shuttingDown", "slow"].includes(this.state.verdict.health);
   }
 
   see(seen: Observation): void {

@@ -54,6 +54,8 @@ export class FakeServer {
   shuttingDown = false;
   /** The applier is busy with one transaction, or with the rollback of a partly received one. */
   applierBusy = false;
+  /** The applier's statement delays super_read_only, which an operator has turned off. */
+  applierLocks = false;
   /** A client's large transaction delays super_read_only, also after its KILL. */
   rollsBack = false;
   /** It works, but has not answered a poll for busy-timeout. */
@@ -479,6 +481,7 @@ export class FakeServer {
 
   #settleSuperReadOnly(): void {
     if (!this.superPending || this.commitsWait || this.rollsBack && !this.readOnly) return;
+    if (this.applierLocks) return;
     this.superPending = false;
     this.superReadOnly = true;
     this.readOnly = true;

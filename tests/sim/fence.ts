@@ -124,7 +124,9 @@ export class SimFencer {
 const pollMs = 3;
 const pollMsMax = 250;
 /** Session numbers that no client has. */
-const [rollbackId, openingId] = [-1, -2];
+const rollbackId = -1;
+const openingId = -2;
+const requestId = -3;
 
 /** One attempt to fence by SQL. */
 export class SqlFence {
@@ -187,7 +189,11 @@ export class SqlFence {
       }
       for (const action of step.actions) {
         if (action.kind === "unsafe") return action;
-        if (action.kind === "done" && quiet) return { kind: "closed" };
+        if (action.kind === "done" && quiet) {
+          // A request that is left waiting counts as completed.
+          if (seen.request === "pending") server.superReadOnly = true;
+          return { kind: "closed" };
+        }
         yield* this.#do(action);
       }
     }
@@ -225,7 +231,11 @@ export class SqlFence {
   #facts(): FenceFacts {
     const { server, flaws } = this.#site;
     const opens = server.opening > 0 && !flaws.fenceForgetsLate;
+    const waitsForApplier = server.applierLocks && server.superPending;
+    const request = { ...session(requestId), state: "Waiting for global read lock" };
     return {
+      requestId,
+      applierBusy: waitsForApplier && !flaws.fenceAwaitsApplier,
       superReadOnly: server.superReadOnly || server.superPending,
       readOnly: server.readOnly,
       request: !this.#requested ? "none" : server.superPending ? "pending" : "completed",
@@ -233,9 +243,10 @@ export class SqlFence {
         ...[...server.sessions].map(({ born }) => session(born)),
         ...server.rollsBack && !server.readOnly ? [session(rollbackId)] : [],
         ...opens ? [session(openingId, "SET GLOBAL read_only = OFF")] : [],
+        ...waitsForApplier ? [request] : [],
       ],
       killedIds: this.#killed,
-      agentConnectionIds: new Set(),
+      agentConnectionIds: new Set([requestId]),
       semiSyncSourceEnabled: server.semiSync.on,
       owned: server.commitsWait ? "waiting" : "",
       hasLocalCommit: server.clientsWait,

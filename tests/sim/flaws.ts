@@ -16,6 +16,8 @@ export interface Flaws {
   readonly freezeTrustsEmptied?: boolean;
   /** An unreadable relay log is discarded although others may depend on it. */
   readonly emptiesFreely?: boolean;
+  /** A replica's fence waits for the end of its applier's statement. */
+  readonly fenceAwaitsApplier?: boolean;
   /** Semi-sync is disabled while clients wait, which reports their commits as successful. */
   readonly fenceReleasesFirst?: boolean;
   /** A slow fence ends in a clean shutdown, which reports waiting commits as successful. */

@@ -266,6 +266,7 @@ export class Hosts {
         server.applierFails = true;
         return void this.#cluster.clock.after(forMs, () => server.applierFails = false);
       case "applierBusy":
+      case "applierLocks":
       case "slowRepoint":
       case "longOperations":
       case "rollsBack":

@@ -60,6 +60,12 @@ export const slownessBugs: readonly InjectedBug[] = [
     seedsMax: 200,
   },
   {
+    name: "fenceAwaitsApplier",
+    options: { ...profiles.fenceBehindApplier, flaws: { fenceAwaitsApplier: true } },
+    foundBy: ["liveness"],
+    seedsMax: 10,
+  },
+  {
     name: "killsLastCommits",
     options: { ...profiles.stopWithoutSuccessor, flaws: { killsLastCommits: true } },
     foundBy: ["killNeeded"],

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { basicBugs, type InjectedBug } from "./injected.ts";
 import { disturbanceBugs } from "./injected_disturbances.ts";
+import { electionBugs } from "./injected_elections.ts";
 import { errantBugs } from "./injected_errant.ts";
 import { forcedFailoverBugs } from "./injected_forced_quorum.ts";
 import { ruleBugs } from "./injected_rules.ts";
@@ -20,6 +21,7 @@ const bugs = [
   ...timingBugs,
   ...forcedFailoverBugs,
   ...divergenceBugs,
+  ...electionBugs,
   ...errantBugs,
   ...disturbanceBugs,
   ...profileBugs,
@@ -27,14 +29,20 @@ const bugs = [
   ...rebuildBugs,
 ];
 
+/** The seed that last found each bug. REWRITE=1 updates the file after a change of the core or the model. */
+const seedsFile = new URL("./injected_seeds.json", import.meta.url);
+const knownSeeds: Record<string, number> = JSON.parse(Deno.readTextFileSync(seedsFile));
+
 for (const bug of bugs) {
   Deno.test(`the simulator finds the injected bug: ${bug.name}`, async (test) => {
-    for (let seed = 1; seed <= bug.seedsMax; seed++) {
+    const all = Array.from({ length: bug.seedsMax }, (_, index) => index + 1);
+    for (const seed of new Set([knownSeeds[bug.name] ?? 1, ...all])) {
       const found = withBug(bug, seed);
       if (found === null) continue;
       assert.ok(found.expected, `seed ${seed}: ${found.message}`);
       await test.step(`seed ${seed} passes without it`, () =>
         assert.equal(withoutBug(bug, seed), null));
+      if (Deno.env.has("REWRITE")) storeSeed(bug, seed);
       return;
     }
     assert.fail(`none of ${bug.seedsMax} seeds reaches the rule`);
@@ -121,6 +129,12 @@ const plain = {
 interface Found {
   readonly expected: boolean;
   readonly message: string;
+}
+
+function storeSeed({ name }: InjectedBug, seed: number): void {
+  knownSeeds[name] = seed;
+  const current = Object.fromEntries(bugs.map(({ name }) => [name, knownSeeds[name]]));
+  Deno.writeTextFileSync(seedsFile, `${JSON.stringify(current, null, 2)}\n`);
 }
 
 /** The violation that the bug causes with this seed, or null. */

@@ -394,6 +394,24 @@ export const profiles = {
     ),
     extend: changeAccess,
   },
+  /** The election needs a replica whose super_read_only waits for its applier. */
+  fenceBehindApplier: {
+    ...scripted(() => [
+      ...on([c], "applierLocks", [4000, 12_000]),
+      ...on([c], "applierBusy", [4000, 12_000]),
+      ...on([a], "powerLoss", [6000, 12_000]),
+    ]),
+    ...elects(2, 3),
+  },
+  /** A primary with waiting commits is cut off, restarts without a rewind, and returns during the election. */
+  returnInElection: {
+    ...scripted((random) => [
+      ...on([a], "isolate", [4000, random.between(4400, 5600)]),
+      ...on([a], "serverCrash", [4100, 4200]),
+      ...on([a], random.pick(["slowStatements", "slowDisk", "slowNetwork"]), [4300, 7000]),
+    ]),
+    rewinds: false,
+  },
   standby: sites({ standbys: ["B"] }),
   /** A forced failover of the upstream gives up writes that the standby has. */
   standbyAhead: {

@@ -6,6 +6,7 @@ import type { Random } from "./random.ts";
 export type Slowness =
   | "longOperations"
   | "applierBusy"
+  | "applierLocks"
   | "slowRepoint"
   | "rollsBack"
   | "overloaded";
@@ -28,6 +29,7 @@ export function extraMs({ server, clock, random }: Host, chance: number): number
 export function slowDown({ server, clock }: Host, kind: Slowness, forMs: number): void {
   if (kind === "longOperations") return void (server.slowUntil = clock.now + forMs);
   server[kind] = true;
+  if (kind === "applierLocks") server.superReadOnly = false;
   clock.after(forMs, () => {
     server[kind] = false;
     if (server.alive && server.superPending) server.requestSuperReadOnly();

@@ -24,6 +24,7 @@ import { Release } from "./release.ts";
 import type { Flaws } from "./flaws.ts";
 import { Coordinator, type CoordinatorContext } from "./bootstrap.ts";
 import { drawMajority, ForcedFailover, type SimCluster } from "./forced_quorum.ts";
+import { HealthyLeaders } from "./healthy_leaders.ts";
 import { Hosts } from "./hosts.ts";
 import { LateAnswers } from "./late_answers.ts";
 import { post, refusesConnections } from "./messages.ts";
@@ -352,7 +353,11 @@ function watchTime(
   );
   const checks = new TimeChecks(clock, { agents, addresses, servers, stableFromMs });
   checkers.onOpened = checks.opened;
-  checkers.onStepped = checks.stepped;
+  const leaders = new HealthyLeaders(clock, agents);
+  checkers.onStepped = (agent) => {
+    checks.stepped(agent);
+    leaders.stepped(agent);
+  };
   return addresses;
 }
 

@@ -30,7 +30,7 @@ export interface FenceRequest {
   readonly superseded?: boolean;
   /** The replicas still acknowledge, so waiting commits get time to complete. */
   readonly orderly?: boolean;
-  /** No quorum of agents answers, but their servers may still acknowledge. */
+  /** No quorum answers, or a voter has a later term, but the replicas may still acknowledge. */
   readonly isolated?: boolean;
   /** An operator is waiting for the server to stop. */
   readonly stopping?: boolean;
@@ -59,7 +59,7 @@ export function fenceRequestOf({ name }: Reason): FenceRequest {
   return {
     superseded: name === "later_term" || name === "later_leader",
     orderly: name === "successor_missing",
-    isolated: name === "quorum_silent",
+    isolated: name === "quorum_silent" || name === "later_term",
   };
 }
 

@@ -1,0 +1,70 @@
+/** No returning node and no delayed message deposes a leader that has had a quorum since its election. */
+import type { Leader, State } from "../../raft/state.ts";
+import { confirmedAt } from "../../raft/timing.ts";
+import type { SimAgent } from "./agent.ts";
+import { Violation } from "./checkers.ts";
+import type { Clock } from "./clock.ts";
+import { nameOf } from "./view.ts";
+
+interface Leadership {
+  state: Leader;
+  readonly electedAt: number;
+  /** A quorum of voters may have had a reason to elect another node. */
+  contested: boolean;
+}
+
+export class HealthyLeaders {
+  readonly #clock: Clock;
+  readonly #agents: readonly SimAgent[];
+  readonly #leaderships = new Map<SimAgent, Leadership>();
+
+  constructor(clock: Clock, agents: readonly SimAgent[]) {
+    this.#clock = clock;
+    this.#agents = agents;
+  }
+
+  stepped(agent: SimAgent): void {
+    const { state } = agent;
+    const leadership = this.#leaderships.get(agent);
+    if (leadership === undefined) {
+      if (state?.role !== "leader") return;
+      const contested = state.resumed === true;
+      this.#leaderships.set(agent, { state, electedAt: this.#clock.now, contested });
+      return;
+    }
+    leadership.contested ||= !hasQuorum(agent, leadership.state);
+    if (state?.role === "leader") return void (leadership.state = state);
+    this.#leaderships.delete(agent);
+    const cause = deposerOf(state);
+    if (cause === null || leadership.contested || this.#isExcused(agent, leadership, cause)) return;
+    const { term } = leadership.state.durable;
+    throw new Violation(
+      "leaderStays",
+      `${cause} deposed ${nameOf(agent.index)}, which led term ${term} with a quorum`,
+    );
+  }
+
+  /**
+   * Another voter has a reason to grant a pre-vote if its agent has restarted and remembers no leader,
+   * or if the leader's port has refused its connection.
+   */
+  #isExcused(leader: SimAgent, { electedAt }: Leadership, deposer: string): boolean {
+    const { id, electionMs } = leader.config;
+    const since = electedAt - electionMs;
+    return this.#agents.some((voter) => {
+      if (voter === leader || nameOf(voter.index) === deposer) return false;
+      const refusedMsAgo = voter.localNow() - (voter.state?.gone[id] ?? -Infinity);
+      return voter.startedAt > since || this.#clock.now - refusedMsAgo > since;
+    });
+  }
+}
+
+function hasQuorum(agent: SimAgent, state: Leader): boolean {
+  return agent.localNow() < confirmedAt(agent.config, state) + agent.config.leaseMs;
+}
+
+function deposerOf(state: State | null): string | null {
+  if (state?.role !== "fencing") return null;
+  const { reason } = state;
+  return reason.name === "later_term" || reason.name === "later_leader" ? reason.node : null;
+}
