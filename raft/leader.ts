@@ -331,6 +331,7 @@ function awaitServer(config: Config, state: Leader, at: Millis): Step {
 
 function cannotLead(state: Leader, view: ServerView): Reason | null {
   const { health } = view;
+  if (view.shuttingDown) return { name: "server_unavailable", health, shuttingDown: true };
   if (health === "dead" || health === "hung") return { name: "server_unavailable", health };
   const before = state.durable.incarnation;
   const now = view.incarnation;

@@ -92,7 +92,11 @@ export const fixedMessages = {
 export interface Facts {
   // The agent and its server.
   agent_started: { readonly witness: boolean };
-  server_unavailable: { readonly health?: ServerView["health"]; readonly slow?: true };
+  server_unavailable: {
+    readonly health?: ServerView["health"];
+    readonly slow?: true;
+    readonly shuttingDown?: true;
+  };
   server_stalled: WithCause;
   server_unfit: WithCause;
   replication_held: WithCause;
@@ -195,6 +199,7 @@ export interface Facts {
   successor_behind: Node & { readonly unapplied: number };
   successor_applying: Node & { readonly seconds: number };
   successor_not_in_step: Node;
+  primary_inaccessible: WithCause;
   // Membership changes.
   change_pending: Node;
   change_waiting: Node & { readonly acknowledgements: number };

@@ -57,8 +57,10 @@ function hasFixedMessage(reason: Reason): reason is { readonly name: keyof typeo
 
 const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } = {
   agent_started: ({ witness }) => witness ? "started" : "the agent is starting",
-  server_unavailable: ({ health }) =>
-    `MySQL is ${health === undefined ? "not available" : healthLabels[health]}`,
+  server_unavailable: ({ health, shuttingDown }) => {
+    if (shuttingDown) return "MySQL is shutting down";
+    return `MySQL is ${health === undefined ? "not available" : healthLabels[health]}`;
+  },
   server_stalled: ({ cause }) => `waiting for the stalled MySQL, because ${reasonMessage(cause)}`,
   server_unfit: ({ cause }) => reasonMessage(cause),
   applier_failed: ({ cause }) => reasonMessage(cause),
@@ -218,6 +220,10 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     "until it finishes; try again afterwards",
   successor_not_in_step: ({ node }) =>
     `${node} has not yet received the leader's entire binary log`,
+  primary_inaccessible: ({ cause }) =>
+    `the primary's agent cannot connect to its MySQL, which a switchover needs: ${
+      reasonMessage(cause)
+    }`,
 
   change_pending: ({ node }) => `the membership change for ${node} is still in progress`,
   change_waiting: ({ node, acknowledgements }) =>

@@ -308,6 +308,10 @@ function abortReason(
 
 /** Conditions that a switchover waits for only briefly. */
 function unready(config: Config, state: Leader, node: NodeId): Reason | null {
+  const { health, ineligible: cause, busy } = state.server;
+  if (health === "unknown" && cause !== null && !busy) {
+    return { name: "primary_inaccessible", cause };
+  }
   if (!replicates(config, state, node)) return { name: "successor_unconnected", node };
   if (isFarBehind(config, state, node)) {
     const unapplied = state.replies[node]?.unapplied ?? 0;

@@ -195,6 +195,8 @@ export interface ServerView {
   readonly health: "unknown" | "alive" | "blocked" | "hung" | "dead";
   /** The server counts as hung because of a timeout, not because it was stopped. */
   readonly slow?: boolean;
+  /** It counts as hung because it has begun a shutdown. */
+  readonly shuttingDown?: boolean;
   /** The process that the state file names is working, but has not answered this agent yet. */
   readonly busy?: boolean;
   readonly incarnation: Incarnation | null;

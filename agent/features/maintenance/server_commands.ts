@@ -239,8 +239,8 @@ export class ServerCommands {
     }
     if (force) return false;
     throw new Error(
-      `Nothing was changed: this node is the leader and no other node can take over: ${reason}; ` +
-        'fix that first, or run "xenon mysql stop --force", which stops all writes',
+      `Nothing was changed: this node is the primary, and no switchover is possible: ${reason}; ` +
+        'fix that first, or run "xenon mysql stop --force", which stops writes until another node is elected',
     );
   }
 

@@ -235,13 +235,13 @@ function overloadDelaysCommits({ stalls, waiting }: Detection, { at, busyMs }: M
 }
 
 function isHung({ verdict }: Detection): boolean {
-  return verdict.health === "hung" || verdict.health === "slow";
+  return ["hung", "shuttingDown", "slow"].includes(verdict.health);
 }
 
 /** Each failure is reported once. */
 function unhealthy(state: Detection, health: Unhealthy, reason: string): Detection {
   const { verdict } = state;
-  const worsens = health === "hung" && verdict.health === "slow";
+  const worsens = (health === "hung" || health === "shuttingDown") && verdict.health === "slow";
   if (isHung(state) && health !== "unknown" && !worsens) return state;
   if (verdict.health === health && verdict.reason === reason) return state;
   return { ...state, verdict: { health, reason } };

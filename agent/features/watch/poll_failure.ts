@@ -22,7 +22,7 @@ export interface Unresponsiveness {
  * The health of an unresponsive server. A slow one is treated as hung, although it may only be
  * overloaded.
  */
-export type Unhealthy = "dead" | "hung" | "slow" | "unknown";
+export type Unhealthy = "dead" | "hung" | "shuttingDown" | "slow" | "unknown";
 
 /** The upper limit of the adaptive poll timeout. */
 export const pollTimeoutMsMax = 10_000;
@@ -35,7 +35,7 @@ const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slo
 /**
  * Classifies a failed poll: the server is shutting down, is hung, or only rejects the agent.
  *
- * Null if it is too early to tell. A "hung" or "slow" primary may be replaced.
+ * Null if it is too early to tell. A primary may be replaced unless its health is "unknown".
  */
 export function classifyPollFailure(
   { reason, message }: FailedPoll,
@@ -46,7 +46,7 @@ export function classifyPollFailure(
   if (reason === "refused" && answered) {
     // A clean shutdown first refuses connections, then reports waiting commits as successful.
     const stopping = "it refuses connections and is probably shutting down";
-    return { health: "hung", reason: stopping };
+    return { health: "shuttingDown", reason: stopping };
   }
   if (unresponsiveMs < timeoutMs || reason === "stalled") return null;
   if (reason === "loggingIn") return { health: "unknown", reason: waiting };

@@ -11,7 +11,7 @@ function judged(reason: "refused" | "unreachable" | "denied" | "timeout" | "lost
 }
 
 Deno.test("only a refused connection means a shutdown, and only a timeout means a hang", () => {
-  assert.equal(judged("refused"), "hung hung");
+  assert.equal(judged("refused"), "shuttingDown shuttingDown");
   assert.equal(judged("timeout"), "- slow");
   assert.equal(judged("lost"), "- unknown");
   assert.equal(judged("unreachable"), "- unknown", "a deleted socket, a name that is not found");

@@ -153,7 +153,8 @@ export function unreachableView(
 ): ServerView {
   return {
     ...before,
-    health: health === "slow" ? "hung" : health,
+    health: health === "slow" || health === "shuttingDown" ? "hung" : health,
+    shuttingDown: health === "shuttingDown",
     slow: health === "slow",
     superWritable: false,
     writable: false,

@@ -147,6 +147,7 @@ export function describeCause(lost: Lost): Cause {
 function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string | null {
   switch (reason?.name) {
     case "server_unavailable":
+      if (reason.shuttingDown === true) return `MySQL on ${node} was shut down`;
       return `MySQL on ${node} ${reason.health === "hung" ? "stopped responding" : "was down"}`;
     case "server_restarted":
       return `MySQL on ${node} was restarted`;

@@ -42,6 +42,7 @@ async function shutDown(
   );
   if (paused) await primary.xenonOk("cluster", "resume");
   await cluster.waitHealthy();
+  assert.match(await primary.xenonOk("history"), /was\s+shut\s+down/);
 }
 
 /** This also happens by chance, when MySQL starts to listen between the agent's two attempts. */
