@@ -8,14 +8,18 @@ import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
 import type { MethodCall } from "../../agent/base/schemas/methods.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { assessCluster, pauseOf } from "../../agent/shared/cluster/verdict.ts";
-import type { ClusterView } from "../../agent/shared/cluster/gather.ts";
+import type { ClusterView, Gathered } from "../../agent/shared/cluster/gather.ts";
 import {
   isFailingPromotion,
   lacksAcknowledgers,
 } from "../../agent/shared/cluster/outage_advice.ts";
 import { type Line, listed, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
 import { nextLeader } from "../../agent/shared/cluster/prediction.ts";
-import { primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
+import {
+  leaderReaches,
+  mayAcceptWrites,
+  primaryServesClients,
+} from "../../agent/shared/cluster/conditions.ts";
 import { seconds } from "../../agent/shared/cluster/changes.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs } from "../calls/connect.ts";
@@ -27,7 +31,7 @@ import { CommandError } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
-import { failoverRemedy, repair } from "./failover_remedies.ts";
+import { failoverRemedy, primaryMayRun, repair } from "./failover_remedies.ts";
 import { fetchMissing, startServers } from "./survivors.ts";
 
 /** Long, because the agent waits for unreachable members before it responds. */
@@ -67,8 +71,9 @@ export async function failOver(context: CommandContext, request: FailoverRequest
   const { to, dryRun, allowDataLoss } = request;
   const cluster = await openCluster(context);
   const limitMs = changeDeadlineMs(context);
-  await refuseIfLed(cluster, to, { limitMs, env });
-  const ask = () => inventoryFrom(cluster, to);
+  const before = await afterFailingPromotion(cluster, to, { limitMs, env });
+  refuseIfLed(before, to);
+  const ask = () => inventoryFrom(cluster, to, before.view !== null && !mayAcceptWrites(before));
   let inventory = dryRun ? await ask() : await startServers(cluster, { ask, limitMs, env });
   const fetching = inventory.fetch;
   if (dryRun && fetching?.suffices) return elected(to, false, fetching.from);
@@ -127,43 +132,63 @@ function isLedBy({ view }: ClusterView, id: string): boolean {
   return view?.role === "LEADER" && view.id === id;
 }
 
+/** The cluster's state, once no other member whose server keeps crashing is being promoted. */
+async function afterFailingPromotion(
+  cluster: Cluster,
+  to: string,
+  { limitMs, env }: Pick<PromoteCall, "limitMs" | "env">,
+): Promise<ClusterView> {
+  const endsAt = env.now() + limitMs;
+  while (true) {
+    const gathered = await gatherAnywhere(cluster, roundDeadlineMs);
+    const { view } = gathered;
+    const isFailing = view !== null && view.id !== to && isFailingPromotion(view);
+    if (!isFailing || env.now() >= endsAt) return gathered;
+    await env.sleep(pauseMs);
+  }
+}
+
 /**
  * Throws if there is a leader, because the operator then needs a switchover, which loses nothing. The
  * exception is `to` itself, if too few servers are left to acknowledge its commits.
  */
-async function refuseIfLed(
-  cluster: Cluster,
-  to: string,
-  { limitMs, env }: Pick<PromoteCall, "limitMs" | "env">,
-): Promise<void> {
-  let { nodes, view } = await gatherAnywhere(cluster, roundDeadlineMs);
-  const endsAt = env.now() + limitMs;
-  while (view !== null && view.id !== to && isFailingPromotion(view) && env.now() < endsAt) {
-    await env.sleep(pauseMs);
-    ({ nodes, view } = await gatherAnywhere(cluster, roundDeadlineMs));
-  }
-  if (view === null || view.role !== "LEADER") return;
-  const answering = nodes.filter((node) => "ok" in node && view.voters.includes(node.id));
+function refuseIfLed(cluster: ClusterView, to: string): void {
+  if (cluster.view === null || cluster.view.role !== "LEADER") return;
+  const next = insteadOfFailover(cluster, to);
+  if (next === null) return;
+  throw new CommandError(`Nothing was changed: ${cluster.view.id} is the primary`, { next });
+}
+
+/** Null if a forced failover to the leader itself is what restores writes. */
+function insteadOfFailover(cluster: Gathered, to: string): string | null {
+  const { nodes, view } = cluster;
+  const answering = nodes.filter((node) =>
+    "ok" in node ? view.voters.includes(node.id) : leaderReaches(cluster, node.id)
+  );
   // During a pause, a leader keeps its role even without a majority.
-  const pausedWithoutQuorum = pauseOf(nodes) !== null && answering.length < view.quorum.q;
-  const blocked = lacksAcknowledgers({ nodes, view });
-  if (blocked && !pausedWithoutQuorum && view.id === to) return;
-  const next = pausedWithoutQuorum
-    ? "failovers are paused; run xenon cluster resume first"
-    : blocked
-    ? `to continue without the unreachable members: xenon cluster failover --to ${view.id}`
-    : view.promotion !== ""
-    ? `its promotion is still in progress: ${oneLine(view.message)}`
-    : ["writes_wait", "leader_opening"].includes(assessCluster({ nodes, view }).name)
-    ? repair({ nodes, view }, view.id)
-    : view.id === to
-    ? "check xenon cluster status"
-    : `switch over without data loss: xenon cluster switchover --to ${to}`;
-  throw new CommandError(`Nothing was changed: ${view.id} is the primary`, { next });
+  if (pauseOf(nodes) !== null && answering.length < view.quorum.q) {
+    return "failovers are paused; run xenon cluster resume first";
+  }
+  if (lacksAcknowledgers(cluster)) {
+    if (view.id === to) return null;
+    if (mayAcceptWrites(cluster)) return primaryMayRun;
+    return `to continue without the unreachable members: xenon cluster failover --to ${view.id}`;
+  }
+  if (view.promotion !== "") return `its promotion is still in progress: ${oneLine(view.message)}`;
+  if (["writes_wait", "leader_opening"].includes(assessCluster(cluster).name)) {
+    return repair(cluster, view.id);
+  }
+  if (view.id === to) return "check xenon cluster status";
+  return `switch over without data loss: xenon cluster switchover --to ${to}`;
 }
 
 /** Only the candidate itself knows which members it can reach. */
-async function inventoryFrom(cluster: Cluster, to: string): Promise<FailoverInventory> {
+async function inventoryFrom(
+  cluster: Cluster,
+  to: string,
+  isOutage: boolean,
+): Promise<FailoverInventory> {
+  const giveUp = ", or give up its data with systemctl stop xenon there";
   return await callOrThrow(cluster, {
     node: to,
     method: "cluster.survey",
@@ -172,7 +197,7 @@ async function inventoryFrom(cluster: Cluster, to: string): Promise<FailoverInve
     action: `get a failover plan from ${to}`,
     next:
       "check that it is a member and runs this version of xenon, then retry. If the error names " +
-      "another member, correct that one, or give up its data with systemctl stop xenon there",
+      `another member, correct that one${isOutage ? giveUp : ""}`,
   });
 }
 
@@ -207,9 +232,9 @@ function dataLossError(
     { node, message },
   ) => `${node}: ${message}`);
   const back = silent.length === 0 ? "run xenon why" : "bring those members back";
-  const next = refused === null
-    ? `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`
-    : failoverRemedy(inventory, to, gathered);
+  const forced = `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`;
+  const possible = mayAcceptWrites(gathered) ? primaryMayRun : forced;
+  const next = refused === null ? possible : failoverRemedy(inventory, to, gathered);
   return new CommandError(message, { details, next });
 }
 

@@ -1,7 +1,7 @@
 /** What ends the outage when `cluster failover` is refused. */
 import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
 import { assessMember } from "../../agent/shared/cluster/assessment.ts";
-import { canStand, isCrashing } from "../../agent/shared/cluster/conditions.ts";
+import { canStand, isCrashing, mayAcceptWrites } from "../../agent/shared/cluster/conditions.ts";
 import { type ClusterView, statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { listed } from "../../agent/shared/cluster/text.ts";
 import { remediesByReason } from "../../agent/shared/cluster/member_problems.ts";
@@ -27,6 +27,22 @@ export function repair(cluster: ClusterView, id: string, reason = ""): string {
   return `on ${id}, ${advice.join("; ") || fallback}`;
 }
 
+export const primaryMayRun = "the primary may still accept writes: bring the unavailable members " +
+  "back as xenon why advises, or power their hosts off and retry";
+
+function remedyWithLeader(cluster: ClusterView, leader: string, to: string): string {
+  if (leader !== to) {
+    const retry = `if ${leader} is lost, retry in a few seconds`;
+    if (mayAcceptWrites(cluster)) return `${retry}; otherwise run xenon why on that host`;
+    return `${retry}; if it runs and accepts no writes, then ${giveUp(leader, to)}`;
+  }
+  const lossless = "repair a replica as xenon why advises";
+  const replicas = statusesOf(cluster.nodes)
+    .filter(({ id, role }) => id !== to && role !== "WITNESS").map(({ id }) => id);
+  if (replicas.length === 0 || mayAcceptWrites(cluster)) return lossless;
+  return `${lossless}; or, ${giveUp(listed(replicas, "and"), to)}`;
+}
+
 export function failoverRemedy(
   { refused, alternative }: FailoverInventory,
   to: string,
@@ -35,14 +51,8 @@ export function failoverRemedy(
   const first = refused?.reasons[0];
   const [name, node, reason] = [first?.name, String(first?.node ?? to), String(first?.reason)];
   const others = statusesOf(cluster.nodes).filter(({ id }) => id !== to);
-  if (name === "cluster_led") {
-    const replicas = others.filter(({ role }) => role !== "WITNESS").map(({ id }) => id);
-    return node === to
-      ? `repair a replica as xenon why advises; or, ${giveUp(listed(replicas, "and"), to)}`
-      : `if ${node} is lost, retry in a few seconds; if it runs and accepts no writes, then ${
-        giveUp(node, to)
-      }`;
-  }
+  if (name === "cluster_led") return remedyWithLeader(cluster, node, to);
+  if (mayAcceptWrites(cluster)) return primaryMayRun;
   if (node === to) {
     // An agent up to 0.4.0 names no alternative.
     const other = alternative ??

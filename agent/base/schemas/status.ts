@@ -115,6 +115,8 @@ const mysqlSchema = v.object({
 
 const electionSchema = v.object({
   votes: v.boolean(),
+  /** It votes and campaigns only after it has fenced its server. */
+  fencing: v.exactOptional(v.boolean()),
   /** It campaigns by itself. With `readOnly`, it is only an interim leader. */
   stands: v.boolean(),
   readOnly: v.boolean(),
@@ -253,6 +255,8 @@ export const nodeStatusSchema = v.object({
     overloaded: v.exactOptional(v.boolean()),
     /** mysqld runs and may serve clients, but the agent cannot connect to it. */
     inaccessible: v.exactOptional(v.boolean()),
+    /** Commits have been waiting for acknowledgements, whether or not replicas are connected. */
+    commitsBlocked: v.exactOptional(v.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v.exactOptional(v.boolean()),
     /** What has changed since mysqld started: "options", "variables" or "binary". Absent if nothing has. */

@@ -204,6 +204,7 @@ function electionField({ config, state }: SnapshotContext): Pick<NodeStatus, "el
   const required = requiredOfCandidate(config, state, server.position);
   const election = {
     votes: responds && voterRefusal(config, durable) === null,
+    ...state.role === "fencing" && { fencing: true },
     stands: (campaignRefusal(config, state) ?? pauseRefusal(config, state)) === null,
     readOnly: (divergedBy(config, server) ?? readOnlyPolicy(config)) !== null,
     needed: votesNeeded(membership),
@@ -275,6 +276,7 @@ function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
     ...isStarting(state.server) && { starting: true },
     ...health === "unknown" && busy && { overloaded: true },
     ...health === "unknown" && inaccessible && { inaccessible },
+    ...health === "blocked" && { commitsBlocked: true },
     monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
     restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
       voterRefusal(config, state.durable) === null,

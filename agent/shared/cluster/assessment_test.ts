@@ -120,11 +120,13 @@ Deno.test("no rebuild is advised from a primary that has lost its binary log", (
 });
 
 Deno.test("no rebuild is advised that blocks writes, and one that does is to be canceled", () => {
-  const [{ mysql, backup }, [, other = ""]] = [statusOf(replica), guideNodes];
+  const { mysql, backup, leader } = statusOf(replica);
+  const [, other = ""] = guideNodes;
   const down = { mysql: { ...mysql, state: "DEAD", receiverRunning: false } } as const;
   const warnings = [{ name: "applier_stopped", message: "", fix: "xenon mysql rebuildme" }];
-  const fixes = (own: Partial<NodeStatus>, others = {}) =>
-    adviceWith({ [replica]: { warnings, ...own }, [other]: others })
+  const blocked = { mysqld: { running: "RUNNING", monitor: "ON", commitsBlocked: true } } as const;
+  const fixes = (own: Partial<NodeStatus>, others = {}, primary = {}) =>
+    adviceWith({ [replica]: { warnings, ...own }, [other]: others, [leader]: primary })
       .filter(({ node }) => node === replica).map(({ fix }) => fix);
   const rebuilding = {
     ...down,
@@ -132,7 +134,7 @@ Deno.test("no rebuild is advised that blocks writes, and one that does is to be 
     backup: { ...backup, state: "BACKUPING" },
   } as const;
   assert.deepEqual([fixes({}), fixes({}, down)], [["xenon mysql rebuildme"], [undefined]]);
-  assert.deepEqual([fixes(rebuilding), fixes(rebuilding, down)], [[undefined], [
+  assert.deepEqual([fixes(rebuilding), fixes(rebuilding, down, blocked)], [[undefined], [
     "xenon jobs cancel",
   ]]);
 });

@@ -156,9 +156,37 @@ export function isStoppedByJob({ role, mysql, backup }: NodeStatus): boolean {
   return role === "LEARNER" && mysql.state !== "ALIVE" && backup.state !== "NONE";
 }
 
-/** Whether too few replicas are connected to this primary to acknowledge a commit. */
-export function commitsWait({ mysql: { semiSync } }: NodeStatus): boolean {
-  return semiSync.source && semiSync.clients < semiSync.k;
+/** Whether too few replicas are connected to this primary, or acknowledge its commits. */
+export function commitsWait({ mysql: { semiSync }, mysqld }: NodeStatus): boolean {
+  return mysqld.commitsBlocked === true || semiSync.source && semiSync.clients < semiSync.k;
+}
+
+/**
+ * Whether the members that responded show a primary that may be completing commits. No advice then
+ * risks data, whichever members are unreachable from here.
+ */
+export function mayAcceptWrites({ nodes, view }: ClusterView): boolean {
+  if (view === null) return false;
+  const isHidden = (id: string) => nodes.some((node) => node.id === id && "failed" in node);
+  const statuses = statusesOf(nodes);
+  if (statuses.some(({ leader, term }) => isHidden(leader) && term >= view.term)) return true;
+  if (view.role === "LEADER") {
+    const { overloaded = false, inaccessible = false } = view.mysqld;
+    return (servesClients(view) || overloaded || inaccessible) && !commitsWait(view);
+  }
+  // A primary keeps running without its agent.
+  return statuses.some(({ mysql, election }) =>
+    mysql.receiverRunning && isHidden(election?.lastLeader?.id ?? "")
+  );
+}
+
+/** Whether a leader with a quorum hears this voter, which may be unreachable only from here. */
+export function leaderReaches({ view }: ClusterView, id: string): boolean {
+  if (view?.role !== "LEADER" || hasLostQuorum(view) || !view.voters.includes(id)) return false;
+  const { losses, reasons } = view.tolerance;
+  // Without either, the leader has not rated its voters.
+  const isRated = losses > 0 || reasons.some(({ node }) => node !== null);
+  return isRated && !reasons.some(({ node, name }) => node === id && name === "silent");
 }
 
 /** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */

@@ -9,6 +9,7 @@ import {
   isDelayed,
   isIntended,
   isStoppedByJob,
+  leaderReaches,
   readLockOf,
   servesClients,
   unhealthy,
@@ -49,6 +50,10 @@ const unreachable = {
   late: { message: "check that its host is up and its agent is not frozen or overloaded" },
   unreachable: { message: "restore its host or the network to it, then start its agent" },
 } as const;
+
+const checkPath: Remedy = {
+  message: "the primary still reaches it: check the network and firewall between this host and it",
+};
 
 /** The other reasons have their remedy in the node's own status message. */
 export function remediesByReason(id: string, on: string): Readonly<Record<string, Remedy>> {
@@ -104,9 +109,12 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
 export function problemsOf(node: StatusResult, cluster: ClusterView): readonly Problem[] {
   if ("failed" in node) {
     const [how, state] = [failureName(node.failed), ["bad", "Agent unreachable"] as const];
-    return how === "refused"
-      ? [{ name: "agent_refuses", message: oneLine(node.failed.message), state }]
-      : [{ name: `agent_${how}`, ...unreachable[how], state }];
+    if (how === "refused") {
+      return [{ name: "agent_refuses", message: oneLine(node.failed.message), state }];
+    }
+    // The leader notices only after some seconds that an agent has ended.
+    const onlyFromHere = how !== "gone" && leaderReaches(cluster, node.id);
+    return [{ name: `agent_${how}`, ...onlyFromHere ? checkPath : unreachable[how], state }];
   }
   const { ok: status } = node;
   const view = cluster.view ?? status;

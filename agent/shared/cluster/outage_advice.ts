@@ -7,8 +7,11 @@ import {
   canAcknowledge,
   cannotWriteState,
   canStand,
+  commitsWait,
   isCrashing,
   isStoppedByJob,
+  leaderReaches,
+  mayAcceptWrites,
   votingPosition,
 } from "./conditions.ts";
 import { type ClusterView, type Gathered, statusesOf } from "./gather.ts";
@@ -24,7 +27,7 @@ export function outageAdvice(
   if (cluster.view === null || cluster.view.cluster === null || name === "leader_silent") return [];
   const { view, nodes } = cluster;
   if (view.role === "LEADER" && !isFailingPromotion(view)) {
-    return lacksAcknowledgers(cluster)
+    return lacksAcknowledgers(cluster) && !mayAcceptWrites(cluster)
       ? [...cancelJobs(cluster), ...lastResorts(cluster, view, "servers_gone")]
       : [];
   }
@@ -32,7 +35,7 @@ export function outageAdvice(
   const target = bestTarget(statuses);
   const { winner, votes, needed } = nextLeader(cluster);
   if (target === undefined || winner !== null && !statuses.some(isCrashing)) return [];
-  const forced = lastResorts(cluster, target, "forced_failover");
+  const forced = mayAcceptWrites(cluster) ? [] : lastResorts(cluster, target, "forced_failover");
   const noQuorum = name === "majority_silent";
   // Without force, the command can add votes only by starting servers.
   const stopped = statuses.some((status) =>
@@ -75,13 +78,17 @@ export function isFailingPromotion(leader: NodeStatus): boolean {
 }
 
 /** Whether too few replicas can acknowledge the commits of the leader in `view`. */
-export function lacksAcknowledgers({ nodes, view }: Gathered): boolean {
+export function lacksAcknowledgers(cluster: Gathered): boolean {
+  const { nodes, view } = cluster;
+  const hidden = nodes.filter((node) =>
+    "failed" in node && node.id !== view.witness && leaderReaches(cluster, node.id)
+  );
   const able = statusesOf(nodes).filter((status) =>
     status.id !== view.id && view.voters.includes(status.id) && status.role === "FOLLOWER" &&
     !isFailing(status) &&
     (canAcknowledge(status) || status.ineligible === null && status.warnings.length === 0)
   );
-  return able.length < view.quorum.k;
+  return able.length + (commitsWait(view) ? 0 : hidden.length) < view.quorum.k;
 }
 
 function isFailing(status: NodeStatus): boolean {
@@ -116,8 +123,10 @@ function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
 }
 
 /** Only an operator can know that the other members will not return. */
-function lastResorts({ nodes }: Gathered, target: NodeStatus, name: string): readonly Advice[] {
-  const others = nodes.filter(({ id }) => id !== target.id);
+function lastResorts(cluster: Gathered, target: NodeStatus, name: string): readonly Advice[] {
+  const others = cluster.nodes.filter((node) =>
+    node.id !== target.id && ("ok" in node || !leaderReaches(cluster, node.id))
+  );
   const failing = others.filter((node) => "failed" in node || isFailing(node.ok));
   const evicted = failing.map(({ id }) => id);
   const discards = hasFailedApplier(target);

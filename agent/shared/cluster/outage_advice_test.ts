@@ -11,7 +11,10 @@ function advisesForce(starting: readonly string[]): boolean {
     const mysqld = { ...status.mysqld, ...starting.includes(id) && { starting: true } };
     return { ...status, mysql: { ...status.mysql, state: "DEAD" as const }, mysqld };
   });
-  const view = statusOf(leader);
+  const { mysql } = statusOf(leader);
+  const view = statusOf(leader, {
+    mysql: { ...mysql, semiSync: { ...mysql.semiSync, clients: 0 } },
+  });
   const nodes = [...replicas, view].map((ok) => ({ id: ok.id, ok }));
   return assessWithAdvice({ nodes, view }).advice.some(({ fix }) =>
     fix?.includes("--allow-data-loss")

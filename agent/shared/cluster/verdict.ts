@@ -211,6 +211,12 @@ function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): str
 function expectedElection(gathered: Gathered, nameOf: (id: string) => string): string {
   const { winner, chances, votes, needed, interim, uncertain, fetching } = nextLeader(gathered);
   if (winner !== null) {
+    const fencing = statusesOf(gathered.nodes)
+      .filter(({ election }) => election?.votes && election.fencing).map(({ id }) => id);
+    if (fencing.includes(winner) || votes - fencing.length < needed) {
+      const servers = listed(fencing.map(nameOf), "and");
+      return `${nameOf(winner)} can be promoted once MySQL on ${servers} has been made read-only`;
+    }
     const once = interim ? `, once it has received the transactions that only ${interim} has` : "";
     return `${nameOf(winner)} should be promoted within seconds${once}`;
   }
