@@ -8,7 +8,7 @@ function donor(version: string, hasUncheckedRedo = () => false) {
   const clock = new FakeClock();
   const asked: string[] = [];
   const server: DonorServer = {
-    loadPlugin: () => Promise.resolve(),
+    loadPlugin: () => Promise.resolve(true),
     admit: () => Promise.resolve(),
     awaitsReplica: () => Promise.resolve(false),
     commitsAreBlocked: () => Promise.resolve(false),
