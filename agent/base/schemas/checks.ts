@@ -39,6 +39,7 @@ export const checks = {
   rewind: ["warning", "A rewind could not run after a crash"],
   observing: ["good", "The host is not in a cluster, so the agent changes nothing"],
   other_manager: ["warning", "Another failover manager is running"],
+  other_supervisor: ["warning", "Another program restarts MySQL without the agent"],
   // The MySQL server.
   server_silent: ["error", "MySQL does not respond"],
   start_failed: ["error", "mysqld aborted its last start"],
@@ -57,6 +58,7 @@ export const checks = {
   // Logins.
   agent_login_failed: ["error", "The agent cannot log in to its MySQL"],
   replica_login_failed: ["error", "This node could not replicate from another member"],
+  password_expiry: ["warning", "The password of one of xenon's accounts expires"],
   login_slow: ["warning", "Logins are slow, because of load or DNS lookups"],
   init_connect_unsafe: ["error", "init_connect fails for replication accounts"],
   // Replication and data.
