@@ -25,6 +25,7 @@ import { versionOf } from "../../mysql/server/server.ts";
 import type { Version } from "../../mysql/version.ts";
 import { writeAtomically } from "../../lib/files.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
+import { createAdministrator } from "../../mysql/accounts/own_accounts.ts";
 
 /** A part of the replay that needs no restart of the server. */
 export interface Stage {
@@ -107,10 +108,8 @@ export async function startReplayServer(
   const zoneFile = `${directory}/localtime`;
   if (systemTimeZone) await writeAtomically(zoneFile, timeZoneFile(systemTimeZone), forServer);
   const password = newPassword(crypto.getRandomValues(new Uint8Array(12)).toHex());
-  const account = `${restoreAccount}@localhost`;
-  const init = `DROP USER IF EXISTS ${account};\n` +
-    `CREATE USER ${account} IDENTIFIED BY '${password}';\n` +
-    `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION;\n`;
+  const init = `DROP USER IF EXISTS ${restoreAccount}@localhost;\n` +
+    createAdministrator(restoreAccount, password).map(({ sql }) => `${sql};\n`).join("");
   await writeAtomically(`${directory}/init.sql`, init, forServer);
   const server = await TemporaryServer.start({
     ...start,

@@ -8,12 +8,13 @@ import { leaseOf } from "../../backup/repository/ownership.ts";
 import type { Repository } from "../../backup/repository/repository.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { formatLine } from "../../mysql/gtid.ts";
-import { quoteAccount, quoteString } from "../../mysql/sql/quote.ts";
+import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { placeBeside } from "../init/private_files.ts";
 import { type Restored, restoredPath } from "../init/restored.ts";
 import { newConfigPath } from "../lookup.ts";
 import type { CommandContext } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
+import { createAdministrator } from "../../mysql/accounts/own_accounts.ts";
 
 /** The restored accounts keep their passwords, which may have been lost with the hosts. */
 const mysqlAdmin = "xenon_admin";
@@ -60,15 +61,9 @@ export async function prepareInit(
     settings: { ...acceptedSettings(recorded ?? {}), ...Object.fromEntries(location) },
   };
   const account = quoteAccount(mysqlAdmin, "localhost");
-  const identified = `${account} IDENTIFIED BY ${quoteString(password)} PASSWORD EXPIRE NEVER`;
-  for (
-    const sql of [
-      `CREATE USER IF NOT EXISTS ${identified}`,
-      // An earlier recovery may have created it.
-      `ALTER USER ${identified} ACCOUNT UNLOCK`,
-      `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`,
-    ]
-  ) await connection.query(sql, { deadlineMs: 60_000 });
+  for (const { sql } of createAdministrator(mysqlAdmin, password)) {
+    await connection.query(sql, { deadlineMs: 60_000 });
+  }
   await context.services.writePrivate(restoredPath(configPath), JSON.stringify(restored), {
     replace: true,
   });

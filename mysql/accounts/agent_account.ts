@@ -2,9 +2,9 @@
  * The agents' own account on a standby. The upstream usually has an account with the configured name
  * too, and its changes to that one are replicated. It never has this one.
  */
-import { exemptFromPolicy } from "./passwords.ts";
-import { type Statement, statement } from "../plans/plan.ts";
-import { quoteAccount, quoteString } from "../sql/quote.ts";
+import { createOwnAccounts } from "./own_accounts.ts";
+import type { Statement } from "../plans/plan.ts";
+import { quoteString } from "../sql/quote.ts";
 import { type Query, text } from "../sql/rows.ts";
 
 export function agentAccount(cluster: string): string {
@@ -22,28 +22,26 @@ const ownRow = "SELECT User AS user, Host AS host, plugin, ssl_type, " +
 export async function copyOwnAccount(query: Query, user: string): Promise<readonly Statement[]> {
   const [row] = await query(ownRow);
   if (row === undefined) throw new Error("The agent's MySQL account no longer exists");
-  const account = quoteAccount(user, text(row, "host"));
   const [plugin, hash] = [text(row, "plugin"), text(row, "hash", "")];
   // auth_socket compares the system user with this string, or else with the account's name.
   const unset = quoteString(plugin === "auth_socket" ? text(row, "user") : "");
-  const identified = `WITH ${quoteString(plugin)} AS ${hash === "" ? unset : `0x${hash}`}`;
+  const credentials = { plugin, stored: hash === "" ? unset : hashLiteral(hash) };
   const tls = text(row, "ssl_type", "") === "" ? "NONE" : "SSL";
   const grants = (await query("SHOW GRANTS")).flatMap((line) => {
     const grant = String(Object.values(line)[0]);
-    const [, what, option = ""] =
-      /^(GRANT (?!PROXY).+ ON .+) TO .+?( WITH GRANT OPTION)?$/.exec(grant) ?? [];
-    return what === undefined ? [] : [`${what} TO ${account}${option}`];
+    const [, privileges, option] =
+      /^GRANT ((?!PROXY).+ ON .+) TO .+?( WITH GRANT OPTION)?$/.exec(grant) ?? [];
+    return privileges === undefined ? [] : [{ privileges, grantOption: option !== undefined }];
   });
-  // It is unlocked last, so that no agent logs in before it has its privileges.
-  return [
-    `CREATE USER IF NOT EXISTS ${account} IDENTIFIED ${identified} ACCOUNT LOCK`,
-    ...grants,
-    `ALTER USER ${account} IDENTIFIED ${identified} REQUIRE ${tls} ${exemptFromPolicy} ACCOUNT UNLOCK`,
-  ].map((sql) =>
-    statement(sql, `create the account ${user}`, {
-      deadline: "acknowledged",
-      connection: "marker",
-      secret: true,
-    })
+  const what = `the account ${user}`;
+  return createOwnAccounts(
+    { users: [user], host: text(row, "host"), credentials, grants, tls, what },
+    { deadline: "acknowledged", connection: "marker" },
   );
+}
+
+/** MySQL 5.7 accepts no hexadecimal literal here, but its usual hashes are printable. */
+function hashLiteral(hex: string): string {
+  const hash = String.fromCharCode(...Uint8Array.fromHex(hex));
+  return /^[ -~]+$/.test(hash) ? quoteString(hash) : `0x${hex}`;
 }

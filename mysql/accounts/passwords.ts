@@ -5,10 +5,15 @@ import { quoteAccount, quoteString } from "../sql/quote.ts";
 import { flag, type Query, text } from "../sql/rows.ts";
 import type { Version } from "../version.ts";
 
-const passwordPlugins = ["caching_sha2_password", "mysql_native_password", "sha256_password"];
+/** The authentication plugins whose passwords MySQL stores, and can expire. */
+export const passwordPlugins = [
+  "caching_sha2_password",
+  "mysql_native_password",
+  "sha256_password",
+];
 
 /**
- * Ends an ALTER USER for one of xenon's own accounts. Under the server's policy its password would
+ * Part of the definition of one of xenon's own accounts. Under the server's policy its password would
  * expire, and setting the same password again would fail.
  */
 export const exemptFromPolicy =

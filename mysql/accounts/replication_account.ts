@@ -16,6 +16,7 @@ import type { Version } from "../version.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
 import { exemptFromPolicy } from "./passwords.ts";
 import { receiverErrors } from "../replication/receiver_errors.ts";
+import { createOwnAccounts, type CreationOptions } from "./own_accounts.ts";
 
 /** One membership of a node; see `Replica` in raft/. */
 export interface ReplicaName {
@@ -141,26 +142,15 @@ export function chooseAccount(
 export function createAccounts(
   users: readonly string[],
   password: string,
-  options: Partial<Pick<Statement, "deadline" | "connection" | "mayFail">> = {},
+  options: CreationOptions = {},
 ): readonly Statement[] {
-  if (users.length === 0) return [];
-  const names = users.map((user) => quoteAccount(user, anyHost));
-  const secret = `IDENTIFIED BY ${quoteString(password)}`;
-  const withPassword = names.map((name) => `${name} ${secret}`).join(", ");
-  const hidden = { ...options, secret: true };
-  const what = `replication account ${users.join(", ")}`;
-  return [
-    statement(`CREATE USER IF NOT EXISTS ${withPassword}`, `create ${what}`, hidden),
-    statement(`ALTER USER ${withPassword} ${exemptFromPolicy} ACCOUNT UNLOCK`, `set up ${what}`, {
-      ...hidden,
-      kind: "setPassword",
-    }),
-    statement(
-      `GRANT REPLICATION SLAVE ON *.* TO ${names.join(", ")}`,
-      `grant privileges to ${what}`,
-      options,
-    ),
-  ];
+  return createOwnAccounts({
+    users,
+    host: anyHost,
+    credentials: { password },
+    grants: [{ privileges: "REPLICATION SLAVE ON *.*" }],
+    what: `replication account ${users.join(", ")}`,
+  }, options);
 }
 
 /**

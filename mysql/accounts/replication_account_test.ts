@@ -37,12 +37,13 @@ Deno.test("isReplicationAccount() matches only the cluster's account names", () 
 
 Deno.test("createAccounts() creates new accounts and makes existing ones usable", () => {
   const statements = createAccounts(["repl_a", "repl_b"], "it's");
+  const identified = "'repl_a'@'%' IDENTIFIED BY 'it''s', 'repl_b'@'%' IDENTIFIED BY 'it''s'";
   assert.deepEqual(statements.map(({ sql }) => sql), [
-    "CREATE USER IF NOT EXISTS 'repl_a'@'%' IDENTIFIED BY 'it''s', 'repl_b'@'%' IDENTIFIED BY 'it''s'",
-    `ALTER USER 'repl_a'@'%' IDENTIFIED BY 'it''s', 'repl_b'@'%' IDENTIFIED BY 'it''s' ${exemptFromPolicy} ACCOUNT UNLOCK`,
+    `CREATE USER IF NOT EXISTS ${identified} ${exemptFromPolicy} ACCOUNT LOCK`,
     "GRANT REPLICATION SLAVE ON *.* TO 'repl_a'@'%', 'repl_b'@'%'",
+    `ALTER USER ${identified} ${exemptFromPolicy} ACCOUNT UNLOCK`,
   ]);
-  assert.deepEqual(statements.map(({ secret }) => secret), [true, true, false]);
+  assert.deepEqual(statements.map(({ secret }) => secret), [true, false, true]);
   assert.deepEqual(createAccounts([], "it's"), []);
 });
 

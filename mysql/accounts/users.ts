@@ -8,6 +8,7 @@
 
 import { type Statement, statement } from "../plans/plan.ts";
 import { hasControl, quoteAccount, quoteIdentifier, quoteString } from "../sql/quote.ts";
+import { createOwnAccounts, grantAll } from "./own_accounts.ts";
 
 /** MySQL identifies an account by user name and host pattern. */
 export interface AccountName {
@@ -154,6 +155,8 @@ export function planAccount(request: AccountRequest, facts: AccountFacts): Accou
       return { kind: "run", first, rest: [], undo: [] };
     }
     case "create": {
+      const [create, ...setUp] = copyAccountStatements(request);
+      if (create !== undefined) return { kind: "run", first: create, rest: setUp, undo: [drop] };
       const require = request.requireX509 ? " REQUIRE X509" : "";
       const sql = `CREATE USER ${account} IDENTIFIED BY ${quoteString(request.password)}${require}`;
       const first = change(sql, `create the account ${shown}`, { secret: true });
@@ -161,6 +164,20 @@ export function planAccount(request: AccountRequest, facts: AccountFacts): Accou
       return { kind: "run", first, rest, undo: [drop] };
     }
   }
+}
+
+/** `restore --copy` requests its temporary account as an operator does. Empty for any other account. */
+function copyAccountStatements(
+  { user, host, password, grants, requireX509 }: Extract<AccountRequest, { kind: "create" }>,
+): readonly Statement[] {
+  if (!/^xenon_copy_[0-9a-f]{16}$/.test(user) || grants.kind !== "everything" || requireX509) {
+    return [];
+  }
+  const what = `the account ${shownAccount({ user, host })}`;
+  return createOwnAccounts(
+    { users: [user], host, credentials: { password }, grants: [grantAll], what },
+    { deadline: "acknowledged", connection: "marker" },
+  );
 }
 
 /** Formats an account for messages, never for SQL. */

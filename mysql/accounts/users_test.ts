@@ -145,3 +145,21 @@ Deno.test("no name or password can escape its quotes", () => {
   );
   assert.ok(accepted >= 500, `only ${accepted} of 1000 inputs were accepted`);
 });
+
+Deno.test("the account of restore --copy is exempt from the password policy, unlike an operator's", () => {
+  const isExempt = (user: string) => {
+    const plan = planAccount(
+      {
+        kind: "create",
+        user,
+        host: "%",
+        password: "p",
+        requireX509: false,
+        grants: { kind: "everything" },
+      },
+      { exists: false, isOwn: () => false },
+    );
+    return plan.kind === "run" && plan.first.sql.includes("PASSWORD EXPIRE NEVER");
+  };
+  assert.deepEqual(["xenon_copy_0123456789abcdef", "app"].map(isExempt), [true, false]);
+});
