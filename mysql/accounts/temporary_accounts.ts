@@ -25,6 +25,7 @@ import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/st
 import { unlessApplierBusy } from "../replication/busy_applier.ts";
 import type { Endpoint } from "../client/client.ts";
 import type { SourceName } from "./replica_accounts.ts";
+import { createOwnAccounts } from "./own_accounts.ts";
 
 export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
@@ -75,14 +76,14 @@ export class TemporaryAccounts {
       // Setting super_read_only again would have to wait for the statement that the applier is running.
       if (facts.superReadOnly && (facts.replication?.lagSeconds ?? 0) > 0) return null;
       const user = prefix + crypto.randomUUID().replaceAll("-", "").slice(0, 16);
-      const account = quoteAccount(user, anyHost);
-      const identified = `IDENTIFIED BY ${quoteString(this.#parts.replication.password)}`;
-      const what = "create a temporary account with replication.passwd";
-      const create = statement(`CREATE USER ${account} ${identified}`, what, {
-        ...ownSession,
-        secret: true,
-      });
-      if (!await unlogged(runner, facts, [create])) return null;
+      const create = createOwnAccounts({
+        users: [user],
+        host: anyHost,
+        credentials: { password: this.#parts.replication.password },
+        grants: [],
+        what: "a temporary account with replication.passwd",
+      }, ownSession);
+      if (!await unlogged(runner, facts, create)) return null;
       this.#present.set(user, performance.now());
       return user;
     });

@@ -3,16 +3,15 @@
  * account that recipients log in with. Manual:
  * https://dev.mysql.com/doc/refman/9.7/en/clone-plugin-remote.html
  */
-import { exemptFromPolicy } from "../accounts/passwords.ts";
+import { createOwnAccounts } from "../accounts/own_accounts.ts";
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { DatabaseError, secretReason } from "../client/client_error.ts";
 import { applierHasFailed, type ServerFacts } from "../facts/facts.ts";
 import { flag, rowsOf, text } from "../sql/rows.ts";
-import { type Statement, statement } from "../plans/plan.ts";
+import type { Statement } from "../plans/plan.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { has } from "../capabilities.ts";
 import { StatementRunner } from "./statement_runner.ts";
-import { quoteAccount, quoteString } from "../sql/quote.ts";
 import { parseVersion } from "../version.ts";
 import {
   alreadyInstalled,
@@ -202,24 +201,11 @@ const installClone = installPlugin({ plugin: "clone", library: "mysql_clone.so" 
 function accountStatements(
   { user, password }: { readonly user: string; readonly password: string },
 ): readonly Statement[] {
-  const account = quoteAccount(user, "%");
-  const options = { deadline: "acknowledged", connection: "marker", secret: true } as const;
-  const identified = `IDENTIFIED BY ${quoteString(password)}`;
-  return [
-    statement(
-      `CREATE USER IF NOT EXISTS ${account} ${identified}`,
-      "create the clone account",
-      options,
-    ),
-    statement(
-      `ALTER USER ${account} ${identified} ${exemptFromPolicy} ACCOUNT UNLOCK`,
-      "set the clone account's password",
-      options,
-    ),
-    statement(
-      `GRANT BACKUP_ADMIN ON *.* TO ${account}`,
-      "grant BACKUP_ADMIN to the clone account",
-      options,
-    ),
-  ];
+  return createOwnAccounts({
+    users: [user],
+    host: "%",
+    credentials: { password },
+    grants: [{ privileges: "BACKUP_ADMIN ON *.*" }],
+    what: "the clone account",
+  }, { deadline: "acknowledged", connection: "marker" });
 }
