@@ -72,5 +72,6 @@ function beforeAdoption(finding: Finding): Finding {
   if (name === "unit_starts" || isSetting(["super_read_only"])) {
     return { ...note, fix: `only after "xenon cluster add": ${fix}` };
   }
+  if (name === "other_supervisor") return { ...finding, fix: `once this host is a member, ${fix}` };
   return finding;
 }

@@ -162,6 +162,8 @@ const knownReasons: ReadonlyMap<number, string> = new Map([
   [1290, "the server has become read-only"],
   [1396, "the account already exists or does not exist"],
   [1819, "the password does not satisfy the server's password policy"],
+  [3638, "the server's password history forbids the reuse of this password"],
+  [4058, "authentication_policy forbids an account that has only a password"],
 ]);
 
 /**

@@ -6,6 +6,8 @@
  */
 import type { Connection, ConnectOptions, Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorDetails, tlsFailed } from "./client_error.ts";
+import { accountChangeAdvice, alterAccount } from "../accounts/advice.ts";
+import { quoteAccount } from "../sql/quote.ts";
 
 export interface LoginSettings {
   /** Called for each login, since the password can change. */
@@ -161,7 +163,6 @@ function harmlessPauseMs(count: number): number {
   return Math.min(pauseMs * 2 ** (count - 1), pauseMsMax);
 }
 
-const unlock = "run ALTER USER ... ACCOUNT UNLOCK";
 const full = "raise max_connections, or disconnect idle clients";
 
 const wrongPassword = 1045;
@@ -172,32 +173,44 @@ const remedies: ReadonlyMap<number, string> = new Map([
   [1129, "run TRUNCATE TABLE performance_schema.host_cache to unblock this host"],
   [1130, "create an account that may connect from this address, or set mysql.socket"],
   [1203, full],
-  [1226, "raise the account's resource limits with ALTER USER ... WITH"],
   [
     1698,
     "the account uses auth_socket: set mysql.socket, and run the agent as the matching OS user",
   ],
-  [1820, "the password has expired: set it with ALTER USER ... PASSWORD EXPIRE NEVER"],
-  [1862, "the password has expired: set it with ALTER USER ... PASSWORD EXPIRE NEVER"],
-  [3118, unlock],
   [3159, "TLS failed or is disabled: check mysql.ssl-mode, or set mysql.socket"],
-  [3955, `too many logins failed: correct mysql.passwd, then ${unlock}`],
+]);
+
+const neverExpire = { change: "PASSWORD EXPIRE NEVER" };
+
+/** The remedies that change the account, by error number. */
+const accountChanges = new Map<number, { readonly change: string; readonly first?: string }>([
+  [1226, {
+    change: "WITH MAX_USER_CONNECTIONS 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_QUERIES_PER_HOUR 0",
+  }],
+  [1820, neverExpire],
+  [1862, neverExpire],
+  [3118, { change: "ACCOUNT UNLOCK" }],
+  [3955, {
+    change: "ACCOUNT UNLOCK",
+    first: "too many logins failed: correct mysql.passwd, then ",
+  }],
 ]);
 
 /** The error message with its number and remedy. */
-export function refusalOf(error: DatabaseError): string {
-  const { reason, remedy } = explainRefusal(error);
+export function refusalOf(error: DatabaseError, user: string): string {
+  const { reason, remedy } = explainRefusal(error, user);
   return `${reason}: ${remedy}`;
 }
 
 /** The same in two parts. */
 export function explainRefusal(
   error: DatabaseError,
+  user: string,
 ): { readonly reason: string; readonly remedy: string } {
   const number = error.errno > 0 ? ` (error ${error.errno})` : "";
   return {
     reason: `${error.message}${number}`,
-    remedy: `${loginAdvice(error)}${clientHostAdvice(error)}`,
+    remedy: `${loginAdvice(error, user)}${clientHostAdvice(error)}`,
   };
 }
 
@@ -222,11 +235,18 @@ export function unreachableReason(error: DatabaseError): string {
   return lacksSocket(error) ? `${error.message}: ${missingSocketAdvice}` : error.message;
 }
 
-/** One clause without a full stop. */
-export function loginAdvice({ errno, code }: Pick<DatabaseErrorDetails, "errno" | "code">): string {
+/** One clause without a full stop. `user` is the name of the agent's account. */
+export function loginAdvice(
+  { errno, code }: Pick<DatabaseErrorDetails, "errno" | "code">,
+  user: string,
+): string {
   if (code === "ENOENT") return missingSocketAdvice;
   if (code === tlsFailed) {
     return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }
-  return remedies.get(errno) ?? "check mysql.admin and mysql.passwd";
+  const { change, first = "" } = accountChanges.get(errno) ?? {};
+  if (change === undefined) return remedies.get(errno) ?? "check mysql.admin and mysql.passwd";
+  // A refused login shows neither the host of the account nor why its password has expired.
+  const advice = accountChangeAdvice(alterAccount(quoteAccount(user, "localhost"), change));
+  return `${first}${advice}; if the login still fails, see "Agent account" in docs/requirements.md`;
 }

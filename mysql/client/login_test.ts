@@ -102,25 +102,25 @@ Deno.test("any server error during login counts as denied, not as unreachable", 
     const refusal = answered(errno);
     assert.equal(refusal.kind, "denied");
     const said = `Cannot connect to db:3306: no (error ${errno}): `;
-    assert.ok(refusalOf(refusal).startsWith(said), refusalOf(refusal));
+    assert.ok(refusalOf(refusal, "dba").startsWith(said), refusalOf(refusal, "dba"));
   }
   assert.equal(answered(1053).kind, "lost", "it goes down");
 });
 
 Deno.test("a refused login comes with a remedy", () => {
   assert.match(
-    loginAdvice(answered(3955)),
-    /correct mysql\.passwd, then run ALTER USER .* ACCOUNT UNLOCK/,
+    loginAdvice(answered(3955), "dba"),
+    /correct mysql\.passwd, then run "ALTER USER IF EXISTS 'dba'@'localhost' ACCOUNT UNLOCK" on the primary/,
   );
-  assert.match(loginAdvice(answered(1045)), /check mysql\.admin and mysql\.passwd/);
+  assert.match(loginAdvice(answered(1045), "dba"), /check mysql\.admin and mysql\.passwd/);
   const denied = (host: string) => {
     const text = `Access denied for user 'root'@'${host}' (using password: YES)`;
     const error = Object.assign(new Error(text), { code: "ER_X", errno: 1045, sqlState: "28000" });
-    return refusalOf(cannotConnect("db:3306", error));
+    return refusalOf(cannotConnect("db:3306", error), "dba");
   };
   assert.match(denied("10.0.0.1"), /sees the agent as 'root'@'10\.0\.0\.1', .* mysql\.socket$/);
   assert.match(denied("localhost"), /check mysql\.admin and mysql\.passwd$/);
-  assert.match(loginAdvice({ errno: 0, code: "HANDSHAKE_SSL_ERROR" }), /mysql\.ssl-ca/);
+  assert.match(loginAdvice({ errno: 0, code: "HANDSHAKE_SSL_ERROR" }, "dba"), /mysql\.ssl-ca/);
 });
 
 Deno.test("a missing socket file comes with a remedy, and a network failure does not", () => {

@@ -9,7 +9,7 @@ import type { Sessions } from "./sessions.ts";
 
 /** The connections that a poll uses. */
 export interface ConnectionState {
-  readonly sessions: Pick<Sessions, "stalls" | "awaitsGreeting" | "pooled">;
+  readonly sessions: Pick<Sessions, "stalls" | "awaitsGreeting" | "pooled" | "user">;
   readonly log: Pick<BinaryLogEnd, "awaitsFirstResult">;
 }
 
@@ -30,7 +30,9 @@ export function explainPollFailure(error: unknown, poll: PollState): FailedPoll 
   const { sessions, begunAt, beganDuringLogin } = poll;
   const failed = { kind: "failed", message: messageOf(error) } as const;
   if (!(error instanceof DatabaseError)) return { ...failed, reason: "sql" };
-  if (error.kind === "denied") return { ...failed, reason: "denied", message: refusalOf(error) };
+  if (error.kind === "denied") {
+    return { ...failed, reason: "denied", message: refusalOf(error, sessions.user) };
+  }
   if (error.kind === "unreachable") {
     return { ...failed, reason: "unreachable", message: unreachableReason(error) };
   }

@@ -192,6 +192,11 @@ export class Sessions implements AsyncDisposable {
     return await (await this.get(name)).query(sql, { deadlineMs: diagnosticsMs });
   }
 
+  /** The configured name of the agent's account. */
+  get user(): string {
+    return this.#settings.endpoint.user;
+  }
+
   /** Opens missing connections in the background. */
   warm(): void {
     for (const name of names) {

@@ -4,7 +4,7 @@ import type { Connection } from "../client/client.ts";
 import { type ListenAddress, readListenAddress } from "../client/listen_address.ts";
 import { type EngineTable, outsideInnodb } from "./engines.ts";
 import type { ServerFacts } from "./facts.ts";
-import { missingPrivileges } from "../accounts/privileges.ts";
+import { globalPrivileges, missingPrivileges } from "../accounts/privileges.ts";
 import { rowsOf, text } from "../sql/rows.ts";
 import type { ServerVariables } from "../server/server_variables.ts";
 import { has } from "../capabilities.ts";
@@ -29,6 +29,8 @@ export interface ServerInventory {
   readonly otherEngines: readonly EngineTable[] | null;
   /** CURRENT_USER(). */
   readonly account: string;
+  /** Its global privileges, as SHOW GRANTS names them. */
+  readonly granted: ReadonlySet<string>;
 }
 
 const accountsMax = 5;
@@ -101,5 +103,6 @@ export async function readServerInventory(
     })) ?? null,
     keylessTables: (await scan(keylessTablesQuery))?.map((row) => text(row, "name")) ?? null,
     account: text(self, "account"),
+    granted: globalPrivileges(grants).granted,
   };
 }

@@ -1,4 +1,4 @@
-/** Lists the mysqld processes on this host, with their options and systemd units. */
+/** Lists the mysqld processes on this host, with their options, systemd units and supervisors. */
 
 import { isEnding } from "./process_stat.ts";
 import { findStart, type ServerStart } from "./server_location.ts";
@@ -6,6 +6,7 @@ import { argumentsOf, homeOf, isBelow, processIds, readStat } from "./server_pro
 import { readUnit, type UnitState } from "./server_service.ts";
 import { serverArguments } from "./choose_process.ts";
 import { readIfPossible } from "../../lib/files.ts";
+import { findSupervisors, isWrapper, type Supervisor } from "./supervisor.ts";
 
 export interface RunningServer extends ServerStart {
   readonly pid: number;
@@ -51,9 +52,54 @@ export async function findUnit(
   for (const service of new Set([...pid === null ? [] : unitsAbove(pid), ...usualUnits])) {
     const unit = await readUnit({ service }).catch(() => null);
     if (unit === null) continue;
-    if (pid === null ? startsIn(unit, dataDirectory) : isBelow(pid, unit.pid)) return service;
+    if (pid === null ? startsIn(unit, dataDirectory) : isUnitOf(pid, service, unit)) return service;
   }
   return null;
+}
+
+/** The unit of supervisord, cron or the agent can contain mysqld too, and must not be stopped for it. */
+function isUnitOf(pid: number, service: string, unit: UnitState): boolean {
+  if (!isBelow(pid, unit.pid)) return false;
+  if (/mysql|percona/i.test(service)) return true;
+  for (let current = pid; current !== unit.pid;) {
+    current = readStat(current)?.parent ?? 0;
+    if (!isWrapper({ arguments: argumentsOf(current) })) return false;
+  }
+  return true;
+}
+
+/** The programs other than systemd that restart this server. `service` is its unit. */
+export async function readSupervisors(
+  server: { readonly pid: number; readonly pidFile: string },
+  service: string | null,
+): Promise<readonly Supervisor[]> {
+  const unit = service === null
+    ? null
+    : await readUnit({ service }).then(({ pid }) => ({ service, pid }), () => null);
+  const processes = processIds().flatMap((pid) => {
+    const stat = readStat(pid);
+    if (stat === undefined || homeOf(pid) === "container") return [];
+    return { ...stat, arguments: argumentsOf(pid) };
+  });
+  return findSupervisors({ ...server, unit }, processes, { text: readRegularFile, names: namesIn });
+}
+
+/** A shell may read its script from a pipe or a terminal, where a read would block. */
+function readRegularFile(path: string): string | null {
+  try {
+    return Deno.statSync(path).isFile ? Deno.readTextFileSync(path) : null;
+  } catch {
+    return null;
+  }
+}
+
+function namesIn(directory: string): readonly string[] {
+  try {
+    return Array.from(Deno.readDirSync(directory), ({ name }) => name);
+  } catch {
+    // It is missing, or belongs to another user.
+    return [];
+  }
 }
 
 function startsIn({ enabled, command }: UnitState, dataDirectory: string): boolean {

@@ -75,9 +75,7 @@ export const logins: readonly Row[] = [
   ],
   ["default_password_lifetime", {
     reason: "the agent is locked out when the password of its account expires",
-    safe: matches(/^0$/),
-    fix: "make sure that the agent's account has PASSWORD EXPIRE NEVER",
-    severity: "note",
+    check: "password_expiry",
     ...security,
   }],
   ["authentication_policy", {

@@ -16,7 +16,7 @@ import { statusOrNull } from "../peer_calls.ts";
 
 export type LoginProbesOptions = Pick<
   Context,
-  "protocol" | "clock" | "peers" | "logins" | "state" | "facts"
+  "protocol" | "clock" | "peers" | "logins" | "state" | "facts" | "endpoint"
 >;
 
 /** The intended time for probing all targets, and the minimum between two probes. */
@@ -39,7 +39,7 @@ export class LoginProbes {
 
   /** Probes one target, and returns the delay until the next probe. */
   async run(found: (findings: readonly Finding[]) => void): Promise<number> {
-    const { clock, protocol, state, facts } = this.#options;
+    const { clock, protocol, state, facts, endpoint: { user } } = this.#options;
     const targets = this.#targets();
     this.#outcomes = this.#outcomes.filter((outcome) => targets.some(same(outcome.target)));
     // Retries alternate with the other targets, so that those are not starved.
@@ -59,7 +59,7 @@ export class LoginProbes {
     const now = login === null ? [] : [record(before, { target, login, since: clock.now() })];
     this.#outcomes = [...this.#outcomes.filter((outcome) => outcome !== before), ...now];
     const initConnect = facts()?.initConnect ?? "";
-    found(checkLogins(this.#outcomes, { primary: leaderOf(protocol, state()), initConnect }));
+    found(checkLogins(this.#outcomes, { primary: leaderOf(protocol, state()), initConnect, user }));
     if (this.#outcomes.some(isUnconfirmed)) return pauseMs;
     return Math.max(pauseMs, cycleMs / targets.length);
   }

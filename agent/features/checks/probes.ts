@@ -19,6 +19,7 @@ import { unboundVirtualIp } from "../../shared/checks/remedies.ts";
 import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
 import { LoginProbes, type LoginProbesOptions } from "./login_probes.ts";
 import { MemberProbes, type MemberProbesOptions } from "./member_probes.ts";
+import { expiryProbeMs, probePasswordExpiry } from "./expiry_probe.ts";
 
 type Options =
   & LoginProbesOptions
@@ -45,6 +46,7 @@ export class HealthProbes {
     add(5_000, () => members.run((findings) => reportFindings("members", findings)));
     if (!protocol.witness) {
       add(20_000, () => logins.run((findings) => reportFindings("logins", findings)));
+      add(expiryProbeMs, () => probePasswordExpiry(options));
     }
     const [locks, binaryLogs] = [new LockCheck(), new BinaryLogCheck(options)];
     add(2_500, async () => {

@@ -33,6 +33,7 @@ Deno.test("login probes rotate, one at a time, and skip a member whose MySQL is 
     return well;
   };
   const probes = new LoginProbes({
+    endpoint: { user: "root", password: "" },
     protocol: { id: "b:1" as NodeId } as Config,
     clock,
     peers: {
@@ -67,6 +68,7 @@ Deno.test("a slow login is not reported if the server has stopped responding mea
   };
   const membership = { cluster: "c", epoch: 1, members: members.slice(0, 1) };
   const probes = new LoginProbes({
+    endpoint: { user: "root", password: "" },
     protocol: { id: "a:1" as NodeId } as Config,
     clock: new FakeClock(),
     peers: {} as Peers,

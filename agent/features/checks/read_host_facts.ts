@@ -29,7 +29,7 @@ import { readBody } from "../../transport/http/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../../base/schemas/rpc.ts";
 import { decodeNodeStatus } from "../../base/schemas/status.ts";
 import { readServerSettings } from "./read_server_facts.ts";
-import { checkAutoStart, openServer, readServerLocation } from "../server/server.ts";
+import { checkAutoStart, chooseRunning, openServer, readServerLocation } from "../server/server.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { checkPrograms, programsStamp } from "../hooks/programs.ts";
 import { virtualIpProblems } from "../../shared/checks/host.ts";
@@ -39,6 +39,8 @@ import type { ServerLocation } from "../../base/ports.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { checkLogAccess } from "../rewind/offline_binlog.ts";
 import { rewindFiles, whyNoRewind } from "../rewind/stopped_server.ts";
+import { readSupervisors } from "../../../mysql/server/running_servers.ts";
+import { readPidFile } from "../../../mysql/server/server_process.ts";
 
 const programMs = 5_000;
 const reachMs = 2_000;
@@ -80,7 +82,8 @@ export async function readHostFacts(config: Config, scanMs = localScanMs): Promi
     port,
     unit,
     service: witness ? null : location.service,
-    autoStart: await checkAutoStart(config),
+    autoStart: await checkAutoStart(config, location.service),
+    supervisors: session === null ? [] : await supervisorsOf(config, location, session),
     stopHook: witness || location.service === null ? null : await readStopHook(location.service),
     rewind: session === null ? null : await checkRewind(config, location, session.server),
     blockingProfile: witness || config.repository.url === ""
@@ -154,6 +157,18 @@ async function reaches({ mysql: { advertised } }: Config, { server }: LoggedIn) 
     return null;
   }
   return await takesConnections(advertised, reachMs);
+}
+
+/** Empty if rewinds are switched off. */
+async function supervisorsOf(
+  { mysql, raft }: Config,
+  { service }: ServerLocation,
+  { server }: LoggedIn,
+) {
+  if (raft.rejoin === "manual") return [];
+  const pidFile = server.variables.get("pid_file") ?? "";
+  const pid = chooseRunning(mysql)?.pid ?? readPidFile(pidFile);
+  return await readSupervisors({ pid, pidFile }, service);
 }
 
 async function hasNft(): Promise<boolean> {

@@ -18,6 +18,7 @@ import type { ServerLocation } from "../../base/ports.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { connectAsAgent } from "../server/database.ts";
 import { ownName } from "../server/server_changes.ts";
+import { readPasswordExpiries } from "../../../mysql/accounts/expiry.ts";
 
 const queryMs = 5_000;
 
@@ -32,7 +33,9 @@ export async function readServerSettings(
   try {
     const greeted = () => greetingMs = performance.now() - begunAt;
     await using connection = await connectAsAgent(config, { greeted });
-    const plugins = await connection.query("SHOW PLUGINS", { deadlineMs: queryMs });
+    const query = (sql: string) => connection.query(sql, { deadlineMs: queryMs });
+    const plugins = await query("SHOW PLUGINS");
+    const expiries = await readPasswordExpiries(query, config.replication.user).catch(() => null);
     const found = await readServerInventory(connection, queryMs, scanMs);
     const { mysql, server: { endpoint: { host } } } = config;
     const start = startOf(config, location);
@@ -47,6 +50,7 @@ export async function readServerSettings(
       greetingMs,
       server: {
         ...found,
+        expiries,
         // Behind a forward the server may listen on loopback, and hosts may share an address.
         address: isLoopback(host) || mysql.advertise !== null ? null : host,
         startsReadOnly: closed !== undefined && isSameValue(closed, "ON"),
@@ -58,7 +62,7 @@ export async function readServerSettings(
   } catch (error) {
     const unreachable = error instanceof DatabaseError && unreachableKinds.has(error.kind);
     if (unreachable) return { kind: "silent", reason: messageOf(error) };
-    const known = error instanceof DatabaseError ? explainRefusal(error) : null;
+    const known = error instanceof DatabaseError ? explainRefusal(error, config.mysql.admin) : null;
     // MySQL has then refused the TCP fallback.
     if (known !== null && config.mysql.socket !== null && !exists(config.mysql.socket)) {
       return { kind: "refused", reason: known.reason, remedy: missingSocketAdvice };

@@ -99,8 +99,8 @@ export function openServer(
 /** Whether systemd also starts MySQL automatically, with the fix; null if not. */
 export async function checkAutoStart(
   { mysql, raft }: Config,
+  service = mysql.service,
 ): Promise<ReturnType<typeof autoStartWarning>> {
-  const { service } = mysql;
   if (service === null || raft.witness || raft.rejoin === "manual") return null;
   // The code that needs the unit reports why it cannot be read.
   const unit = await readUnit({ service }).catch(() => null);

@@ -21,6 +21,7 @@ import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkOptionErrors, checkVariables } from "./variables.ts";
 import { comparedVariables } from "./variable_differences.ts";
+import { checkPasswordExpiry } from "./password_expiry.ts";
 
 /** A check returns null if it does not apply. */
 type Checks<Facts> = Partial<
@@ -58,6 +59,11 @@ const serverChecks: Checks<LoggedIn> = {
   replica_skips_changes: ({ server }) => checkSkipSettings(server.facts),
   privilege_missing: ({ server }) =>
     checkFencePrivilege(server.facts) ?? passed("the agent's account has all privileges"),
+  password_expiry({ server: { expiries, facts } }) {
+    if (expiries === null) return null;
+    if (expiries.length === 0) return passed("the passwords of xenon's accounts do not expire");
+    return expiries.map((expiry) => checkPasswordExpiry(expiry, facts));
+  },
   server_unreachable({ config, reachable, server: { listenAddress } }) {
     const port = wrongPort(listenAddress, config.mysql.port);
     if (port !== null || reachable === null) return port;
@@ -79,9 +85,13 @@ const serverChecks: Checks<LoggedIn> = {
       fix: "install the complete MySQL package",
     },
   copy_tool: checkCopyTool,
-  rewind({ rewind }) {
+  rewind({ rewind, autoStart, supervisors }) {
     if (rewind === null) return null;
-    if (rewind.kind === "ready") return passed(`a rewind could run on ${rewind.binaryLog}`);
+    if (rewind.kind === "ready") {
+      // `unit_starts` or `other_supervisor` reports why it could not.
+      if (autoStart !== null || supervisors.length > 0) return null;
+      return passed(`a rewind could run on ${rewind.binaryLog}`);
+    }
     const impact = "after a crash as the primary this server may need a rebuild, because a " +
       "rewind could not run";
     if (rewind.kind === "elsewhere") {
@@ -202,12 +212,21 @@ const hostChecks: Checks<HostFacts> = {
     const message = `at shutdown, ${about} may stop before the agent has switched over`;
     return { message, fix: `add After=${about} to [Unit] (systemctl edit xenon)`, about };
   },
-  unit_starts({ autoStart, service }) {
+  unit_starts({ autoStart, service, supervisors }) {
     if (autoStart === null) {
-      return service ? passed("only the agent starts MySQL", service) : null;
+      return service && supervisors.length === 0
+        ? passed("only the agent starts MySQL", service)
+        : null;
     }
     return { message: autoStart.reason, fix: autoStart.remedy, about: service ?? "" };
   },
+  other_supervisor: ({ supervisors }) =>
+    supervisors.map(({ name, pid, remedy, isCertain }) => {
+      const action = isCertain ? "restarts mysqld" : "has started mysqld, and may restart it";
+      const message = `${name} (pid ${pid}) ${action} before the agent can rewind ` +
+        "unacknowledged transactions, so a former primary may need a rebuild";
+      return { severity: isCertain ? "warning" : "note", about: name, message, fix: remedy };
+    }),
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };
 

@@ -6,6 +6,8 @@ import type { Finding } from "../../base/schemas/checks.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { ListedAddress } from "../../base/config/ip_address.ts";
 import type { StopHookFacts } from "./stop_hook.ts";
+import type { PasswordExpiry } from "../../../mysql/accounts/expiry.ts";
+import type { Supervisor } from "../../../mysql/server/supervisor.ts";
 
 export interface HostFacts {
   readonly config: Config;
@@ -34,6 +36,8 @@ export interface HostFacts {
   readonly service: string | null;
   /** Set if that unit starts MySQL without the agent. */
   readonly autoStart: { readonly reason: string; readonly remedy: string } | null;
+  /** The other programs that start MySQL without the agent. */
+  readonly supervisors: readonly Supervisor[];
   /** Null if systemd does not run MySQL. */
   readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */
@@ -57,6 +61,8 @@ export type LoginFacts =
   | { readonly kind: "silent"; readonly reason: string };
 
 export interface ServerSettingFacts extends ServerInventory {
+  /** Null if the agent cannot read mysql.user. */
+  readonly expiries: readonly PasswordExpiry[] | null;
   /** The agent logs in over TCP to a localhost account, which needs name resolution. */
   readonly knownByName: boolean;
   /** The address that other hosts use; null if the node is on loopback. */

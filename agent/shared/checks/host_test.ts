@@ -229,3 +229,29 @@ Deno.test("a virtual IP must be covered by bind_address", () => {
     "0.0.0.0",
   ]);
 });
+
+Deno.test("no check says that a rewind could run while something else restarts mysqld", () => {
+  const rewind = { kind: "ready", binaryLog: "binlog.000001" } as const;
+  const supervisors = [{ name: "mysqld_safe", pid: 7, remedy: "end it", isCertain: true }];
+  const names = (changes: Partial<HostFacts>) =>
+    checkHost(hostWith({ rewind, ...changes })).map(({ name }) => name)
+      .filter((name) => ["rewind", "unit_starts", "other_supervisor"].includes(name));
+  assert.deepEqual(names({}), ["rewind", "unit_starts"]);
+  assert.deepEqual(names({ supervisors }), ["other_supervisor"]);
+  assert.deepEqual(names({ autoStart: { reason: "", remedy: "" } }), ["unit_starts"]);
+});
+
+Deno.test("authentication_policy is reported only if it affects the accounts that the agent creates", () => {
+  const warns = (policy: string, granted = ["AUTHENTICATION_POLICY_ADMIN"]) => {
+    const variables = new Map([["authentication_policy", policy]]);
+    const login = loginWith(serverWith({}, { variables, granted: new Set(granted) }));
+    return checkHost(hostWith({ login })).some(({ about, severity }) =>
+      about === "authentication_policy" && severity !== "good"
+    );
+  };
+  for (const policy of ["*,,", "*,*,*", "*:caching_sha2_password,authentication_webauthn,"]) {
+    assert.ok(!warns(policy), policy);
+  }
+  assert.ok(warns("*,*,*", []));
+  assert.ok(warns("authentication_ldap_simple,,"));
+});

@@ -57,10 +57,10 @@ export function isUnconfirmed({ target, login, failures }: Outcome): boolean {
   return failures > 0 && failures < needed;
 }
 
-/** `primary` is empty if unknown. `initConnect` is the local server's setting. */
+/** `primary` is empty if unknown. `initConnect` is the local server's setting, and `user` the agent's. */
 export function checkLogins(
   outcomes: readonly Outcome[],
-  { primary, initConnect }: { readonly primary: string; readonly initConnect: string },
+  { primary, initConnect, user }: Readonly<Record<"primary" | "initConnect" | "user", string>>,
 ): readonly Finding[] {
   const matters = ({ target, login }: Outcome) => {
     if (target.kind === "agent" || login.kind === "in") return true;
@@ -80,18 +80,18 @@ export function checkLogins(
     2 * atReplicas.filter((outcome) => failed.includes(outcome)).length <= atReplicas.length;
   return failed.map((outcome) =>
     tolerable && atReplicas.includes(outcome)
-      ? { ...findingOf(outcome), countsAt: Infinity }
-      : findingOf(outcome)
+      ? { ...findingOf(outcome, user), countsAt: Infinity }
+      : findingOf(outcome, user)
   );
 }
 
-function findingOf({ target: { kind, id }, login, since }: Outcome): Finding {
+function findingOf({ target: { kind, id }, login, since }: Outcome, user: string): Finding {
   if (login.kind === "in") return { name: "login_slow", ...slowLogin(login.greetingMs, id) };
   const { errorNumber } = login;
   const error = errorText(login);
   if (kind === "agent") {
     const message = `a new login of the agent to its MySQL fails (${error})`;
-    return { name: "agent_login_failed", message, fix: agentLoginFix(login) };
+    return { name: "agent_login_failed", message, fix: agentLoginFix(login, user) };
   }
   if (kind === "replica" || errorNumber === initConnectFailed) {
     const message = `MySQL on ${id} disconnects replicas because init_connect fails (${error})`;
@@ -139,11 +139,11 @@ export function unreachableFrom(others: readonly string[], id: string): Finding 
   };
 }
 
-function agentLoginFix({ reason, errorNumber, code }: Failed): string {
+function agentLoginFix({ reason, errorNumber, code }: Failed, user: string): string {
   if (reason === "timeout") return remedies.slowLogins();
   return wrongPassword.has(errorNumber) && code !== "ENOENT"
     ? "correct the account or mysql.passwd, which the agent rereads immediately"
-    : loginAdvice({ errno: errorNumber, code: code ?? "" });
+    : loginAdvice({ errno: errorNumber, code: code ?? "" }, user);
 }
 
 /** MySQL's error without the connection number, so that repeated failures have the same text. */
@@ -167,6 +167,7 @@ function fixOfError(node: string, login: Failed): string | undefined {
     1040: `raise max_connections on ${node}`,
     1129: `unblock this host with TRUNCATE TABLE performance_schema.host_cache on ${node}`,
     [initConnectFailed]: remedies.initConnect(node),
+    1862: `run xenon doctor on ${node}, which names the expired account and the fix`,
     3159: `give MySQL on ${node} a TLS certificate, or set require_secure_transport = OFF there`,
   }[errorNumber];
 }

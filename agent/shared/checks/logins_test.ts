@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import { checkLogins, isUnconfirmed, type LoginTarget, type Outcome, record } from "./logins.ts";
 
-const scene = { primary: "a", initConnect: "" };
+const scene = { user: "root", primary: "a", initConnect: "" };
 const well: LoginProbeResult = {
   kind: "in",
   serverUuid: "u",

@@ -2,7 +2,13 @@
 import type { OptionError } from "../../../mysql/server/option_files.ts";
 import { nearestName } from "../../base/config/nearest_name.ts";
 import { literal, polledValues } from "../../../mysql/variables/corrections.ts";
-import { assess, asSwitch, canonicalName, entryOf } from "../../../mysql/variables/table.ts";
+import {
+  assess,
+  asSwitch,
+  canonicalName,
+  entryOf,
+  problemWith,
+} from "../../../mysql/variables/table.ts";
 import { parseVariables, variableRefusal } from "../../../mysql/sql/cluster_variables.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import { has } from "../../../mysql/capabilities.ts";
@@ -74,7 +80,8 @@ function* ofTable(server: ServerSettingFacts): Recommendations {
     // An operator who relaxes sync_binlog on replicas accepts that a host crash makes them
     // uncertain. The agent raises a number of workers that was never set.
     const isMeant = name === "sync_binlog" && followerSets.has(name) ||
-      name.endsWith("_parallel_workers") && untouched.has(name);
+      name.endsWith("_parallel_workers") && untouched.has(name) ||
+      overridesPolicy(server, name, variables);
     const first = firstStep(name, server);
     yield {
       name,
@@ -86,6 +93,20 @@ function* ofTable(server: ServerSettingFacts): Recommendations {
       ...fix && { fix },
     };
   }
+}
+
+/**
+ * With AUTHENTICATION_POLICY_ADMIN, the agent may omit the second and third factor that
+ * authentication_policy requires. The first factor still selects the plugin of a new account.
+ */
+function overridesPolicy(
+  { granted }: ServerSettingFacts,
+  name: string,
+  values: ReadonlyMap<string, string>,
+): boolean {
+  if (name !== "authentication_policy" || !granted.has("AUTHENTICATION_POLICY_ADMIN")) return false;
+  const [firstFactor = ""] = values.get(name)?.split(",") ?? [];
+  return problemWith(name, firstFactor) === null;
 }
 
 /** What the operator must do before the variable can change; "" for nothing. */
@@ -154,6 +175,7 @@ function* ofNextStart(server: ServerSettingFacts, { written }: OptionFiles): Rec
   for (const { name, entry, problem } of assess(next)) {
     if (problem === null || reported.includes(name) || entry.class === "refused") continue;
     if (entry.severity === "note" || server.followerSets.has(name)) continue;
+    if (overridesPolicy(server, name, next)) continue;
     const isCorrected = entry.corrected !== undefined && entry.persisted === undefined;
     yield {
       name,
@@ -226,6 +248,12 @@ export function remedyFor(
   }
   if (ownLines.some((line) => line.name === name && isSameValue(line.value, value))) {
     return manual(`${ownFile} sets it, but a later option file overrides it: remove ${name} there`);
+  }
+  // A line that is added above the existing one would have no effect.
+  if (ownFile === null && present !== undefined) {
+    return manual(
+      `${before}replace its line with "${name} = ${value}" in ${file} or an included file`,
+    );
   }
   const fix = `${before}add "${name} = ${value}" to [mysqld] in ${ownFile ?? file}`;
   return {

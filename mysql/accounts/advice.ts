@@ -1,0 +1,14 @@
+/** Tells an operator how to change one of xenon's accounts, which super_read_only prevents on a replica. */
+
+/** Without IF EXISTS, the statement would stop the applier of a replica that lacks the account. */
+export function alterAccount(account: string, change: string): string {
+  return `ALTER USER IF EXISTS ${account} ${change}`;
+}
+
+/** A running agent would fence a replica whose super_read_only is off, and end the operator's session. */
+export function accountChangeAdvice(sql: string): string {
+  const local = `SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; ${sql}; ` +
+    "SET GLOBAL super_read_only = ON";
+  return `run "${sql}" on the primary; if no primary is writable or this replica does not ` +
+    `replicate, stop its agent, run "${local}" on it, and start the agent`;
+}

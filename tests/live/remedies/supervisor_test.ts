@@ -1,0 +1,51 @@
+/** doctor names the mysqld_safe of a real server, and its advice leaves that server running. */
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
+import { readHostFacts } from "../../../agent/features/checks/read_host_facts.ts";
+import { checkHost } from "../../../agent/shared/checks/host.ts";
+import { connectAsRoot, runStatements } from "../../../lab/sandbox.ts";
+import { waitFor } from "../../../lab/wait.ts";
+import { startDetached } from "../../../lib/process.ts";
+import { signalServer } from "../../../mysql/server/server.ts";
+import { livingProcess } from "../../../mysql/server/server_process.ts";
+import { configOf } from "../../fakes/host_facts.ts";
+import { LabServer } from "../support/lab.ts";
+import { testWithSeries } from "../support/series.ts";
+
+await testWithSeries(
+  "doctor names mysqld_safe",
+  { series: ["8.0"] },
+  async (_test, [mysqld = ""]) => {
+    await using lab = await LabServer.start(1, [], mysqld);
+    const { socket, port, myCnfPath, errorLog, server } = lab.sandbox;
+    const config = configOf(`[mysql]\nsocket = "${socket}"\nport = ${port}\n`);
+    const check = async () =>
+      checkHost(await readHostFacts(config)).filter(({ name }) =>
+        ["rewind", "other_supervisor"].includes(name)
+      );
+    assert.deepEqual((await check()).map(({ severity }) => severity), ["good"]);
+
+    await server.shutdown({ termMs: 60_000 });
+    const programs = dirname(mysqld);
+    const command = [
+      `${programs}/mysqld_safe`,
+      `--defaults-file=${myCnfPath}`,
+      `--ledir=${programs}`,
+    ];
+    const wrapper = livingProcess(await startDetached(command, { outputFile: errorLog }));
+    assert.ok(wrapper);
+    try {
+      await waitFor(
+        () => runStatements(connectAsRoot(lab.sandbox), "SELECT 1").catch(() => null),
+        () => server.whyItDied(),
+      );
+      const findings = await check();
+      assert.deepEqual(findings.map(({ about }) => about), ["mysqld_safe"]);
+      assert.ok(findings[0]?.fix?.includes(`"kill -KILL ${wrapper.pid}"`));
+    } finally {
+      signalServer(wrapper, "SIGKILL");
+    }
+    await server.waitGone(wrapper, 60_000);
+    assert.deepEqual((await check()).map(({ severity }) => severity), ["good"]);
+  },
+);
