@@ -176,7 +176,7 @@ export const parsePort = integerBetween(1, 65_535);
 export function serverOptions<Options extends OptionValues>(line: Command<[], Options>) {
   return line.option("--mysql-port <port>", "Port of the local MySQL", parsePort, 3306)
     .option("--mysql-socket <path>", "MySQL socket, used instead of the port")
-    .option("--mysql-admin <name>", "The agent's MySQL account", "root")
+    .option("--mysql-admin <name>", `The agent's MySQL account (default: "root")`)
     .option("--mysql-passwd-file <file>", "File with that account's password, mode 0600")
     .option("--mysqld <file>", "Path of mysqld, if it is not below /usr")
     .option("--service <name>", "systemd unit of MySQL; detected by default")

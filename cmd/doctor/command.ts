@@ -160,10 +160,10 @@ export async function applyFixes(
   const hook = stopHook !== null && configPath !== null && lacksStopHook(stopHook, configPath)
     ? { unit: stopHook.unit, configPath }
     : null;
-  if (fixes.length === 0 && hook === null) return false;
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
-  const lines = fixes.filter((fix) => fix.kind === "line");
+  const lines = ownFile === null ? [] : fixes.filter((fix) => fix.kind === "line");
   const statements = fixes.flatMap((fix) => fix.kind === "statement" ? [fix.sql] : []);
+  if (lines.length + statements.length === 0 && hook === null) return false;
   if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
   for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
   if (statements.length > 0) env.report("Statements for the running MySQL:");

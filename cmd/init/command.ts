@@ -111,6 +111,11 @@ async function writeConfig(
   const restored = await readRestored(env, path);
   if (restored !== null) {
     env.report(`Using the login, repository and settings in ${restoredPath(path)}`);
+    if (options.mysqlAdmin !== undefined && options.mysqlPasswdFile === undefined) {
+      env.report(
+        "Warning: ignoring --mysql-admin, which needs --mysql-passwd-file after a restore",
+      );
+    }
     const { "replication.user": user } = restored.settings;
     options = {
       ...user !== undefined && { repluser: String(user) },

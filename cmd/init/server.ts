@@ -7,7 +7,7 @@ import { resolvePath } from "../lookup.ts";
 /** The options of `xenon init` that describe the server. */
 interface ServerOptions {
   readonly mysqlPort: number;
-  readonly mysqlAdmin: string;
+  readonly mysqlAdmin?: string;
   readonly mysqlSocket?: string;
   readonly mysqlPasswdFile?: string | undefined;
   readonly mysqld?: string;
@@ -29,6 +29,7 @@ interface Ports {
   readonly env: Environment;
 }
 
+const defaultAdmin = "root";
 const triesMax = 5;
 
 export async function describeServer(request: ServerOptions, ports: Ports): Promise<Detected> {
@@ -43,7 +44,7 @@ export async function describeServer(request: ServerOptions, ports: Ports): Prom
     (isUsual && await setup.configuredSocket?.(request.defaultsFile) || null);
   const login = await tryLogin(request, { socket, port }, ports);
   const settings = Object.entries({
-    "mysql.admin": request.mysqlAdmin,
+    "mysql.admin": request.mysqlAdmin ?? defaultAdmin,
     "mysql.port": port,
     "mysql.socket": socket,
     "mysql.mysqld": request.mysqld ?? found?.mysqld ?? null,
@@ -78,7 +79,7 @@ async function confirmUnit(service: string | null, setup: Setup): Promise<string
 
 /** Tries an empty password first, because root often needs none on the socket. */
 async function tryLogin(
-  { mysqlAdmin: user, mysqlPasswdFile: path }: ServerOptions,
+  { mysqlAdmin: user = defaultAdmin, mysqlPasswdFile: path }: ServerOptions,
   location: MysqlLocation,
   { setup, env }: Ports,
 ): Promise<Detected> {

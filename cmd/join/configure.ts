@@ -15,18 +15,19 @@ import {
   redeemToken,
   TokenRefused,
 } from "../../agent/shared/join/exchange.ts";
-import { quoteAccount, quoteString } from "../../mysql/sql/quote.ts";
+import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
 import { CommandError } from "../exit.ts";
 import { tolerateCarrierLoss } from "../init/carrier.ts";
 import { describeServer, loginError } from "../init/server.ts";
 import type { CommandContext, SecretSource, Setup } from "../ports.ts";
-import { doctor } from "../real/doctor.ts";
 import { CERTIFICATE_DAYS, writeCertificate } from "../tls/certificates.ts";
 import type { Host } from "./host.ts";
-import type { JoinRequest } from "./options.ts";
+import { type JoinRequest, loginOptions } from "./options.ts";
 import type { Progress } from "./progress.ts";
-import { readDetailedConfig } from "../lookup.ts";
+import { readConfig, readDetailedConfig } from "../lookup.ts";
+import { connectAsAgent } from "../../agent/features/server/database.ts";
+import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
 
 interface Configuring extends CommandContext {
   /** Of the configuration file. */
@@ -38,6 +39,7 @@ interface Configuring extends CommandContext {
 
 type Settings = Record<string, TomlValue>;
 
+const statementMs = 10_000;
 const sameToken = "repeat xenon join with the same token";
 /** A new certificate is valid from a day earlier. */
 const clockDifferenceMsMax = 23 * 3_600_000;
@@ -181,12 +183,26 @@ async function withServer(shared: Settings, context: Configuring): Promise<Setti
   const quiet = { env, setup: { ...context.setup, interactive: false } };
   const login = { mysqlAdmin: String(admin), mysqlPasswdFile: file?.toString() };
   const common = await describeServer({ ...request, ...login }, quiet);
-  if (common.loggedIn) return { ...others, ...common.settings };
+  if (common.loggedIn) {
+    const { mysqlAdmin = admin } = request;
+    const ignored = loginOptions(request);
+    const reason = `this server accepts the cluster's account "${admin}", which the agent will use`;
+    if (mysqlAdmin !== admin) env.report(`Warning: ignoring ${ignored}, because ${reason}`);
+    else if (ignored !== "") env.report(`There is no need for ${ignored}, because ${reason}`);
+    return { ...others, ...common.settings };
+  }
   // The unit is used without a question, as it is with the cluster's login.
   const own = await describeServer({ ...request, invite: [] }, context);
   if (!own.loggedIn) throw loginError(own, sameToken);
   if (file !== undefined) {
     await progress.update({ login: { user: String(admin), file: String(file) } });
+  } else if (own.settings["mysql.admin"] !== admin) {
+    env.report(
+      `Warning: the cluster uses the account "${admin}", and a copy of the data replaces this ` +
+        `server's accounts: make sure that "${
+          own.settings["mysql.admin"]
+        }" exists on the primary too`,
+    );
   }
   return { ...others, ...own.settings };
 }
@@ -201,13 +217,6 @@ export async function useClusterLogin(host: Host, progress: Progress): Promise<v
   if (login === undefined) return;
   const account = quoteAccount(login.user, "localhost");
   const password = await env.readSecret({ kind: "file", path: login.file }, "mysql.passwd-file");
-  await doctor.execute(settings, [
-    "SET sql_log_bin = 0",
-    "SET GLOBAL super_read_only = OFF",
-    `CREATE USER IF NOT EXISTS ${account} IDENTIFIED BY ${quoteString(password)}`,
-    `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`,
-    `ALTER USER ${account} IDENTIFIED BY ${quoteString(password)}`,
-  ]);
   const kept = new RunningConfig(readDetailedConfig(found)).given().filter(([key]) =>
     key !== "mysql.passwd"
   );
@@ -216,9 +225,25 @@ export async function useClusterLogin(host: Host, progress: Progress): Promise<v
     "mysql.admin": login.user,
     "mysql.passwd-file": login.file,
   });
+  try {
+    await using connection = await connectAsAgent(settings, {});
+    const query = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
+    await setUpAdministrator(query, login.user, password);
+    // The old login stays in the configuration unless the new one works.
+    const trial = await connectAsAgent(readConfig({ ...found, text }), {});
+    await trial.close();
+  } catch (cause) {
+    throw new CommandError(`Cannot set up the cluster's account ${account} on this host`, {
+      cause,
+      next: "correct that, and repeat xenon join",
+    });
+  }
   await services.writePrivate(found.path, text, { replace: true });
   await progress.update({ login: undefined });
   env.report(`Set up ${account} in MySQL with the password that the cluster uses`);
+  if (settings.mysql.admin !== login.user) {
+    env.report(`The agent uses that account instead of "${settings.mysql.admin}"`);
+  }
 }
 
 function render(settings: Settings): string {

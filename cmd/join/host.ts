@@ -5,7 +5,6 @@ import { callPeer } from "../../agent/base/schemas/calls.ts";
 import { featureRefusal } from "../../agent/base/schemas/features.ts";
 import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
-import { sha256 } from "../../agent/base/credentials/hashes.ts";
 import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
 import { changeUnit, readUnit } from "../../mysql/server/server_service.ts";
 import { applyFixes } from "../doctor/command.ts";
@@ -15,8 +14,8 @@ import { readRestored, restoredPath } from "../init/restored.ts";
 import { compare, parse } from "../../mysql/gtid.ts";
 import { findConfig, readConfig } from "../lookup.ts";
 import type { Cluster, CommandContext, CommonOptions, FoundConfig } from "../ports.ts";
-import { doctor } from "../real/doctor.ts";
 import { type Gathered, statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { checkNewServer, needsRestart } from "./new_server.ts";
 
 export interface Host extends CommandContext {
   readonly found: FoundConfig;
@@ -61,38 +60,47 @@ interface Preparation {
   readonly isRestored?: boolean;
   /** The `server_id`s of the other hosts. */
   readonly takenIds?: readonly number[];
+  /** The current MySQL account is about to be replaced by that of the cluster. */
+  readonly replacesLogin?: boolean;
 }
 
 /** Changes no server that is in use. Throws if doctor finds an error. */
 export async function prepareHost(host: Host, how: Preparation = {}): Promise<void> {
   const { env, found, settings } = host;
-  const node = await readNodeReplication(settings);
+  const { takenIds = [] } = how;
+  const doctor = await host.services.openDoctor();
+  const node = await (doctor.replication ?? readNodeReplication)(settings);
   const isNew = node.server !== null &&
     (isUnused(node.server) || how.discardData === true || how.isRestored === true);
   let facts = await doctor.readHost(settings);
-  const fixes = isNew ? [...uniqueServerId(node, how), ...checkHost(facts)] : [];
+  const fixes = isNew ? checkNewServer(facts, takenIds) : [];
   const checked = { facts, findings: lastForEach(fixes), configPath: found.path };
-  await applyFixes(checked, { yes: true }, { ...host, doctor });
-  if (facts.service !== null && fixes.some(({ restart }) => restart)) {
+  const isChanged = await applyFixes(checked, { yes: true }, { ...host, doctor });
+  if (facts.service !== null && needsRestart(facts, fixes)) {
     env.report("Restarting MySQL with these settings");
     await changeUnit({ service: facts.service }, ["restart"]);
   }
-  if (isNew) facts = await doctor.readHost(settings);
-  const findings = isNew ? checkHost(facts) : observedFindings(checkHost(facts), node);
+  if (isNew || isChanged) facts = await doctor.readHost(settings);
+  const findings = isNew
+    ? checkNewServer(facts, takenIds)
+    : observedFindings(checkHost(facts), node);
   const files = await host.services.checkFiles(found);
   const errors = [...files.problems];
-  for (const finding of findings.filter(({ name }) => name !== "unit_starts")) {
+  const fixedLater = how.replacesLogin ? ["unit_starts", "password_expiry"] : ["unit_starts"];
+  let next = "correct them, and repeat the command";
+  for (const finding of findings.filter(({ name }) => !fixedLater.includes(name))) {
     const { severity } = toJson(finding);
     // Adoption decides which settings a running server may keep.
     if (severity === "error" && (isNew || finding.name !== "setting")) {
       errors.push(describe(finding));
+      if (finding.restart) next = "correct them, restart MySQL, and repeat the command";
     } else if (["error", "warning"].includes(severity)) env.report(`Warning: ${describe(finding)}`);
   }
   for (const warning of files.warnings) env.report(`Warning: ${warning}`);
   if (errors.length === 0) return;
   throw new CommandError("This host is not ready, for the reasons above", {
     details: errors.map((error) => `- ${error}`),
-    next: "correct them, and repeat the command",
+    next,
   });
 }
 
@@ -106,6 +114,7 @@ export async function prepareFirstHost(host: Host): Promise<void> {
     compare(parse(server.gtidExecuted), parse(restored.gtids)) === "equal" && server.readOnly;
   await prepareHost(host, { isRestored });
   if (isRestored) {
+    const doctor = await host.services.openDoctor();
     await doctor.execute(settings, [
       "/*!80011 RESET PERSIST IF EXISTS super_read_only */",
       "SET GLOBAL read_only = OFF",
@@ -115,14 +124,6 @@ export async function prepareFirstHost(host: Host): Promise<void> {
     );
   }
   await Deno.remove(restoredPath(found.path));
-}
-
-/** doctor derives a `server_id` only from an IPv4 address, and only if no option file sets one. */
-function uniqueServerId({ id, server }: NodeReplication, how: Preparation): readonly Finding[] {
-  if (![0, 1, ...how.takenIds ?? []].includes(server?.serverId ?? 0)) return [];
-  const value = String(parseInt(sha256(id).slice(0, 8), 16));
-  const autoFix = { kind: "line", name: "server_id", value } as const;
-  return [{ name: "setting", about: "server_id", message: "", restart: true, autoFix }];
 }
 
 /** One automatic fix for each variable. */

@@ -51,3 +51,11 @@ export function joinOptions(line: CommandLine) {
 }
 
 export type JoinRequest = OptionsOf<typeof joinOptions>;
+
+/** The given options that select a MySQL account, for messages; empty if there are none. */
+export function loginOptions({ mysqlAdmin, mysqlPasswdFile }: JoinRequest): string {
+  return [
+    ...mysqlAdmin === undefined ? [] : ["--mysql-admin"],
+    ...mysqlPasswdFile === undefined ? [] : ["--mysql-passwd-file"],
+  ].join(" and ");
+}

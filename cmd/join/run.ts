@@ -32,7 +32,7 @@ import {
   planReplacement,
   vacateAddress,
 } from "./membership.ts";
-import type { JoinRequest } from "./options.ts";
+import { type JoinRequest, loginOptions } from "./options.ts";
 import { Progress, startOver } from "./progress.ts";
 import { offerVariables } from "./variables.ts";
 
@@ -89,6 +89,13 @@ async function open(context: CommandContext, request: JoinRequest): Promise<Join
   if (!configured) {
     await configureHost({ ...context, path, request, progress, setup });
   }
+  const ignored = loginOptions(request);
+  if (ignored !== "" && (configured || request.witness)) {
+    const reason = configured
+      ? `${path} exists, and its [mysql] section applies`
+      : "a witness has no MySQL";
+    context.env.report(`Warning: ignoring ${ignored}, because ${reason}`);
+  }
   const host = await openHost({ ...context, config: path });
   const isMember = (await host.cluster.members?.())?.members.includes(host.cluster.local);
   if (isMember || progress.state.contacts !== undefined) return { ...host, request, progress };
@@ -142,8 +149,9 @@ async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<voi
     });
   }
   const takenIds = others.flatMap(({ server }) => server?.serverId ?? []);
-  await prepareHost(joining, { discardData, takenIds });
-  if (copies || isEmptyServer(own)) await useClusterLogin(joining, progress);
+  const replacesLogin = progress.state.login !== undefined && (copies || isEmptyServer(own));
+  await prepareHost(joining, { discardData, takenIds, replacesLogin });
+  if (replacesLogin) await useClusterLogin(joining, progress);
   await vacateAddress(joining, { nodes, view });
   await progress.update({ prepared: true, copyAfter: copies ? env.date() : undefined });
 }

@@ -1,0 +1,33 @@
+/** Gives a server that no agent manages yet the account of the cluster that it joins. */
+import { DatabaseError, secretReason } from "../client/client_error.ts";
+import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
+import { readReplicationState } from "../replication/state.ts";
+import type { Query } from "../sql/rows.ts";
+import { createAdministrator } from "./own_accounts.ts";
+
+/** Writes no transaction, and leaves super_read_only as it was. `query` must use one session. */
+export async function setUpAdministrator(
+  query: Query,
+  user: string,
+  password: string,
+): Promise<void> {
+  const { superReadOnly, channels } = await readReplicationState(query);
+  // Turning super_read_only on again would wait for whatever the applier has begun by then.
+  if (superReadOnly && channels.some(({ applier }) => applier === "running")) {
+    throw new Error(
+      "the server is a read-only replica whose applier is running; " +
+        "run STOP REPLICA on it (STOP SLAVE before MySQL 8.0.22)",
+    );
+  }
+  await query(disableBinaryLog.sql);
+  if (superReadOnly) await query(superReadOnlyOff.sql);
+  try {
+    for (const { sql, secret } of createAdministrator(user, password)) {
+      await query(sql).catch((error) => {
+        throw secret && error instanceof DatabaseError ? new Error(secretReason(error)) : error;
+      });
+    }
+  } finally {
+    if (superReadOnly) await query(superReadOnlyOn.sql);
+  }
+}
