@@ -194,14 +194,13 @@ async function withServer(shared: Settings, context: Configuring): Promise<Setti
   // The unit is used without a question, as it is with the cluster's login.
   const own = await describeServer({ ...request, invite: [] }, context);
   if (!own.loggedIn) throw loginError(own, sameToken);
+  const ownAdmin = own.settings["mysql.admin"];
   if (file !== undefined) {
     await progress.update({ login: { user: String(admin), file: String(file) } });
-  } else if (own.settings["mysql.admin"] !== admin) {
+  } else if (ownAdmin !== admin) {
     env.report(
       `Warning: the cluster uses the account "${admin}", and a copy of the data replaces this ` +
-        `server's accounts: make sure that "${
-          own.settings["mysql.admin"]
-        }" exists on the primary too`,
+        `server's accounts: make sure that "${ownAdmin}" exists on the primary too`,
     );
   }
   return { ...others, ...own.settings };

@@ -4,6 +4,9 @@ import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/st
 import { readReplicationState } from "../replication/state.ts";
 import type { Query } from "../sql/rows.ts";
 import { createAdministrator } from "./own_accounts.ts";
+import { dialectOf } from "../sql/dialect.ts";
+import { quoteString } from "../sql/quote.ts";
+import { readVersion } from "../version.ts";
 
 /** Writes no transaction, and leaves super_read_only as it was. `query` must use one session. */
 export async function setUpAdministrator(
@@ -12,12 +15,12 @@ export async function setUpAdministrator(
   password: string,
 ): Promise<void> {
   const { superReadOnly, channels } = await readReplicationState(query);
+  const applying = channels.filter(({ applier }) => applier === "running");
   // Turning super_read_only on again would wait for whatever the applier has begun by then.
-  if (superReadOnly && channels.some(({ applier }) => applier === "running")) {
-    throw new Error(
-      "the server is a read-only replica whose applier is running; " +
-        "run STOP REPLICA on it (STOP SLAVE before MySQL 8.0.22)",
-    );
+  if (superReadOnly && applying.length > 0) {
+    const { stopReplica } = dialectOf(await readVersion(query));
+    const stops = applying.map(({ name }) => stopReplica.replace("''", () => quoteString(name)));
+    throw new Error(`the applier of this read-only replica is running: run "${stops.join("; ")}"`);
   }
   await query(disableBinaryLog.sql);
   if (superReadOnly) await query(superReadOnlyOff.sql);

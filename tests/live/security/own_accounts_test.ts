@@ -45,8 +45,9 @@ Deno.test("xenon's accounts under a password policy", async (test) => {
     const replica = isRenamed ? "REPLICA" : "SLAVE";
     await query(`CHANGE ${change}_HOST = '127.0.0.1'`);
     await query(`START ${replica} SQL_THREAD`);
-    await assert.rejects(setUpAdministrator(query, "dba", password), /run STOP REPLICA/);
-    await query(`STOP ${replica}`);
+    const stop = `STOP ${replica} FOR CHANNEL ''`;
+    await assert.rejects(setUpAdministrator(query, "dba", password), new RegExp(`run "${stop}"`));
+    await query(stop);
     await setUpAdministrator(query, "dba", password);
   });
   await openForWrites(lab.sandbox);
