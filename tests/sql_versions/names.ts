@@ -27,7 +27,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     func time_zone_name
     user_variables_by_thread table_handles external_lock`),
   ...list(`
-    expire hex never password password_expired ssl_type
+    expire hex never password password_expired timestampdiff date_format ssl_type
     account_locked attr_name attr_value authentication_string channel channel_name character_set_client
     collation_connection command end_event_id event_name event_schema execute_at extent_size file_id file_size
     id info last_altered last_error_message last_error_number lock_type name nesting_event_level object_type
