@@ -8,6 +8,7 @@ import * as v from "valibot";
 import { offerSchema } from "../../../backup/clone/offer.ts";
 import { settingsSchema as fixedSettingsSchema } from "../../../backup/fixed_settings.ts";
 import { inventorySchema } from "../../../backup/inventory.ts";
+import { targetsParams, targetsSchema } from "../../../backup/recovery/table_names.ts";
 import * as adoption from "./adoption.ts";
 import * as release from "./release.ts";
 import * as restart from "./restart.ts";
@@ -208,6 +209,7 @@ export const methods = {
   "copy.settings": internal(none, fixedSettingsSchema),
   "copy.inventory": internal(none, inventorySchema),
   "copy.tables": internal(none, v.object({ packed: v.string() })),
+  "copy.targets": internal(targetsParams, targetsSchema),
   "copy.position": internal(
     v.object({ bound: v.exactOptional(v.boolean()) }),
     v.object({ executed: v.string(), owned: v.string(), bound: v.exactOptional(v.string()) }),
