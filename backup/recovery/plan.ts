@@ -116,7 +116,10 @@ export async function planRestore(
     transactions: Number(count(wanted)),
     logBytes,
     ...await edgesOf(repository, lineage, gtids),
-    warnings: warningsOf({ catalog, lineage }, { ...route, gtids }, request),
+    warnings: [
+      ...repository.markerProblem === null ? [] : [repository.markerProblem],
+      ...warningsOf({ catalog, lineage }, { ...route, gtids }, request),
+    ],
   };
 }
 

@@ -18,8 +18,12 @@ export class DirectoryStore implements Store {
     }
     const path = `${this.root}/${key}`;
     await makeDirectory(directoryPart(path));
+    // Root may write a lost marker again for agents that run as another user.
+    const owner = key === markerKey && Deno.uid() === 0
+      ? await unlessMissing(Deno.stat(`${this.root}/catalog`))
+      : null;
     try {
-      await writeAtomically(path, content, { replace: !ifAbsent });
+      await writeAtomically(path, content, { replace: !ifAbsent, ...owner && { owner } });
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.AlreadyExists) return false;

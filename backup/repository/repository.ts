@@ -7,16 +7,25 @@ import { type Encrypted, keysNeeded } from "./catalog.ts";
 import { DirectoryStore } from "./directory_store.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import {
+  backupSchema,
   DamagedObject,
   decodeRecord,
   encodeRecord,
   formatVersion,
+  keys,
   type Marker,
-  markerSchema,
   padded,
   type Part,
   WrongChecksum,
 } from "./records.ts";
+import {
+  createMarker,
+  deriveMarker,
+  firstRecord,
+  LostMarker,
+  NoRepository,
+  readMarker,
+} from "./marker.ts";
 import { S3Store } from "./s3_store.ts";
 import { describeLocation, type RepositorySettings } from "./settings.ts";
 import { type Bytes, markerKey, type Store } from "./store.ts";
@@ -34,10 +43,6 @@ import {
 } from "./streams.ts";
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { messageOf } from "../../lib/text.ts";
-
-export class NoRepository extends Error {
-  override readonly name = "NoRepository";
-}
 
 const partBytesMax = 16 * 2 ** 20;
 const partsInFlight = 3;
@@ -61,6 +66,8 @@ export class Repository {
   readonly recipients: readonly string[];
   /** The public keys of data whose record names none. */
   readonly firstRecipients: readonly string[];
+  /** Why repository.json could not be read at the opening, with the remedy; otherwise null. */
+  readonly markerProblem: string | null;
   readonly #settings: RepositorySettings;
   readonly #signal: AbortSignal | undefined;
   #marker: Marker;
@@ -68,7 +75,9 @@ export class Repository {
 
   private constructor(
     settings: RepositorySettings,
-    { store, marker, keyFile }: Pick<Repository, "store" | "keyFile"> & { readonly marker: Marker },
+    { store, marker, keyFile, markerProblem }:
+      & Pick<Repository, "store" | "keyFile" | "markerProblem">
+      & { readonly marker: Marker },
     signal?: AbortSignal,
   ) {
     this.store = store;
@@ -76,6 +85,7 @@ export class Repository {
     this.location = describeLocation(settings.location);
     this.#settings = settings;
     this.#marker = marker;
+    this.markerProblem = markerProblem;
     this.keyFile = keyFile;
     this.recipients = keyFile?.recipients ?? [];
     this.firstRecipients = marker.recipient?.split("\n") ?? [];
@@ -83,8 +93,10 @@ export class Repository {
   }
 
   static async open(settings: RepositorySettings, options: {
-    /** Initialises a location that has no repository yet. */
+    /** Initialises a location that has no repository yet, and writes a lost repository.json again. */
     readonly create?: boolean;
+    /** For callers that add no data: accepts a repository that has lost its repository.json. */
+    readonly withoutMarker?: boolean;
     /** For callers that have no key and read only the catalog, which is not encrypted. */
     readonly catalogOnly?: boolean;
     /** Retries a failed S3 request for about two minutes instead of one second. */
@@ -98,10 +110,17 @@ export class Repository {
     const name = describeLocation(location);
     const keyFile = path === null || options.catalogOnly ? null : await KeyFile.read(path);
     const recipient = keyFile?.recipients.join("\n") ?? null;
-    let content = await store.get(markerKey);
-    if (content === null && options.create) content = await create(store, recipient);
-    if (content === null) throw noRepository(name);
-    const marker = decodeMarker(content, name);
+    let marker = await readMarker(store, name);
+    if (marker instanceof NoRepository && options.create) {
+      await createMarker(store, recipient);
+      marker = await readMarker(store, name);
+    }
+    const markerProblem = marker instanceof LostMarker ? marker.message : null;
+    if (markerProblem !== null && (options.create || options.withoutMarker)) {
+      const ownKeys = async () => path === null ? [] : (await KeyFile.read(path)).recipients;
+      marker = await deriveMarker(store, name, ownKeys);
+    }
+    if (marker instanceof Error) throw marker;
     if (!options.catalogOnly && (marker.recipient === null) !== (keyFile === null)) {
       throw new Error(
         marker.recipient === null
@@ -109,7 +128,24 @@ export class Repository {
           : `${name} is encrypted: set key-file to a file with the keys that xenon backup list names`,
       );
     }
-    return new Repository(settings, { store, marker, keyFile }, options.signal);
+    const opened = new Repository(
+      settings,
+      { store, marker, keyFile, markerProblem },
+      options.signal,
+    );
+    if (markerProblem !== null && options.create) await opened.rewriteMarker();
+    return opened;
+  }
+
+  /** Stores the derived repository.json, unless that would record a key that does not decrypt the data. */
+  async rewriteMarker(): Promise<void> {
+    const backup = await firstRecord(this.store, "backups", backupSchema);
+    if (this.firstRecipients.length > 0 && backup !== null && backup.recipients === undefined) {
+      const key = this.partKey(keys.backupData(backup), 0);
+      const content = await this.store.get(key);
+      if (content !== null) await this.assertDecrypts(key, content);
+    }
+    await this.write(markerKey, this.#marker);
   }
 
   get format(): number {
@@ -220,9 +256,12 @@ export class Repository {
       : inParts(decompress(throughPrograms(decrypt, stored)), reusedBlocks.bytes);
   }
 
-  /** Throws if the repository was emptied or unmounted since it was opened. */
+  /** Throws if the repository was emptied, unmounted or replaced since it was opened. */
   async assertPresent(): Promise<void> {
-    if (await this.store.get(markerKey) === null) throw noRepository(this.location);
+    const marker = await readMarker(this.store, this.location);
+    if (marker instanceof Error) throw marker;
+    if (marker.id === this.id) return;
+    throw new Error(`${this.location} has a new ${markerKey}, and is opened again`);
   }
 
   #decrypt(): readonly Command[] {
@@ -289,34 +328,6 @@ export class Repository {
 /** Runs on another thread, because this one computes the checksums of a backup's files. */
 async function checksumOf(part: Bytes): Promise<string> {
   return new Uint8Array(await crypto.subtle.digest("SHA-256", part)).toHex();
-}
-
-function noRepository(location: string): NoRepository {
-  return new NoRepository(
-    `${location} has no ${markerKey}: check the address, and that a shared directory is mounted; ` +
-      "a new repository appears a few seconds after it is configured on the primary",
-  );
-}
-
-async function create(store: Store, recipient: string | null): Promise<Bytes | null> {
-  for await (const { key } of store.list("catalog/")) {
-    throw new DamagedObject(markerKey, `is missing although ${key} exists: use a new location`);
-  }
-  // Other members may still run xenon 0.3.0. Maintenance upgrades the format once none does.
-  const marker: Marker = { format: 1, id: crypto.randomUUID(), recipient };
-  await store.put(markerKey, encodeRecord(marker), { ifAbsent: true });
-  return await store.get(markerKey);
-}
-
-function decodeMarker(content: Bytes, location: string): Marker {
-  // The version is read first, because a later format may change everything else.
-  const format = Number(/"format":\s*(\d+)/.exec(new TextDecoder().decode(content))?.[1]);
-  if (format > formatVersion) {
-    throw new Error(
-      `${location} has format ${format} and this xenon reads format ${formatVersion}: upgrade xenon`,
-    );
-  }
-  return decodeRecord(markerSchema, markerKey, content);
 }
 
 /** Names the keys and not their file, which may be replaced at any time. */

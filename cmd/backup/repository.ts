@@ -27,7 +27,8 @@ import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { formatBytes } from "../jobs.ts";
 import type { Output } from "../output/formats.ts";
-import type { CommandContext } from "../ports.ts";
+import { markerKey } from "../../backup/repository/store.ts";
+import type { CommandContext, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
@@ -40,7 +41,11 @@ const progressEveryMs = 5_000;
 
 export async function list(context: CommandContext, flags: RepositoryFlags): Promise<Output> {
   const config = await optionalConfig(context);
-  const repository = await Repository.open(settingsFor(flags, config), { catalogOnly: true });
+  const repository = await Repository.open(settingsFor(flags, config), {
+    catalogOnly: true,
+    withoutMarker: true,
+  });
+  reportMarker(context, repository);
   const { catalog, damage } = await checkedCatalog(repository);
   const { location } = repository;
   const status = config === null ? null : await statusOfAgent(context);
@@ -53,13 +58,19 @@ export async function list(context: CommandContext, flags: RepositoryFlags): Pro
 }
 
 export async function find(context: CommandContext, options: FindOptions): Promise<Output> {
-  const repository = await Repository.open(settingsFor(options, await optionalConfig(context)));
+  const settings = settingsFor(options, await optionalConfig(context));
+  const repository = await Repository.open(settings, { withoutMarker: true });
+  reportMarker(context, repository);
   const { catalog } = await checkedCatalog(repository);
   const segments = catalog.segments.toSorted((a, b) =>
     a.history - b.history || (a.name < b.name ? -1 : 1)
   );
   const found = await findTransactions(repository, segments, searchOf(options, context));
   return findOutput(found, options.limit);
+}
+
+function reportMarker({ env }: CommandContext, { markerProblem }: Repository): void {
+  if (markerProblem !== null) env.report(`Warning: ${markerProblem}`);
 }
 
 async function checkedCatalog(repository: Repository) {
@@ -120,11 +131,15 @@ export async function claim(
 export async function verify(context: CommandContext, flags: RepositoryFlags): Promise<Outcome> {
   const settings = settingsFor(flags, await optionalConfig(context));
   using screen = await context.services.openScreen();
-  const repository = await Repository.open(settings).catch(async (error) => {
-    const opened = await Repository.open(settings, { catalogOnly: true });
-    screen.line(`The keys are not checked. ${messageOf(error)}`);
-    return opened;
-  });
+  const repository = await Repository.open(settings, { withoutMarker: true }).catch(
+    async (error) => {
+      const opened = await Repository.open(settings, { catalogOnly: true, withoutMarker: true });
+      screen.line(`The keys are not checked. ${messageOf(error)}`);
+      return opened;
+    },
+  );
+  // First, because archiving waits for it and the verification may take hours.
+  const hasMarker = await repairMarker(repository, screen);
   const catalog = await new CatalogReader(repository).read({ useIndex: false });
   const items = [...catalog.backups, ...catalog.segments];
   const total = items.reduce(
@@ -144,6 +159,11 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   }
   if (damaged === 0) {
     if (repository.keyFile !== null) repository.assertKeysFor(items);
+    if (!hasMarker) {
+      throw new CommandError(`All objects except ${markerKey} are intact`, {
+        next: "repeat the command with write access to the repository",
+      });
+    }
     return success(
       `Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`,
     );
@@ -151,6 +171,19 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
     next: "take a new backup with xenon backup now",
   });
+}
+
+/** False if the repository still has no usable marker. */
+async function repairMarker(repository: Repository, screen: Screen): Promise<boolean> {
+  if (repository.markerProblem === null) return true;
+  try {
+    await repository.rewriteMarker();
+    screen.line(`Wrote ${markerKey} again, which was missing or damaged`);
+    return true;
+  } catch (error) {
+    screen.line(`Cannot write ${markerKey} again: ${messageOf(error)}`);
+    return false;
+  }
 }
 
 interface Listing {

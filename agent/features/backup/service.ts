@@ -176,8 +176,10 @@ export class BackupService implements AsyncDisposable {
     if (own === null) await this.#copyStatus(settings);
     else soon = await (this.#leadership ??= this.#lead(key, settings)).archive.round(own);
     this.#report();
-    const { overview, location } = this.status().repository ?? {};
-    if (overview && location !== undefined) await this.#remember(location);
+    const { overview, location, error } = this.status().repository ?? {};
+    // After a failed round the overview is an old one, and the operator may have deleted the file.
+    const hasFailed = own !== null && error !== null;
+    if (overview && !hasFailed && location !== undefined) await this.#remember(location);
     if (soon) return 0;
     // After a failover, the new leader should not wait for a whole interval.
     if (own === null) return this.#follower.ageMs < soonMs ? undefined : soonMs;

@@ -13,7 +13,8 @@ import {
 } from "../../../backup/repository/records.ts";
 import { keysNeeded } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
-import { NoRepository, Repository } from "../../../backup/repository/repository.ts";
+import { NoRepository } from "../../../backup/repository/marker.ts";
+import { Repository } from "../../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { formatLine } from "../../../mysql/gtid.ts";
 import type { ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
@@ -60,14 +61,16 @@ export class WorkerTasks {
       });
       this.#archiver = { repository, archiver: new Archiver(repository) };
     }
-    const { repository: { id }, archiver } = this.#archiver;
-    const result = await archiver.round(round).catch((error) => {
+    const { repository, archiver } = this.#archiver;
+    const result = await archiver.round(round).catch(async (error) => {
       // The repository may have been replaced or unmounted, so the next round opens it again.
       this.#archiver = null;
+      // A directory refuses writes without its marker, and cannot tell why that is missing.
+      if (this.#settings.location.kind === "directory") await repository.assertPresent();
       throw error;
     });
     return result === null ? null : {
-      ...overviewOf(id, result, round.damage),
+      ...overviewOf(repository.id, result, round.damage),
       behind: result.behind,
       logError: result.logError,
     };
